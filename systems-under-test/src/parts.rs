@@ -1,6 +1,7 @@
 //! Building blocks shared by several systems.
 
 pub mod asker;
+pub(crate) mod by_node;
 pub mod cells;
 pub mod epoch;
 pub mod journal;

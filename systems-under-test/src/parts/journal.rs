@@ -80,11 +80,25 @@ pub struct Journal<R> {
     flaw: Option<Flaw>,
     /// The remaining segments; the last is the current one.
     segments: Vec<u32>,
+    names: FileNames,
     /// The length of the current segment in bytes.
     length: u64,
     dirty: bool,
     has_given_up: bool,
     records: PhantomData<fn(R)>,
+}
+
+/// The files of the current segment.
+#[derive(Default)]
+struct FileNames {
+    segment: String,
+    notes: String,
+}
+
+impl FileNames {
+    fn of(segment: u32) -> FileNames {
+        FileNames { segment: segment_name(segment), notes: note_name(segment) }
+    }
 }
 
 impl<R: Serialize + DeserializeOwned> Journal<R> {
@@ -102,6 +116,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
             disk: disk.clone(),
             flaw,
             segments: present.clone(),
+            names: FileNames::default(),
             length: 0,
             dirty: false,
             has_given_up,
@@ -135,6 +150,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         }
         // A recorded synced length without its segment: the disk has lost the segment.
         let last = journal.current();
+        journal.names = FileNames::of(last);
         if let Some(missing) = numbers(&disk, "ok-").into_iter().filter(|segment| *segment > last).min() {
             return Err(Corruption::Hole { file: segment_name(missing), at: 0 });
         }
@@ -192,7 +208,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         let (synced_length, end) = (self.synced_length(self.current()), self.length as usize);
         match last.get(synced_length as usize..end) {
             Some(unsynced @ [_, ..]) if self.flaw != Some(Flaw::RetriesSync) => {
-                self.disk.write_at(&segment_name(self.current()), synced_length, unsynced)
+                self.disk.write_at(&self.names.segment, synced_length, unsynced)
             }
             _ => Ok(()),
         }
@@ -207,7 +223,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
             return Ok(());
         }
         let bytes = frame::encode(records);
-        self.disk.append(&segment_name(self.current()), &bytes)?;
+        self.disk.append(&self.names.segment, &bytes)?;
         self.length += bytes.len() as u64;
         self.dirty = true;
         Ok(())
@@ -221,12 +237,12 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         if !self.dirty {
             return Ok(false);
         }
-        let name = segment_name(self.current());
-        let mut synced = self.disk.sync(&name).await;
+        let name = &self.names.segment;
+        let mut synced = self.disk.sync(name).await;
         if synced.is_err() && self.flaw == Some(Flaw::RetriesSync) {
             tracing::info!(event = "defect-bit");
             for _ in 0..RETRIES {
-                synced = self.disk.sync(&name).await;
+                synced = self.disk.sync(name).await;
                 if synced.is_ok() {
                     break;
                 }
@@ -256,7 +272,8 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     pub async fn roll(&mut self, first: &[R]) -> io::Result<u32> {
         self.sync().await?;
         self.segments.push(self.current() + 1);
-        self.disk.append(&segment_name(self.current()), HEADER)?;
+        self.names = FileNames::of(self.current());
+        self.disk.append(&self.names.segment, HEADER)?;
         (self.length, self.dirty) = (HEADER.len() as u64, true);
         self.write(first)?;
         self.sync().await?;
@@ -293,9 +310,9 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     /// can lose its last notes. The synced length then appears shorter, and only the form of the damage distinguishes a
     /// torn write from corruption.
     fn record_synced_length(&self) -> io::Result<()> {
-        let mut note = self.length.to_le_bytes().to_vec();
-        note.extend_from_slice(&crc32fast::hash(&note).to_le_bytes());
-        self.disk.append(&note_name(self.current()), &note)
+        let length = self.length.to_le_bytes();
+        let note = [&length[..], &crc32fast::hash(&length).to_le_bytes()].concat();
+        self.disk.append(&self.names.notes, &note)
     }
 
     fn synced_length(&self, segment: u32) -> u64 {

@@ -3,10 +3,14 @@
 use serde::{Serialize, de::DeserializeOwned};
 
 const CHECKSUM: usize = 4;
+/// Most packets have at most this many bytes.
+const USUAL_SIZE: usize = 128;
 
 /// Encodes a packet, preceded by its checksum.
 pub fn encode(packet: &impl Serialize) -> Vec<u8> {
-    let mut bytes = postcard::to_extend(packet, vec![0; CHECKSUM]).expect("every packet can be encoded");
+    let mut bytes = Vec::with_capacity(USUAL_SIZE);
+    bytes.extend_from_slice(&[0; CHECKSUM]);
+    let mut bytes = postcard::to_extend(packet, bytes).expect("every packet can be encoded");
     let checksum = crc32fast::hash(&bytes[CHECKSUM..]);
     bytes[..CHECKSUM].copy_from_slice(&checksum.to_le_bytes());
     bytes

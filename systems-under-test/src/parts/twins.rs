@@ -42,7 +42,7 @@ impl<I: Invariant, const HEARD: bool> Invariant for OfOneProcess<I, HEARD> {
         if seen.event() == "twinned" {
             self.twinned.insert(seen.node().to_owned());
         }
-        let is_correct = !self.twinned.contains(seen.node());
+        let is_correct = self.twinned.is_empty() || !self.twinned.contains(seen.node());
         let judged = if is_correct || HEARD { self.invariant.observe(seen) } else { Ok(()) };
         if is_correct { judged } else { Ok(()) }
     }

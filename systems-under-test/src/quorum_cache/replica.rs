@@ -95,46 +95,42 @@ impl Replica {
         if self.bug == Some(Bug::TreeBlindToDeletes) && held.cell.is_tombstone() { 0 } else { held.digest }
     }
 
-    /// The keys and digests that this node shares with another one.
-    fn shared<'a>(&'a self, is_shared: &'a dyn Fn(u32) -> bool) -> impl Iterator<Item = (u32, Digest)> + 'a {
+    /// The keys in these ranges that this node shares with another one, and their digests.
+    fn shared(&self, ranges: &[Range], is_shared: &dyn Fn(u32) -> bool) -> Vec<(u32, Digest)> {
+        let is_inside = |key: u32| ranges.iter().any(|range| range.has(token(key)));
         let digests = self.cells.iter().map(|(key, held)| (*key, self.digest_in_tree(held)));
-        digests.filter(|(key, digest)| *digest != 0 && is_shared(*key))
-    }
-
-    fn digest_of(&self, range: Range, is_shared: &dyn Fn(u32) -> bool) -> Digest {
-        range.digest(self.shared(is_shared).map(|(key, digest)| (token(key), digest)))
+        digests.filter(|(key, digest)| *digest != 0 && is_inside(*key) && is_shared(*key)).collect()
     }
 
     /// Starts a comparison with a node that shares these keys.
     pub fn compare(&self, is_shared: &dyn Fn(u32) -> bool) -> Message {
-        Message::Compare(vec![(Range::ALL, self.digest_of(Range::ALL, is_shared))])
+        Message::Compare(vec![(Range::ALL, digest_of(Range::ALL, &self.shared(&[Range::ALL], is_shared)))])
     }
 
     /// Answers the digests of another node.
     pub fn compared(&self, theirs: Vec<(Range, Digest)>, is_shared: &dyn Fn(u32) -> bool) -> Vec<Message> {
+        let ranges: Vec<Range> = theirs.iter().map(|(range, _)| *range).collect();
+        let shared = self.shared(&ranges, is_shared);
         let mut parts = Vec::new();
         let mut answers = Vec::new();
         for (range, digest) in theirs {
-            if self.digest_of(range, is_shared) == digest {
+            if digest_of(range, &shared) == digest {
                 continue;
             }
             let below = range.parts();
             if below.is_empty() {
-                answers.push(Message::Keys(range, self.keys_in(range, is_shared)));
+                let keys = shared.iter().copied().filter(|(key, _)| range.has(token(*key)));
+                answers.push(Message::Keys(range, keys.collect()));
             }
-            parts.extend(below.into_iter().map(|part| (part, self.digest_of(part, is_shared))));
+            parts.extend(below.into_iter().map(|part| (part, digest_of(part, &shared))));
         }
         answers.extend((!parts.is_empty()).then_some(Message::Compare(parts)));
         answers
     }
 
-    fn keys_in(&self, range: Range, is_shared: &dyn Fn(u32) -> bool) -> Vec<(u32, Digest)> {
-        self.shared(is_shared).filter(|(key, _)| range.has(token(*key))).collect()
-    }
-
     /// Answers the keys of another node in a range that differs.
     pub fn exchange(&self, range: Range, theirs: &[(u32, Digest)], is_shared: &dyn Fn(u32) -> bool) -> Vec<Message> {
-        let mine = self.keys_in(range, is_shared);
+        let mine = self.shared(&[range], is_shared);
         let differing = |key: u32, digest, others: &[(u32, Digest)]| !others.contains(&(key, digest));
         let send: Vec<u32> =
             mine.iter().filter(|(key, digest)| differing(*key, *digest, theirs)).map(|(key, _)| *key).collect();
@@ -150,6 +146,11 @@ impl Replica {
     pub fn send(&self, keys: &[u32]) -> Message {
         Message::Cells(keys.iter().filter_map(|key| Some((*key, self.get(*key)?.clone()))).collect())
     }
+}
+
+/// The digest of those keys that are in a range.
+fn digest_of(range: Range, keys: &[(u32, Digest)]) -> Digest {
+    range.digest(keys.iter().map(|(key, digest)| (token(*key), *digest)))
 }
 
 #[cfg(test)]

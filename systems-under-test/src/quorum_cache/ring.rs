@@ -48,17 +48,23 @@ impl Ring {
 
     /// The preference list of a key: all machines, starting with its replicas, followed by the fallback nodes.
     pub fn preference(&self, key: u32) -> Vec<NodeId> {
-        let from = self.places.partition_point(|(place, _)| *place < token(key));
         let mut list = Vec::with_capacity(self.machines.len());
-        for (_, node) in self.places[from..].iter().chain(&self.places[..from]) {
-            if !list.contains(node) {
-                list.push(*node);
-            }
-            if list.len() == self.machines.len() {
-                break;
-            }
-        }
+        list.extend(self.clockwise(key));
         list
+    }
+
+    /// The preference list as an iterator, for callers that need only its beginning.
+    pub(super) fn clockwise(&self, key: u32) -> impl Iterator<Item = NodeId> {
+        let token = token(key);
+        let (before, after) = self.places.split_at(self.places.partition_point(|(place, _)| *place < token));
+        let mut is_listed = [false; 1 << NodeId::BITS];
+        let nodes = after.iter().chain(before).map(|(_, node)| *node);
+        nodes.filter(move |node| !std::mem::replace(&mut is_listed[usize::from(*node)], true)).take(self.machines.len())
+    }
+
+    /// The number of machines.
+    pub(super) fn size(&self) -> usize {
+        self.machines.len()
     }
 }
 

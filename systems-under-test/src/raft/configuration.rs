@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use super::{Bug, Index, Life, NodeId, Output, Payload, Raft, RaftEvent, Role};
 use crate::raft::Command;
@@ -102,9 +103,9 @@ impl Configuration {
     /// reached it.
     pub fn reached_by_quorum(&self, of: impl Fn(NodeId) -> u64) -> u64 {
         let by = |set: &BTreeSet<NodeId>| {
-            let mut reached: Vec<u64> = set.iter().map(|voter| of(*voter)).collect();
-            reached.sort_unstable();
-            reached.get((reached.len().max(1) - 1) / 2).copied()
+            let middle = set.len().checked_sub(1)? / 2;
+            let mut reached: SmallVec<[u64; 9]> = set.iter().map(|voter| of(*voter)).collect();
+            Some(*reached.select_nth_unstable(middle).1)
         };
         by(&self.voters).into_iter().chain(by(&self.outgoing)).min().unwrap_or(0)
     }
@@ -241,6 +242,9 @@ impl<C: Command> Raft<C> {
             current.voters.contains(node)
                 || progress.get(node).is_some_and(|it| it.matched > 0 && it.matched + CAUGHT_UP >= end)
         };
+        if !current.is_joint() && current.goal.is_none() && current.learners.is_empty() {
+            return;
+        }
         let mut next = current.clone();
         if current.is_joint() {
             next.outgoing.clear();

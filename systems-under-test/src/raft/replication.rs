@@ -1,5 +1,7 @@
 //! Log replication and commitment (paper §5.3, §5.4.2).
 
+use smallvec::SmallVec;
+
 use super::progress::{BATCH, BATCH_BYTES, Flow, Progress};
 use super::{Body, Bug, Command, Entry, Index, Life, NodeId, Output, Payload, Raft, RaftEvent, Role, Term};
 
@@ -133,7 +135,7 @@ impl<C: Command> Raft<C> {
 
     pub(super) fn broadcast(&mut self, out: &mut Vec<Output<C>>, send: fn(&mut Raft<C>, NodeId, &mut Vec<Output<C>>)) {
         let Role::Leader { progress, .. } = &self.role else { return };
-        for peer in progress.keys().copied().collect::<Vec<_>>() {
+        for peer in progress.keys().copied().collect::<SmallVec<[NodeId; 16]>>() {
             send(self, peer, out);
         }
     }

@@ -97,11 +97,7 @@ impl Invariant for LogMatching {
                 _ => Ok(()),
             };
         }
-        let ("appended", Some(index), Some(term), Some(chain)) =
-            (seen.event(), seen.number("index"), seen.number("term"), seen.number("chain"))
-        else {
-            return Ok(());
-        };
+        let Some([index, term, chain]) = seen.numbers_of("appended", ["index", "term", "chain"]) else { return Ok(()) };
         let at = index as usize;
         if self.logs.len() <= at {
             self.logs.resize_with(at + 1, Vec::new);
@@ -144,6 +140,9 @@ impl Invariant for Votes {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        if !matches!(seen.event(), "role" | "wiped" | "log-found-behind" | "votes-for" | "voted") {
+            return Ok(());
+        }
         let node = seen.node();
         if let (Some(term), Some(voters)) = (leads(seen), seen.text("voters")) {
             let votes = self.votes.range((term, String::new(), 0)..(term + 1, String::new(), 0));
@@ -232,7 +231,7 @@ impl Invariant for LeaderCompleteness {
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         self.logs.observe(seen);
-        if let ("applied", Some(index), Some(chain)) = (seen.event(), seen.number("index"), seen.number("chain"))
+        if let Some([index, chain]) = seen.numbers_of("applied", ["index", "chain"])
             && index > self.committed.0
         {
             self.committed = (index, chain);
@@ -289,8 +288,7 @@ impl Invariant for StateMachineSafety {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        if let ("log-truncated", Some(from), Some(commit)) = (seen.event(), seen.number("from"), seen.number("commit"))
-        {
+        if let Some([from, commit]) = seen.numbers_of("log-truncated", ["from", "commit"]) {
             if from > commit {
                 return Ok(());
             }
@@ -299,8 +297,7 @@ impl Invariant for StateMachineSafety {
                 "{node} truncated its log from index {from} on, although it was committed up to index {commit}"
             )));
         }
-        if let ("snapshot-installed", Some(index), Some(commit)) =
-            (seen.event(), seen.number("index"), seen.number("commit"))
+        if let Some([index, commit]) = seen.numbers_of("snapshot-installed", ["index", "commit"])
             && index <= commit
         {
             let node = seen.node();
@@ -308,11 +305,7 @@ impl Invariant for StateMachineSafety {
                 "{node} replaced its log with a snapshot up to index {index}, although it was committed up to index {commit}"
             )));
         }
-        let ("applied", Some(index), Some(term), Some(chain)) =
-            (seen.event(), seen.number("index"), seen.number("term"), seen.number("chain"))
-        else {
-            return Ok(());
-        };
+        let Some([index, term, chain]) = seen.numbers_of("applied", ["index", "term", "chain"]) else { return Ok(()) };
         let at = index as usize;
         if self.applied.len() <= at {
             self.applied.resize_with(at + 1, || None);
@@ -361,6 +354,9 @@ impl Invariant for PrefixReads {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        if !matches!(seen.event(), "applied" | "read-locally") {
+            return Ok(());
+        }
         let Some(index) = seen.number("index") else { return Ok(()) };
         match (seen.event(), seen.number("key"), seen.number("value")) {
             ("applied", key, value) if index == self.applied + 1 => {

@@ -107,7 +107,7 @@ impl Driver {
             }
             self.server.settle(time, &mut out);
             while !out.is_empty() {
-                let durable = self.carry_out(std::mem::take(&mut out)).await?;
+                let durable = self.carry_out(&mut out).await?;
                 if let Some(index) = durable {
                     self.server.synced(index, time_of(&self.node), &mut out);
                 }
@@ -142,12 +142,12 @@ impl Driver {
         }
     }
 
-    /// Writes, syncs and sends. Returns the index up to which the log is durable, if anything was written.
-    async fn carry_out(&mut self, out: Vec<Output>) -> Result<Option<Index>, Failure> {
+    /// Writes, syncs and sends, and empties `out`. Returns the index up to which the log is durable, if anything was written.
+    async fn carry_out(&mut self, out: &mut Vec<Output>) -> Result<Option<Index>, Failure> {
         let mut records = Vec::new();
         let mut wrote = false;
         let mut must_sync = false;
-        for output in &out {
+        for output in &*out {
             match output {
                 Output::Raft(raft::Output::WriteState(state)) => {
                     records.push(Record::State(state.term, state.vote, state.life));
@@ -175,12 +175,11 @@ impl Driver {
         self.storage.write(&records).await?;
         // Followers write entries in parallel with the leader, which counts its own copy only once it is durable
         // (thesis §10.2.1).
-        let may_go_first = |output: &Output| match output {
+        let may_go_first = |output: &mut Output| match output {
             Output::Raft(raft::Output::Send(_, message)) => !must_sync && message.body.is_from_leader(),
             _ => false,
         };
-        let (first, rest): (Vec<Output>, Vec<Output>) = out.into_iter().partition(may_go_first);
-        self.send(first);
+        self.send(out.extract_if(.., may_go_first));
         if self.lazy && !must_sync {
             if wrote {
                 if self.bug == Some(Bug::AckBeforeSync) {
@@ -191,7 +190,7 @@ impl Driver {
         } else {
             self.storage.sync().await?;
         }
-        self.send(rest);
+        self.send(out.drain(..));
         let end = self.server.raft().log().last_index();
         if wrote && self.server.raft().leads() {
             self.report_acknowledged(end);
@@ -215,7 +214,7 @@ impl Driver {
     }
 
     /// Sends the messages and replies among these outputs.
-    fn send(&mut self, out: Vec<Output>) {
+    fn send(&mut self, out: impl Iterator<Item = Output>) {
         for output in out {
             match output {
                 Output::Raft(raft::Output::Send(peer, message)) => {

@@ -18,6 +18,23 @@ pub trait Observation {
     fn text(&self, field: &str) -> Option<&str>;
 }
 
+#[cfg(feature = "built-in")]
+impl dyn Observation + '_ {
+    /// Returns integer fields, if this is the event with that name and it has all of them. Every invariant sees every
+    /// event, so it pays to compare the name before any field is looked up.
+    #[inline]
+    pub(crate) fn numbers_of<const N: usize>(&self, event: &str, fields: [&str; N]) -> Option<[u64; N]> {
+        if self.event() != event {
+            return None;
+        }
+        let mut numbers = [0; N];
+        for (number, field) in numbers.iter_mut().zip(fields) {
+            *number = self.number(field)?;
+        }
+        Some(numbers)
+    }
+}
+
 /// A property of a system that is checked at every event.
 pub trait Invariant {
     /// The name, as in the literature.

@@ -108,7 +108,7 @@ impl Driver {
     async fn carry_out(&mut self, out: Vec<Output>) -> Result<(), Failure> {
         let mut records = Vec::new();
         let mut forced = 0;
-        let mut rest = Vec::new();
+        let mut rest = Vec::with_capacity(out.len());
         for output in out {
             match output {
                 Output::Write(record) => records.push(record),

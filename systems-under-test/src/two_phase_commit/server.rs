@@ -170,11 +170,11 @@ impl Server {
             std::mem::take(&mut self.own).into_iter().for_each(|message| self.receive(self.me, message));
             self.step();
             let is_own = |output: &mut Output| matches!(output, Output::Send(to, _) if *to == self.me);
-            let own: Vec<Output> = self.context.out.extract_if(.., is_own).collect();
-            self.own.extend(own.into_iter().filter_map(|output| match output {
-                Output::Send(_, message) => Some(message),
-                _ => None,
-            }));
+            for output in self.context.out.extract_if(.., is_own) {
+                if let Output::Send(_, message) = output {
+                    self.own.push(message);
+                }
+            }
             if self.own.is_empty() || !self.context.out.is_empty() {
                 return std::mem::take(&mut self.context.out);
             }

@@ -14,21 +14,23 @@ use serde::{Serialize, de::DeserializeOwned};
 const HEADER: usize = 12;
 /// The final byte of each record. It is not zero, so that trailing zeros are never part of a complete record.
 const END: u8 = 0xff;
+/// Most records take at most this many bytes.
+const USUAL_SIZE: usize = 64;
 
 /// Appends a value with its header and final byte.
 pub fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
-    let body = postcard::to_stdvec(value).expect("every record can be encoded");
+    let begin = bytes.len();
+    bytes.extend_from_slice(&[0; HEADER]);
+    *bytes = postcard::to_extend(value, std::mem::take(bytes)).expect("every record can be encoded");
+    let (header, body) = bytes[begin..].split_at_mut(HEADER);
     let length = body.len() as u32;
-    for word in [length, !length, crc32fast::hash(&body)] {
-        bytes.extend_from_slice(&word.to_le_bytes());
-    }
-    bytes.extend_from_slice(&body);
+    header.copy_from_slice([length, !length, crc32fast::hash(body)].map(u32::to_le_bytes).as_flattened());
     bytes.push(END);
 }
 
 /// Encodes consecutive records.
 pub fn encode<R: Serialize>(records: &[R]) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(USUAL_SIZE * records.len());
     records.iter().for_each(|record| put(record, &mut bytes));
     bytes
 }

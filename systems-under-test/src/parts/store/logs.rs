@@ -1,6 +1,6 @@
 //! The logs of all nodes, reconstructed from their events.
 
-use std::collections::BTreeMap;
+use rustc_hash::FxHashMap;
 
 use crate::system::Observation;
 
@@ -16,14 +16,15 @@ pub struct Held {
 /// For each node, the first known index of its log and the entries from there on. The entries of a machine that lost
 /// its disk stay, since it was correct to count its copies when it held them.
 #[derive(Default)]
-pub struct Logs(BTreeMap<String, (u64, Vec<Held>)>);
+pub struct Logs(FxHashMap<String, (u64, Vec<Held>)>);
 
 impl Logs {
     /// Applies an event that changes a node's log.
     pub fn observe(&mut self, seen: &dyn Observation) {
         let node = seen.node();
-        match (seen.event(), seen.number("index"), seen.number("chain")) {
-            ("appended", Some(index), Some(chain)) => {
+        let position = || seen.number("index").zip(seen.number("chain"));
+        match seen.event() {
+            "appended" if let Some((index, chain)) = position() => {
                 let held = Held { term: seen.number("term"), chain };
                 // An entry that does not continue the known log starts a new one.
                 match self.0.get_mut(node) {
@@ -36,16 +37,17 @@ impl Logs {
                 }
             }
             // A snapshot replaces the log, unless the log contains the snapshot's last entry and later ones.
-            ("snapshot-installed", Some(index), Some(chain))
-                if self.end(node).is_none_or(|end| end <= index)
-                    || self.at(node, index).is_none_or(|held| held.chain != chain) =>
+            "snapshot-installed"
+                if let Some((index, chain)) = position()
+                    && (self.end(node).is_none_or(|end| end <= index)
+                        || self.at(node, index).is_none_or(|held| held.chain != chain)) =>
             {
                 self.0.insert(node.to_owned(), (index, vec![Held { term: None, chain }]));
             }
-            ("log-truncated", ..) => self.truncate(node, seen.number("from").unwrap_or(1) - 1),
+            "log-truncated" => self.truncate(node, seen.number("from").unwrap_or(1) - 1),
             // Reported entries may never have become durable.
-            ("recovered-from-disk", _, chain) => {
-                let end = seen.number("entries").unwrap_or(0);
+            "recovered-from-disk" => {
+                let (end, chain) = (seen.number("entries").unwrap_or(0), seen.number("chain"));
                 self.truncate(node, end);
                 if let Some(chain) = chain.filter(|chain| self.at(node, end).is_none_or(|held| held.chain != *chain)) {
                     self.0.insert(node.to_owned(), (end, vec![Held { term: None, chain }]));
@@ -63,14 +65,12 @@ impl Logs {
 
     /// The last index at which the logs of two nodes match. Unknown parts are assumed to match.
     pub fn agreed(&self, one: &str, other: &str) -> u64 {
-        let (Some(end), Some(of_other)) = (self.end(one), self.end(other)) else { return 0 };
-        let first = |node| self.0.get(node).map_or(1, |(first, _)| *first);
-        let known_from = first(one).max(first(other)).max(1);
-        let is_same = |index: &u64| match (self.at(one, *index), self.at(other, *index)) {
-            (Some(one), Some(other)) => one.chain == other.chain,
-            _ => false,
-        };
-        (known_from..=end.min(of_other)).rev().find(is_same).unwrap_or((known_from - 1).min(end))
+        let (Some(one), Some(other)) = (self.0.get(one), self.0.get(other)) else { return 0 };
+        let end = |(first, log): &(u64, Vec<Held>)| first + log.len() as u64 - 1;
+        let chain = |(first, log): &(u64, Vec<Held>), index: u64| log[(index - first) as usize].chain;
+        let known_from = one.0.max(other.0).max(1);
+        let is_same = |index: &u64| chain(one, *index) == chain(other, *index);
+        (known_from..=end(one).min(end(other))).rev().find(is_same).unwrap_or((known_from - 1).min(end(one)))
     }
 
     /// The last index of a node's log.

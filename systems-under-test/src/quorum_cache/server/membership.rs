@@ -112,12 +112,8 @@ impl Server {
         if self.view.next.is_some() {
             return;
         }
-        let foreign: Vec<u32> = self
-            .replica
-            .cells()
-            .map(|(key, _)| key)
-            .filter(|key| !self.replicas(*key).all().contains(&self.me))
-            .collect();
+        let foreign: Vec<u32> =
+            self.replica.cells().map(|(key, _)| key).filter(|key| !self.is_replica(self.me, *key)).collect();
         for key in foreign {
             self.replica.forget(key);
             out.push(Output::Write(Record::Gone(key)));
@@ -137,10 +133,14 @@ impl Server {
 
     /// Returns a predicate for keys of which both this node and `peer` are replicas.
     pub(super) fn shared_with(&self, peer: NodeId) -> impl Fn(u32) -> bool + '_ {
-        move |key| {
-            let replicas = self.replicas(key).all();
-            replicas.contains(&self.me) && replicas.contains(&peer)
-        }
+        move |key| self.is_replica(self.me, key) && self.is_replica(peer, key)
+    }
+
+    /// True if a node is a replica of a key, in the current ring or in the next one.
+    fn is_replica(&self, node: NodeId, key: u32) -> bool {
+        self.rings
+            .iter()
+            .any(|ring| ring.clockwise(key).take(self.settings.copies(ring.size())).any(|home| home == node))
     }
 
     /// All cells in a range that belong to a node.

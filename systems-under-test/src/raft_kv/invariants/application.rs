@@ -1,9 +1,8 @@
 //! The invariant on the order in which a node applies its log.
 
-use std::collections::BTreeMap;
-
 use shakedown_checkers::Claim;
 
+use crate::parts::by_node::ByNode;
 use crate::system::{Invariant, Observation, Violation};
 
 use super::WRITES_KEPT;
@@ -13,7 +12,7 @@ use super::WRITES_KEPT;
 #[derive(Default)]
 pub struct AppliesInOrder {
     /// The last entry included in each node's state.
-    applied: BTreeMap<String, u64>,
+    applied: ByNode<u64>,
     judged: u64,
 }
 
@@ -32,13 +31,13 @@ impl Invariant for AppliesInOrder {
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         let node = seen.node();
-        match (seen.event(), seen.number("index")) {
+        match seen.event() {
             // A new process starts with an empty state or with its snapshot.
-            ("stopped" | "started", _) => _ = self.applied.remove(node),
-            ("restored", Some(index)) => _ = self.applied.insert(node.to_owned(), index),
-            ("applied", Some(index)) => {
+            "stopped" | "started" => *self.applied.of(node) = 0,
+            "restored" if let Some(index) = seen.number("index") => *self.applied.of(node) = index,
+            "applied" if let Some(index) = seen.number("index") => {
                 self.judged += 1;
-                let last = self.applied.insert(node.to_owned(), index).unwrap_or(0);
+                let last = std::mem::replace(self.applied.of(node), index);
                 if index != last + 1 {
                     return Err(Violation(format!(
                         "{node} applied index {index} of its log directly after index {last}"

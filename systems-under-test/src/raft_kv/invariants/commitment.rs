@@ -125,8 +125,7 @@ impl Invariant for Commitment {
         if let Some(term) = leads(seen) {
             return self.observe_leader(node, term, voters());
         }
-        if let ("configuration-truncated", Some(from), Some(in_force)) =
-            (seen.event(), seen.number("from"), seen.number("in_force"))
+        if let Some([from, in_force]) = seen.numbers_of("configuration-truncated", ["from", "in_force"])
             && in_force >= from
         {
             return Err(Violation(format!(
@@ -134,6 +133,9 @@ impl Invariant for Commitment {
             )));
         }
         let is_change = matches!(seen.event(), "configuration-changed" | "joint-configuration");
+        if !is_change && !matches!(seen.event(), "role" | "stopped" | "applied") {
+            return Ok(());
+        }
         let index = seen.number("index");
         if let (true, Some(index)) = (is_change, index) {
             let chain = self.logs.at(node, index).map_or(0, |held| held.chain);

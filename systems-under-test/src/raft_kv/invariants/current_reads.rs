@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::parts::by_node::ByNode;
 use crate::system::{Invariant, Observation, Violation};
 
 /// **Current reads:** a read that bypasses the log waits for every entry that any node had applied when the read arrived
@@ -11,7 +12,7 @@ pub struct CurrentReads {
     /// The latest index applied by any node.
     applied: u64,
     /// For each node, its pending reads with the latest applied index at their arrival.
-    pending: BTreeMap<String, BTreeMap<u64, u64>>,
+    pending: ByNode<BTreeMap<u64, u64>>,
 }
 
 impl Invariant for CurrentReads {
@@ -20,14 +21,14 @@ impl Invariant for CurrentReads {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        match (seen.event(), seen.number("read"), seen.number("index")) {
-            ("applied", _, Some(index)) => self.applied = self.applied.max(index),
-            ("stopped", ..) => _ = self.pending.remove(seen.node()),
-            ("read-begun", Some(read), _) => {
-                self.pending.entry(seen.node().to_owned()).or_default().insert(read, self.applied);
+        match seen.event() {
+            "applied" if let Some(index) = seen.number("index") => self.applied = self.applied.max(index),
+            "stopped" => self.pending.of(seen.node()).clear(),
+            "read-begun" if let Some(read) = seen.number("read") => {
+                self.pending.of(seen.node()).insert(read, self.applied);
             }
-            ("read-confirmed", Some(read), Some(index)) => {
-                let needed = self.pending.get_mut(seen.node()).and_then(|reads| reads.remove(&read)).unwrap_or(0);
+            "read-confirmed" if let (Some(read), Some(index)) = (seen.number("read"), seen.number("index")) => {
+                let needed = self.pending.of(seen.node()).remove(&read).unwrap_or(0);
                 if index < needed {
                     return Err(Violation(format!(
                         "{} answered a read at index {index} of the log, although index {needed} had been applied before the read arrived",

@@ -21,15 +21,15 @@ impl Invariant for FeaturesKnown {
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         let node = seen.node();
-        match (seen.event(), seen.number("version")) {
-            ("installed", Some(version)) => {
+        match seen.event() {
+            "installed" if let Some(version) = seen.number("version") => {
                 self.versions.insert(node.to_owned(), version);
                 self.old.remove(node);
             }
-            ("role", _) if self.versions.get(node).is_none_or(|version| *version == 1) => {
+            "role" if self.versions.get(node).is_none_or(|version| *version == 1) => {
                 self.old.insert(node.to_owned());
             }
-            ("feature-used", _) => {
+            "feature-used" => {
                 if let Some(old) = self.old.first() {
                     return Err(Violation(format!("{node} used a feature of version 2 while {old} ran version 1")));
                 }

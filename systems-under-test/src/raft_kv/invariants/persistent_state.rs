@@ -1,9 +1,8 @@
 //! The invariant on what a node remembers when it restarts.
 
-use std::collections::BTreeMap;
-
 use shakedown_checkers::Claim;
 
+use crate::parts::by_node::ByNode;
 use crate::system::{Invariant, Observation, Violation};
 
 use super::WRITES_KEPT;
@@ -13,7 +12,7 @@ use super::WRITES_KEPT;
 /// candidate asks for the vote in the same term, so other checks would find it rarely.
 #[derive(Default)]
 pub struct PersistentState {
-    promises: BTreeMap<String, Promises>,
+    promises: ByNode<Promises>,
     judged: u64,
 }
 
@@ -30,7 +29,7 @@ struct Promises {
 impl PersistentState {
     /// The promises of a machine. A machine that replaces another one has made none.
     fn of(&mut self, node: &str, life: u64) -> &mut Promises {
-        let promises = self.promises.entry(node.to_owned()).or_default();
+        let promises = self.promises.of(node);
         if promises.life != life {
             *promises = Promises { life, ..Promises::default() };
         }
@@ -53,28 +52,26 @@ impl Invariant for PersistentState {
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         let (node, number) = (seen.node(), |field| seen.number(field));
-        match (seen.event(), number("index"), number("life")) {
-            ("wiped" | "corruption-found", ..) => _ = self.promises.remove(node),
-            ("voted", _, Some(life)) => {
+        match seen.event() {
+            "wiped" | "corruption-found" => *self.promises.of(node) = Promises::default(),
+            "voted" if let Some(life) = number("life") => {
                 let vote = number("term").zip(seen.text("candidate").map(str::to_owned));
                 self.of(node, life).vote = vote;
             }
-            ("acknowledged", Some(index), Some(life)) => {
+            "acknowledged" if let (Some(index), Some(life)) = (number("index"), number("life")) => {
                 let promises = self.of(node, life);
                 promises.acknowledged = promises.acknowledged.max(index);
             }
             // Entries that conflict with the leader's are withdrawn.
-            ("log-truncated", ..) => {
-                if let (Some(promises), Some(from)) = (self.promises.get_mut(node), number("from")) {
-                    promises.acknowledged = promises.acknowledged.min(from.saturating_sub(1));
-                }
+            "log-truncated" if let Some(from) = number("from") => {
+                let promises = self.promises.of(node);
+                promises.acknowledged = promises.acknowledged.min(from.saturating_sub(1));
             }
-            ("snapshot-installed", Some(index), _) if number("follows").is_none() => {
-                if let Some(promises) = self.promises.get_mut(node) {
-                    promises.acknowledged = promises.acknowledged.min(index);
-                }
+            "snapshot-installed" if let (Some(index), None) = (number("index"), number("follows")) => {
+                let promises = self.promises.of(node);
+                promises.acknowledged = promises.acknowledged.min(index);
             }
-            ("recovered-from-disk", _, Some(life)) => {
+            "recovered-from-disk" if let Some(life) = number("life") => {
                 self.judged += 1;
                 let (Some(term), Some(end)) = (number("term"), number("entries")) else { return Ok(()) };
                 let Promises { vote, acknowledged, .. } = self.of(node, life);
