@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use shakedown::catalogue::pairings;
+use shakedown::plan::Plan;
 use shakedown::runner;
 use shakedown::scenario::Scenario;
 use shakedown::{Family, Kv, Workload};
@@ -49,6 +50,10 @@ fn runs(criterion: &mut Criterion) {
             run(seed)
         });
     });
+    let (idle, workload) = without_load(&plans[0], steps);
+    group.bench_function("run alone, as many steps, only heartbeats", |bencher| {
+        bencher.iter(|| runner::run(&idle, &workload, RaftKv::new(Settings::reading(Reads::Log), None)));
+    });
     group.bench_function("bare turmoil, as many hosts and steps, idle", |bencher| {
         bencher.iter(|| bare(6, steps, 0));
     });
@@ -56,6 +61,13 @@ fn runs(criterion: &mut Criterion) {
         bencher.iter(|| bare(6, steps, messages));
     });
     group.finish();
+}
+
+/// A plan without operations and faults, in which the cluster rests for this many steps.
+fn without_load((plan, workload): &(Plan, Kv), steps: u64) -> (Plan, Kv) {
+    let mut idle = Plan { faults: Vec::new(), healed: plan.nodes.clone(), quiet_ms: steps, ..plan.clone() };
+    idle.clients.iter_mut().for_each(|client| client.operations.clear());
+    (idle, workload.clone())
 }
 
 /// Hosts that send this many datagrams of 60 bytes to each other and receive them.

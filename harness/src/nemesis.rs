@@ -49,6 +49,8 @@ pub struct Nemesis {
     healed: Option<Vec<bool>>,
     /// In milliseconds.
     now: u64,
+    /// No fault begins, ends or acts before this time. Most steps need not look at the faults.
+    idle_until: u64,
 }
 
 struct ActiveFault {
@@ -72,6 +74,18 @@ struct ActiveFault {
     effects: BTreeMap<String, u64>,
     /// The nodes on which a disk fault took effect.
     disk_effects_on: BTreeSet<Host>,
+}
+
+impl ActiveFault {
+    /// The earliest time at which the fault begins, acts or ends. `None` if it has ended, or waits for an event.
+    fn idle_until(&self) -> Option<u64> {
+        match (self.began, self.ended) {
+            (None, _) => self.due,
+            (Some(began), None) if self.effect.as_ref().is_some_and(effects::is_periodic) => Some(began),
+            (Some(began), None) => Some(began + self.plan.lasts_ms),
+            (Some(_), Some(_)) => None,
+        }
+    }
 }
 
 impl Nemesis {
@@ -109,6 +123,7 @@ impl Nemesis {
             restarting: Vec::new(),
             healed: None,
             now: 0,
+            idle_until: 0,
         }
     }
 
@@ -137,6 +152,7 @@ impl Nemesis {
                 fault.seen += 1;
                 if fault.seen == *nth {
                     fault.due = Some(now + plus_ms);
+                    self.idle_until = self.idle_until.min(now + plus_ms);
                     fault.there = name.map(|_| host);
                 }
             }
@@ -150,7 +166,7 @@ impl Nemesis {
         for node in std::mem::take(&mut self.restarting) {
             self.bring_up(node, &mut actions);
         }
-        if self.healed.is_some() {
+        if self.healed.is_some() || now < self.idle_until {
             return actions;
         }
         for at in 0..self.faults.len() {
@@ -166,16 +182,20 @@ impl Nemesis {
                 self.update_periodic(at, now - began, &mut actions);
             }
         }
+        self.idle_until = self.faults.iter().filter_map(ActiveFault::idle_until).min().unwrap_or(u64::MAX);
         actions
     }
 
     /// Starts the faults that follow an event without delay, before any message sent after the event is delivered.
     pub fn follow_at_once(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
+        if self.healed.is_some() || self.now < self.idle_until {
+            return actions;
+        }
         for at in 0..self.faults.len() {
             let Fault { begins, lasts_ms, .. } = &self.faults[at].plan;
             let is_over = *lasts_ms == 0;
-            if matches!(begins, Moment::On { plus_ms: 0, .. }) && self.healed.is_none() && self.is_due(at) {
+            if matches!(begins, Moment::On { plus_ms: 0, .. }) && self.is_due(at) {
                 self.begin(at, &mut actions);
                 if is_over {
                     self.end(at, &mut actions);

@@ -1,5 +1,6 @@
 //! Executes a plan in the simulated cluster and records what happened. The result is a pure function of the plan.
 
+mod digest;
 mod execution;
 mod hosts;
 mod observers;
@@ -7,16 +8,15 @@ mod phases;
 mod unanswered;
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use shakedown_checkers::history::{EventPosition, write_json_lines};
+use rustc_hash::FxHashMap;
+use shakedown_checkers::history::EventPosition;
 use shakedown_results::Phases;
 use shakedown_systems::system::{Clock, System};
 use shakedown_workloads::{Invoke, Workload};
-use xxhash_rust::xxh3::Xxh3;
 
 use crate::chance::Seed;
 use crate::clients::{Phase, Shared, Step};
@@ -37,6 +37,7 @@ use crate::simulation::shared;
 use crate::simulation::spans;
 use crate::simulation::time;
 use crate::untyped::{self, Begin, Cluster};
+use digest::Digest;
 use hosts::Machine;
 use observers::Observers;
 
@@ -127,8 +128,8 @@ fn execute(
         step: 0,
         trace: Vec::new(),
         findings: Vec::new(),
-        reach: BTreeMap::new(),
-        digest: Xxh3::new(),
+        reach: FxHashMap::default(),
+        digest: Digest::default(),
         broken: false,
     };
     run.through_all_phases(plan, has_setup)
@@ -152,8 +153,8 @@ struct Run<'a> {
     step: u64,
     trace: Vec<TraceEvent>,
     findings: Vec<Finding>,
-    reach: BTreeMap<&'static str, u64>,
-    digest: Xxh3,
+    reach: FxHashMap<&'static str, u64>,
+    digest: Digest,
     /// True if the simulation itself failed. The run ends then.
     broken: bool,
 }
@@ -177,9 +178,7 @@ impl Run<'_> {
             }
             Err(panicked) => self.fails(&host_context::message_of(panicked.as_ref())),
         }
-        for event in self.recording.take_events() {
-            self.record_event(event);
-        }
+        self.take_events();
         if self.shared.phase.get() != Phase::Setup && !self.broken {
             let actions = self.nemesis.follow_at_once();
             self.perform_at(actions, true);
@@ -291,14 +290,13 @@ impl Run<'_> {
     }
 
     fn emit(&mut self, host: Host, event: &'static str, fields: Vec<(&'static str, FieldValue)>) {
-        self.record_event(TraceEvent { time: self.step * MILLISECOND, host, event, fields });
+        self.trace.push(TraceEvent { time: self.step * MILLISECOND, host, event, fields });
+        self.observe_from(self.trace.len() - 1);
     }
 
-    /// Passes the events of this step to the nemesis, the invariants and the trace.
+    /// Handles the last events of this step, and the processes that exited in it.
     fn collect_events(&mut self) {
-        for event in self.recording.take_events() {
-            self.record_event(event);
-        }
+        self.take_events();
         for exit in self.recording.take_exits() {
             let name = host_name(self.nodes, exit.host).to_owned();
             let what = match exit.how {
@@ -326,23 +324,32 @@ impl Run<'_> {
         }
     }
 
-    fn record_event(&mut self, event: TraceEvent) {
-        let epoch = event.number("term").or_else(|| event.number("epoch"));
-        self.nemesis.observe(event.host, event.event, event.text("role"), epoch, self.step);
-        self.observers.observe(&event, &mut self.findings);
-        *self.reach.entry(event.event).or_default() += 1;
-        digest(&mut self.digest, &event);
-        self.trace.push(event);
+    /// Moves the new events of the hosts to the trace.
+    fn take_events(&mut self) {
+        let known = self.trace.len();
+        self.recording.move_events(&mut self.trace);
+        self.observe_from(known);
     }
 
-    fn finish(mut self, phases: Phases, quiet: Option<EventPosition>) -> Execution {
+    /// Passes the end of the trace to the nemesis, the invariants and the digest.
+    fn observe_from(&mut self, first: usize) {
+        for event in &self.trace[first..] {
+            let (role, epoch) = match event.event {
+                "role" => (event.text("role"), event.number("term").or_else(|| event.number("epoch"))),
+                _ => (None, None),
+            };
+            self.nemesis.observe(event.host, event.event, role, epoch, self.step);
+            self.observers.observe(event, &mut self.findings);
+            *self.reach.entry(event.event).or_default() += 1;
+            self.digest.add(event);
+        }
+    }
+
+    fn finish(self, phases: Phases, quiet: Option<EventPosition>) -> Execution {
         // Processes must end first, because some still hold references to the rest.
         host_context::drop_tasks(|| drop(self.engine));
         let history = self.shared.history.take().finish();
-        let mut bytes = Vec::new();
-        write_json_lines(&history, &mut bytes).expect("memory takes it");
-        self.digest.update(&bytes);
-        self.digest.update(&self.fabric.digest.digest().to_le_bytes());
+        let hash = self.digest.finish(&history, self.fabric.digest.digest());
         Execution {
             history,
             trace: self.trace,
@@ -355,25 +362,11 @@ impl Run<'_> {
             messages: self.fabric.counts,
             passages: self.fabric.passages,
             spans: spans::take(),
-            reach: self.reach,
-            hash: self.digest.digest(),
+            reach: self.reach.into_iter().collect(),
+            hash,
         }
     }
 }
 
 /// In nanoseconds.
 pub const MILLISECOND: u64 = 1_000_000;
-fn digest(digest: &mut Xxh3, event: &TraceEvent) {
-    digest.update(&event.time.to_le_bytes());
-    digest.update(&(event.host as u64).to_le_bytes());
-    digest.update(event.event.as_bytes());
-    for (name, datum) in &event.fields {
-        digest.update(name.as_bytes());
-        match datum {
-            FieldValue::Number(number) => digest.update(&number.to_le_bytes()),
-            FieldValue::Negative(number) => digest.update(&number.to_le_bytes()),
-            FieldValue::Truth(truth) => digest.update(&[u8::from(*truth)]),
-            FieldValue::Text(text) => digest.update(text.as_bytes()),
-        }
-    }
-}

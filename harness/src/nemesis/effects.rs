@@ -81,8 +81,9 @@ impl Nemesis {
     /// Updates the periodic parts of a fault, `since` milliseconds after its start.
     pub(super) fn update_periodic(&mut self, at: usize, since: u64, actions: &mut Vec<Action>) {
         let id = self.faults[at].plan.id;
-        let Some(effect) = self.faults[at].effect.clone() else { return };
-        match effect {
+        let Some(effect) = self.faults[at].effect.as_ref().filter(|effect| is_periodic(effect)) else { return };
+        // An effect that is added here must be added to `is_periodic`, too.
+        match effect.clone() {
             Effect::Repeat { nodes, every_ms } if since.is_multiple_of(every_ms) => {
                 for node in nodes {
                     self.take_down(node, DiskLoss::Nothing, id, actions);
@@ -250,4 +251,13 @@ fn affected_nodes(effect: &Effect) -> Vec<Host> {
         Effect::Network(_) | Effect::Repeat { .. } | Effect::Rolling { .. } => Vec::new(),
         Effect::Reset { .. } | Effect::Churn | Effect::Burst { .. } | Effect::Operate { .. } => Vec::new(),
     }
+}
+
+/// True if [`Nemesis::update_periodic`] may act on an effect between its beginning and its end.
+pub(super) fn is_periodic(effect: &Effect) -> bool {
+    use Effect::{Burst, Clock, Pause, Repeat, Rolling};
+    matches!(
+        effect,
+        Repeat { .. } | Rolling { .. } | Pause { .. } | Burst { .. } | Clock { fault: ClockFault::Strobe(..), .. }
+    )
 }

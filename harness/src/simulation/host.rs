@@ -4,7 +4,7 @@
 pub type Host = usize;
 
 /// A process of a host. A node can have a second one that sends and receives under the same name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instance {
     pub host: Host,
     pub is_second: bool,

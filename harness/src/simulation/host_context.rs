@@ -68,17 +68,22 @@ impl TraceEvent {
 
     pub fn number(&self, field: &str) -> Option<u64> {
         self.fields.iter().find_map(|(name, datum)| match datum {
-            FieldValue::Number(number) if *name == field => Some(*number),
+            FieldValue::Number(number) if is_same_name(name, field) => Some(*number),
             _ => None,
         })
     }
 
     pub fn text(&self, field: &str) -> Option<&str> {
         self.fields.iter().find_map(|(name, datum)| match datum {
-            FieldValue::Text(text) if *name == field => Some(text.as_str()),
+            FieldValue::Text(text) if is_same_name(name, field) => Some(text.as_str()),
             _ => None,
         })
     }
+}
+
+/// Compares the names of fields. Many have the same length, and few the same first letter, which saves a call of `memcmp`.
+fn is_same_name(one: &str, other: &str) -> bool {
+    one.as_bytes().first() == other.as_bytes().first() && one == other
 }
 
 #[derive(Default)]
@@ -137,8 +142,9 @@ impl Recording {
         TIME.set(time);
     }
 
-    pub fn take_events(&self) -> Vec<TraceEvent> {
-        record(|recorder| std::mem::take(&mut recorder.events)).unwrap_or_default()
+    /// Appends the events since the last call to a trace.
+    pub fn move_events(&self, trace: &mut Vec<TraceEvent>) {
+        record(|recorder| trace.append(&mut recorder.events));
     }
 
     /// Returns the processes that exited since the last call.

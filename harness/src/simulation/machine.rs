@@ -20,6 +20,7 @@ use shakedown_machine::{Answers, simulate};
 use shakedown_results::trace::START_SECONDS;
 use shakedown_systems::system::Clock;
 
+use super::host::NOBODY;
 use super::real_resources::opens;
 use super::sockets::SOCKETS;
 use super::{host_context, shared, time};
@@ -156,6 +157,10 @@ fn read(clock: impl FnOnce(&Clock) -> Duration) -> Duration {
 }
 
 fn uptime() -> Duration {
+    // tokio reads the clock ten times in each step, while no host runs.
+    if host_context::current() == NOBODY {
+        return START_UPTIME + Duration::from_nanos(host_context::now());
+    }
     let now = START_UPTIME + read(Clock::monotonic);
     let of_machine = |machine: &mut Machine| {
         let now = now + RUNTIME_START;
@@ -187,6 +192,7 @@ fn pass(duration: Duration) {
     if is_within && tokio::runtime::Handle::try_current().is_ok() {
         // It advances the clock when it is first polled.
         _ = pin!(tokio::time::advance(duration)).poll(&mut Context::from_waker(Waker::noop()));
+        time::clear_cache();
     } else {
         sleep(duration);
     }

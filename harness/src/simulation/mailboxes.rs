@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use rustc_hash::FxHashMap;
 use shakedown_results::spans::{SpanContext, SpanId};
 use shakedown_systems::system::{Address, Datagrams, Sent, Socket};
 use tokio::sync::Notify;
@@ -21,6 +22,7 @@ const FIRST_FREE_PORT: u16 = 49_152;
 /// All ports of all hosts.
 pub struct Mailboxes {
     names: Arc<[Arc<str>]>,
+    hosts: FxHashMap<Arc<str>, Host>,
     state: Mutex<State>,
 }
 
@@ -28,26 +30,40 @@ pub struct Mailboxes {
 struct State {
     /// Sent in this step, in order.
     sent: Vec<Datagram>,
-    /// Keyed by arrival and by the order of sending.
-    in_flight: BTreeMap<(u64, u64), Datagram>,
-    number: u64,
-    ports: BTreeMap<(Instance, u16), Arc<Port>>,
+    in_flight: InFlight,
+    ports: FxHashMap<(Instance, u16), Arc<Port>>,
     /// The last port assigned on each host. Ports are not reused soon, so that late datagrams for a closed socket reach
     /// no other.
     assigned: BTreeMap<Instance, u16>,
     /// For each client and each of its traces, the latest message that the client has sent. The keys are the first
     /// spans of the traces.
-    traces: BTreeMap<Client, BTreeMap<SpanId, SpanContext>>,
+    traces: FxHashMap<Client, BTreeMap<SpanId, SpanContext>>,
 }
 
 /// The host and the port of a client.
 type Client = (Host, u16);
 
-impl State {
-    /// Schedules a datagram behind all others that arrive in the same step.
+/// The datagrams that are on their way.
+#[derive(Default)]
+struct InFlight {
+    /// For each step, those that arrive in it, in the order of sending.
+    by_arrival: BTreeMap<u64, Vec<Datagram>>,
+    /// Empty lists of earlier steps, kept for their memory.
+    spare: Vec<Vec<Datagram>>,
+}
+
+impl InFlight {
     fn schedule(&mut self, due: u64, datagram: Datagram) {
-        self.in_flight.insert((due, self.number), datagram);
-        self.number += 1;
+        self.by_arrival.entry(due).or_insert_with(|| self.spare.pop().unwrap_or_default()).push(datagram);
+    }
+
+    /// Passes on the datagrams that arrive in this step or earlier.
+    fn deliver_until(&mut self, step: u64, mut deliver: impl FnMut(Datagram)) {
+        while let Some(first) = self.by_arrival.first_entry().filter(|first| *first.key() <= step) {
+            let mut arriving = first.remove();
+            arriving.drain(..).for_each(&mut deliver);
+            self.spare.push(arriving);
+        }
     }
 }
 
@@ -84,7 +100,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Mailboxes {
     pub fn new(names: Arc<[Arc<str>]>) -> Mailboxes {
-        Mailboxes { names, state: Mutex::default() }
+        Mailboxes { hosts: names.iter().cloned().zip(0..).collect(), names, state: Mutex::default() }
     }
 
     /// Binds a port of a process, or any free port if `port` is 0.
@@ -122,32 +138,31 @@ impl Mailboxes {
 
     /// The step in which the last datagram that is on its way arrives.
     pub fn last_arrival(&self) -> Option<u64> {
-        lock(&self.state).in_flight.last_key_value().map(|((due, _), _)| *due)
+        lock(&self.state).in_flight.by_arrival.last_key_value().map(|(due, _)| *due)
     }
 
     /// Passes the datagrams sent since the last call to the fabric, and delivers those that arrive in the next step.
     pub fn carry(&self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
-        let mut state = lock(&self.state);
-        for mut datagram in std::mem::take(&mut state.sent) {
+        let State { sent, in_flight, ports, .. } = &mut *lock(&self.state);
+        for mut datagram in sent.drain(..) {
             let (due, extra) = fabric.take_datagram(rules, datagram.from.0.host, datagram.to.0, &datagram.bytes, step);
             datagram.message = fabric.describe(datagram.bytes.len(), datagram.cause);
             let Due::At(due) = due else { continue };
             for after in extra.copies_after {
-                state.schedule(due + after, datagram.clone());
+                in_flight.schedule(due + after, datagram.clone());
             }
             if let (Some(chance), false) = (extra.altered_by, datagram.bytes.is_empty()) {
                 let bit = chance % (8 * datagram.bytes.len() as u64);
                 datagram.bytes[(bit / 8) as usize] ^= 1 << (bit % 8);
             }
-            state.schedule(due + extra.late_by, datagram);
+            in_flight.schedule(due + extra.late_by, datagram);
         }
-        while let Some(first) = state.in_flight.first_entry().filter(|first| first.key().0 <= step + 1) {
-            let datagram = first.remove();
+        in_flight.deliver_until(step + 1, |datagram| {
             fabric.deliver(rules, datagram.message, step);
             let (host, number) = datagram.to;
             let mut port = |is_second| {
                 let process = Instance { host, is_second };
-                state.ports.get(&(process, number)).filter(|_| rules.are_linked(datagram.from.0, process))
+                ports.get(&(process, number)).filter(|_| rules.are_linked(datagram.from.0, process))
             };
             let (first, second) = (port(false), port(true));
             if let Some(second) = second {
@@ -156,7 +171,7 @@ impl Mailboxes {
             if let Some(first) = first {
                 first.receive(datagram);
             }
-        }
+        });
     }
 }
 
@@ -173,7 +188,7 @@ struct Bound {
     mailboxes: Arc<Mailboxes>,
     own: (Instance, u16),
     port: Arc<Port>,
-    exchanges: Mutex<BTreeMap<Client, Exchange>>,
+    exchanges: Mutex<FxHashMap<Client, Exchange>>,
     /// True after a datagram to an unknown host.
     has_warned: AtomicBool,
 }
@@ -223,7 +238,7 @@ impl Datagrams for Bound {
     }
 
     fn send(&self, to: &Address, bytes: &[u8]) {
-        if let Some(host) = self.mailboxes.names.iter().position(|name| *name == to.host) {
+        if let Some(&host) = self.mailboxes.hosts.get(&to.host) {
             let to = (host, to.port);
             let mut state = lock(&self.mailboxes.state);
             let cause = spans::current(self.answers(&state, to));

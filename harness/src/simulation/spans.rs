@@ -5,10 +5,9 @@
 //! precedence over both. Clients are attributed to their operation.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use shakedown_results::spans::{SpanContext, SpanId, SpanKind};
 use tokio::task;
 use tracing::Metadata;
@@ -50,7 +49,7 @@ struct State {
     entered: Vec<usize>,
     /// The message that each task handles. The hasher has no random keys: drawing some would change the keys of all
     /// later maps of the service.
-    handled: HashMap<task::Id, SpanContext, BuildHasherDefault<DefaultHasher>>,
+    handled: FxHashMap<task::Id, SpanContext>,
 }
 
 thread_local! {

@@ -32,7 +32,11 @@ impl Files for SimulatedDisk {
 
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.check_room(bytes.len())?;
-        self.state().files.entry(name.to_owned()).or_default().content.extend_from_slice(bytes);
+        let files = &mut self.state().files;
+        match files.get_mut(name) {
+            Some(file) => file.content.extend_from_slice(bytes),
+            None => _ = files.insert(name.to_owned(), File { content: bytes.to_vec(), ..File::default() }),
+        }
         Ok(())
     }
 

@@ -56,7 +56,9 @@ impl Wake for Signal {
 impl Tasks {
     /// Runs the tasks until none is ready.
     fn run(&self, waker: &Waker) {
-        while self.signal.is_ready.swap(false, Ordering::Relaxed) {
+        let is_ready = &self.signal.is_ready;
+        // Most hosts are idle, and a load is much cheaper than a swap.
+        while is_ready.load(Ordering::Relaxed) && is_ready.swap(false, Ordering::Relaxed) {
             _ = Pin::new(&mut *self.running.borrow_mut()).poll(&mut Context::from_waker(waker));
         }
     }
@@ -78,7 +80,7 @@ impl SharedHost {
             let wakers: Vec<Waker> = hosts.iter().map(|host| Waker::from(Arc::clone(&host.signal))).collect();
             poll_fn(move |context| {
                 runner.get_or_init(|| context.waker().clone());
-                hosts.iter().zip(&wakers).for_each(|(host, waker)| host.run(waker));
+                time::cached(|| hosts.iter().zip(&wakers).for_each(|(host, waker)| host.run(waker)));
                 Poll::Pending
             })
         });

@@ -59,7 +59,9 @@ impl Subscriber for Listener {
             current => current,
         };
         record(|recorder| {
-            let mut fields = Fields { event: None, fields: Vec::with_capacity(4) };
+            // One of the fields is usually the name of the event, which is stored apart.
+            let count = event.metadata().fields().len().saturating_sub(1) + usize::from(operation.is_some());
+            let mut fields = Fields { event: None, fields: Vec::with_capacity(count) };
             event.record(&mut fields);
             if let Some(operation) = operation {
                 fields.fields.push(("operation", FieldValue::Number(operation)));
