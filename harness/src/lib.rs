@@ -58,6 +58,7 @@ pub mod turning;
 pub mod untyped;
 
 pub use shakedown_checkers::{self as checkers, Claim, Level, Rule};
+pub use shakedown_machine::Unsimulated;
 pub use shakedown_results::{self as results, RunRecord};
 /// The name of [`system`] in version 0.1.
 #[doc(hidden)]

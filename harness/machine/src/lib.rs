@@ -21,11 +21,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+mod allocator;
 mod files;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod linux;
 mod sockets;
 
+pub use allocator::Unsimulated;
 pub use files::{Access, Change, File, Files, Metadata};
 pub use sockets::{Network, Socket};
 

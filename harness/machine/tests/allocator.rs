@@ -7,7 +7,7 @@ use std::hint::black_box;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use shakedown_machine::{Answers, simulate};
+use shakedown_machine::{Answers, Unsimulated, simulate};
 
 struct ReadsTheClock;
 
@@ -30,10 +30,14 @@ static ALLOCATOR: ReadsTheClock = ReadsTheClock;
 
 thread_local! {
     static UPTIME: Cell<Duration> = const { Cell::new(Duration::from_secs(9)) };
+    static READINGS: Cell<u32> = const { Cell::new(0) };
 }
 
 static ANSWERS: Answers = Answers {
-    uptime: || UPTIME.get(),
+    uptime: || {
+        READINGS.set(READINGS.get() + 1);
+        UPTIME.get()
+    },
     date: || UPTIME.get(),
     sleep: |duration| UPTIME.set(UPTIME.get() + duration),
     pass: |duration| UPTIME.set(UPTIME.get() + duration),
@@ -55,4 +59,16 @@ fn threads_allocate() {
     let threads: Vec<_> = (0..4).map(|number| thread::spawn(move || allocate(number))).collect();
     let lengths = threads.into_iter().map(|thread| thread.join().expect("it allocates").len());
     assert_eq!(lengths.sum::<usize>(), 36);
+}
+
+#[test]
+fn an_unsimulated_allocator_asks_the_operating_system() {
+    fn readings(allocator: &impl GlobalAlloc) -> u32 {
+        let (before, layout) = (READINGS.get(), Layout::new::<u64>());
+        // SAFETY: the layout is not empty, and the block is freed with it.
+        unsafe { allocator.dealloc(allocator.alloc(layout), layout) };
+        READINGS.get() - before
+    }
+    let _simulating = simulate(&ANSWERS);
+    assert_eq!([readings(&Unsimulated(ReadsTheClock)), readings(&ReadsTheClock)], [0, 1]);
 }
