@@ -189,7 +189,7 @@ impl Assembly {
 
     /// Adds the events of a batch and clears it. `place` converts their offsets to places.
     pub fn add(&mut self, batch: &mut Batch, place: impl Fn(usize) -> Place) -> Result<(), EventError> {
-        let Batch { events, names, lists, other_lines, time, renaming } = batch;
+        let Batch { events, names, lists, other_lines, time, renaming, .. } = batch;
         self.written_time = self.written_time.take().or_else(|| time.take());
         self.may_spell_numbers |= lists.may_spell_numbers;
         self.other_lines.0 += other_lines.count;
@@ -288,6 +288,7 @@ impl Assembly {
         self.keys.as_ref().and_then(IndependentKeys::misfit)
     }
 
+    #[inline(always)]
     fn add_event(
         &mut self,
         event: BatchedEvent,
@@ -371,6 +372,7 @@ impl Assembly {
         }
     }
 
+    #[inline(always)]
     fn admit_client(
         &mut self,
         mut event: ClientEvent,
@@ -386,7 +388,7 @@ impl Assembly {
         if alone && !names_process {
             event.process = self.history.next_position();
         }
-        if let Some(keys) = &mut self.keys {
+        if let Some(keys) = self.keys.as_mut().filter(|keys| keys.needs_events()) {
             let history = &self.history;
             let (value, function) = (history.so_far().item(event.value), history.name_of(event.function));
             keys.record(&event, value, function, history.open_operation(event.process), &place)?;

@@ -90,6 +90,7 @@ impl HistoryBuilder {
     }
 
     /// Interns a value.
+    #[inline(always)]
     pub(super) fn intern(&mut self, value: Value) -> ValueId {
         self.history.values.intern(value)
     }
@@ -190,6 +191,7 @@ impl HistoryBuilder {
     }
 
     /// Adds a client event.
+    #[inline(always)]
     pub(super) fn push_client(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
         let position = self.claim_position()?;
         match event.event_type {
@@ -239,6 +241,7 @@ impl HistoryBuilder {
         }
     }
 
+    #[inline(always)]
     fn invoke(&mut self, event: ClientEvent) -> Result<(), BrokenRule> {
         let process = event.process;
         if let Some(id) = self.open.of(process) {
@@ -271,6 +274,7 @@ impl HistoryBuilder {
     }
 
     /// True if both keys are equal, or one is a number and the other the same number as text.
+    #[inline]
     fn is_same_key(&self, one: ValueId, other: ValueId) -> bool {
         let spells = |text: ValueId, number: ValueId| match (self.history.item(text), self.history.item(number)) {
             (Item::Text(text), Item::Int(number)) => number_in(text) == Some(number),
@@ -279,6 +283,7 @@ impl HistoryBuilder {
         one == other || spells(one, other) || spells(other, one)
     }
 
+    #[inline(always)]
     fn complete(&mut self, event: ClientEvent) -> Result<(), BrokenRule> {
         let process = event.process;
         let Some(id) = self.open.of(process) else {

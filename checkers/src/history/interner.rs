@@ -70,15 +70,11 @@ impl Interner {
     ///
     /// # Panics
     /// At more than 2^32 - 2 distinct values.
-    #[inline]
+    #[inline(always)]
     pub fn intern(&mut self, value: Value) -> ValueId {
         match value {
             Value::Nil if !self.values.is_empty() => ValueId::NIL,
             Value::Int(number) if self.is_dense(number) => self.intern_dense(number as usize),
-            Value::List(_) | Value::Map(_) => {
-                let bytes = bytes_of(&value);
-                self.intern_packed(&bytes, hash_of_packed(&bytes))
-            }
             other => self.intern_other(other),
         }
     }
@@ -87,6 +83,7 @@ impl Interner {
     ///
     /// # Panics
     /// At more than 2^32 - 2 distinct values.
+    #[inline]
     pub fn intern_item(&mut self, item: Item<'_>) -> ValueId {
         match item {
             Item::Nil => ValueId::NIL,
@@ -157,7 +154,7 @@ impl Interner {
     }
 
     /// The memory used, in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.heap
             + self.packed.len()
             + self.values.len() * size_of::<Stored>()
@@ -167,21 +164,28 @@ impl Interner {
     }
 
     /// True if a number belongs in the dense table. Limits the table to a few empty slots per value.
+    #[inline]
     fn is_dense(&self, number: i64) -> bool {
         (0..(4 * self.values.len() + 4096) as i64).contains(&number)
     }
 
-    #[inline]
+    #[inline(always)]
     fn intern_dense(&mut self, number: usize) -> ValueId {
+        match self.dense.get(number) {
+            Some(&id) if id != ABSENT => ValueId(id),
+            _ => self.add_dense(number),
+        }
+    }
+
+    fn add_dense(&mut self, number: usize) -> ValueId {
         if number >= self.dense.len() {
             self.dense.resize((number + 1).next_power_of_two(), ABSENT);
         }
-        if self.dense[number] == ABSENT {
-            let value = Value::Int(number as i64);
-            let known = if self.sparse_numbers == 0 { None } else { self.find_other(&value) };
-            self.dense[number] = known.unwrap_or_else(|| self.add(value)).0;
-        }
-        ValueId(self.dense[number])
+        let value = Value::Int(number as i64);
+        let known = if self.sparse_numbers == 0 { None } else { self.find_other(&value) };
+        let id = known.unwrap_or_else(|| self.add(value));
+        self.dense[number] = id.0;
+        id
     }
 
     fn find_other(&self, value: &Value) -> Option<ValueId> {
@@ -218,6 +222,10 @@ impl Interner {
     }
 
     fn intern_other(&mut self, value: Value) -> ValueId {
+        if let Value::List(_) | Value::Map(_) = value {
+            let bytes = bytes_of(&value);
+            return self.intern_packed(&bytes, hash_of_packed(&bytes));
+        }
         // A number may be in the dense table although it would not be added there now.
         if let Value::Int(_) = value
             && let Some(id) = self.find(&value)

@@ -148,7 +148,7 @@ impl<'a> Items<'a> {
 impl<'a> Iterator for Items<'a> {
     type Item = Item<'a>;
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<Item<'a>> {
         self.left = self.left.checked_sub(1)?;
         Some(next_item(&mut self.bytes))
@@ -187,7 +187,7 @@ const WORDS: [&str; 3] = ["r", "w", "append"];
 
 /// Decodes the item at the start of `bytes` and advances past it. The bytes must come from [`pack`] or related
 /// functions.
-#[inline]
+#[inline(always)]
 fn next_item<'a>(bytes: &mut &'a [u8]) -> Item<'a> {
     let tag = take::<1>(bytes)[0];
     match tag {
@@ -229,10 +229,12 @@ fn take<const N: usize>(bytes: &mut &[u8]) -> [u8; N] {
     *head
 }
 
+#[inline]
 fn take_u32(bytes: &mut &[u8]) -> u32 {
     u32::from_le_bytes(take(bytes))
 }
 
+#[inline]
 fn take_slice<'a>(bytes: &mut &'a [u8], length: u32) -> &'a [u8] {
     let (head, rest) = bytes.split_at(length as usize);
     *bytes = rest;
@@ -275,7 +277,7 @@ pub(super) fn pack(value: &Value, out: &mut Vec<u8>) {
 }
 
 /// Appends a packed item.
-#[inline]
+#[inline(always)]
 pub(super) fn pack_item(item: Item<'_>, out: &mut Vec<u8>) {
     match item {
         Item::Nil => out.push(NIL),
@@ -285,13 +287,13 @@ pub(super) fn pack_item(item: Item<'_>, out: &mut Vec<u8>) {
     }
 }
 
-#[inline]
+#[inline(always)]
 pub(super) fn pack_int(number: i64, out: &mut Vec<u8>) {
     if (0..i64::from(SMALL)).contains(&number) {
         out.push(number as u8);
     } else if let Ok(number) = i16::try_from(number) {
-        out.push(INT_2);
-        out.extend_from_slice(&number.to_le_bytes());
+        let [low, high] = number.to_le_bytes();
+        out.extend_from_slice(&[INT_2, low, high]);
     } else if let Ok(number) = i32::try_from(number) {
         out.push(INT_4);
         out.extend_from_slice(&number.to_le_bytes());
@@ -301,7 +303,7 @@ pub(super) fn pack_int(number: i64, out: &mut Vec<u8>) {
     }
 }
 
-#[inline]
+#[inline(always)]
 pub(super) fn pack_text(text: &str, out: &mut Vec<u8>) {
     // A match compares short words without a call.
     let word = match text {
@@ -333,6 +335,7 @@ fn length(bytes: usize) -> [u8; 4] {
 pub(super) struct OpenList(usize);
 
 impl OpenList {
+    #[inline]
     pub fn begin(out: &mut Vec<u8>) -> OpenList {
         let begin = out.len();
         out.extend_from_slice(&[LIST, 0, 0]);
@@ -340,20 +343,24 @@ impl OpenList {
     }
 
     /// Completes the list, given the number of its items.
+    #[inline(always)]
     pub fn end(self, items: usize, out: &mut Vec<u8>) {
         let OpenList(begin) = self;
         let bytes = out.len() - begin - 3;
         match (u8::try_from(items), u8::try_from(bytes)) {
             (Ok(items), Ok(bytes)) => (out[begin + 1], out[begin + 2]) = (items, bytes),
-            _ => {
-                // The space reserved is enough for most lists. Longer ones have to be moved.
-                out.extend_from_slice(&[0; 6]);
-                out.copy_within(begin + 3..begin + 3 + bytes, begin + 9);
-                out[begin] = LONG_LIST;
-                out[begin + 1..begin + 5].copy_from_slice(&length(items));
-                out[begin + 5..begin + 9].copy_from_slice(&length(bytes));
-            }
+            _ => OpenList::end_long(begin, items, bytes, out),
         }
+    }
+
+    /// The space reserved is enough for most lists. Longer ones have to be moved.
+    #[cold]
+    fn end_long(begin: usize, items: usize, bytes: usize, out: &mut Vec<u8>) {
+        out.extend_from_slice(&[0; 6]);
+        out.copy_within(begin + 3..begin + 3 + bytes, begin + 9);
+        out[begin] = LONG_LIST;
+        out[begin + 1..begin + 5].copy_from_slice(&length(items));
+        out[begin + 5..begin + 9].copy_from_slice(&length(bytes));
     }
 }
 

@@ -133,6 +133,11 @@ fn split<'a>(value: Item<'a>, function: &str) -> Option<(Item<'a>, Rest<'a>)> {
 }
 
 impl IndependentKeys {
+    /// False once no further event can change the meaning of pairs, or contradict it.
+    pub fn needs_events(&self) -> bool {
+        self.pairs != Pairs::Other
+    }
+
     /// Records an event before it is added to the history. `open` is the open operation of its process.
     ///
     /// # Errors
@@ -145,12 +150,9 @@ impl IndependentKeys {
         open: Option<Operation<'_>>,
         place: impl Fn() -> Place,
     ) -> Result<(), (Place, String)> {
-        if self.pairs == Pairs::Other {
-            return Ok(());
-        }
         self.has_other_operations |= !OF_REGISTERS.contains(&function);
         self.pairs = match (self.pairs, Pairs::of(event, value, function, open)) {
-            (_, Pairs::Other) => Pairs::Other,
+            (Pairs::Other, _) | (_, Pairs::Other) => Pairs::Other,
             (known, Pairs::Unknown) => known,
             (Pairs::Values, Pairs::Tuples) | (Pairs::Tuples, Pairs::Values) => {
                 let problem = "found reads both with and without a key: \

@@ -3,8 +3,11 @@
 //! Many threads parse pieces of a text, but only one at a time adds events to the history. Events are therefore
 //! compact: names are indices into a table shared by the piece, and a place is an offset into the piece.
 
+use std::ops::Range;
+
 use rustc_hash::FxHashMap;
 
+use super::usual::Gaps;
 use crate::history::error::Problem;
 use crate::history::interner::hash_of_packed;
 use crate::history::packed::{Item, pack};
@@ -23,6 +26,8 @@ pub(crate) struct Batch {
     pub time: Option<Box<str>>,
     /// New names for fields and functions.
     pub renaming: Renaming,
+    pub json_gaps: Gaps,
+    pub edn_gaps: Gaps,
 }
 
 /// Lines without an event.
@@ -95,9 +100,14 @@ impl Lists {
 
     /// Creates the value for the list or map packed from `begin` to the end.
     pub fn packed_since(&self, begin: usize) -> BatchedValue {
-        let hash = hash_of_packed(&self.bytes[begin..]);
+        self.packed(begin..self.bytes.len())
+    }
+
+    /// Creates the value for the list or map with these bytes.
+    pub fn packed(&self, Range { start: begin, end }: Range<usize>) -> BatchedValue {
+        let hash = hash_of_packed(&self.bytes[begin..end]);
         let place = |at: usize| u32::try_from(at).expect("a piece of text packs into less than 4 GiB");
-        BatchedValue::Packed { begin: place(begin), end: place(self.bytes.len()), hash }
+        BatchedValue::Packed { begin: place(begin), end: place(end), hash }
     }
 
     /// The bytes of a packed value.
@@ -137,10 +147,11 @@ impl ParsedProcess {
     }
 
     /// A process with this number.
+    #[inline(always)]
     pub fn numbered(number: u64, names: &mut Names) -> ParsedProcess {
         match u32::try_from(number) {
             Ok(number) => ParsedProcess::Client(number),
-            Err(_) => ParsedProcess::Named(names.id_of(&number.to_string())),
+            Err(_) => ParsedProcess::Named(names.id_of_number(number)),
         }
     }
 }
@@ -150,7 +161,7 @@ impl ParsedProcess {
 pub(crate) struct Name(pub u32);
 
 /// The distinct names of functions and processes in a batch, usually only a few.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Names {
     names: Vec<Box<str>>,
     /// The index of each name after the first [`FEW`].
@@ -161,9 +172,20 @@ pub(crate) struct Names {
 const FEW: usize = 8;
 
 impl Names {
+    #[inline]
     pub fn id_of(&mut self, name: &str) -> Name {
         let few = self.names.iter().take(FEW).position(|known| **known == *name);
-        if let Some(known) = few.map(|at| at as u32).or_else(|| self.many.get(name).copied()) {
+        few.map_or_else(|| self.id_of_rare(name), |at| Name(at as u32))
+    }
+
+    #[cold]
+    fn id_of_number(&mut self, number: u64) -> Name {
+        self.id_of(&number.to_string())
+    }
+
+    #[cold]
+    fn id_of_rare(&mut self, name: &str) -> Name {
+        if let Some(&known) = self.many.get(name) {
             return Name(known);
         }
         let id = u32::try_from(self.names.len()).expect("a piece of text is shorter than 4 GiB");

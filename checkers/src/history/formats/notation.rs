@@ -61,13 +61,26 @@ pub(crate) fn each_line(
     more: bool,
     mut read: impl FnMut(&str, usize) -> Result<(), Problem>,
 ) -> Progress<()> {
+    each_line_with_fast_path(text, more, &mut (), |_, at, ()| at, |line, at, ()| read(line, at))
+}
+
+/// Like [`each_line`], but first lets `fast` parse as many complete lines as it can. It gets the text and an offset, and
+/// returns the offset of the first line that it left.
+pub(crate) fn each_line_with_fast_path<T>(
+    text: &str,
+    more: bool,
+    parsed: &mut T,
+    fast: impl Fn(&str, usize, &mut T) -> usize,
+    mut read: impl FnMut(&str, usize, &mut T) -> Result<(), Problem>,
+) -> Progress<()> {
     let whole = if more { memrchr(b'\n', text.as_bytes()).map_or(0, |newline| newline + 1) } else { text.len() };
     let mut at = 0;
     while at < whole {
+        at = fast(text, at, parsed);
         let end = memchr(b'\n', &text.as_bytes()[at..whole]).map_or(whole, |length| at + length);
         let line = text[at..end].trim_ascii_end();
         if !line.is_empty()
-            && let Err(problem) = read(line, at)
+            && let Err(problem) = read(line, at, parsed)
         {
             let stopped = Some(Stop { problem: problem.shifted(at), seen: 0 });
             return Progress { consumed: at, state: (), stopped };

@@ -1,4 +1,18 @@
-//! The common shape of an event, for the fast parsers of JSON and EDN.
+//! The fast parser for the usual shape of an event: only the standard fields, integers, simple text and short lists. JSON
+//! and EDN each provide a [`Grammar`].
+//!
+//! It rejects everything else without an error. The full parser of the notation then decides if the event is valid.
+//! Property tests check that both parsers agree.
+
+mod gaps;
+mod integer;
+
+use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, Names, ParsedProcess, function_of};
+use crate::history::packed::Item;
+use crate::history::{EventType, Value};
+
+pub use gaps::Gaps;
+pub use integer::integer;
 
 /// The fields of such an event, each at most once.
 #[derive(Clone, Copy)]
@@ -12,5 +26,220 @@ pub enum Field {
     Value,
 }
 
+const FIELDS: usize = 7;
+
+impl Field {
+    pub fn named(name: &str) -> Option<Field> {
+        Some(match name {
+            "index" => Field::Index,
+            "time" => Field::Time,
+            "process" => Field::Process,
+            "type" => Field::Type,
+            "f" => Field::F,
+            "key" => Field::Key,
+            "value" => Field::Value,
+            _ => return None,
+        })
+    }
+}
+
 /// The maximum nesting of lists in its value.
-pub const LISTS: usize = 4;
+const LISTS: usize = 4;
+
+/// The part of an event after an opening brace or a value.
+#[derive(Clone, Copy)]
+pub enum Next {
+    Field(Field),
+    End,
+}
+
+/// A position in a text.
+#[derive(Clone, Copy)]
+pub struct Cursor<'a> {
+    text: &'a str,
+    pub rest: &'a [u8],
+}
+
+impl<'a> Cursor<'a> {
+    #[inline(always)]
+    pub fn new(text: &'a str, at: usize) -> Cursor<'a> {
+        Cursor { text, rest: &text.as_bytes()[at..] }
+    }
+
+    /// The offset in the text.
+    #[inline(always)]
+    pub fn at(&self) -> usize {
+        self.text.len() - self.rest.len()
+    }
+
+    #[inline(always)]
+    pub fn advance(&mut self, length: usize) {
+        self.rest = &self.rest[length..];
+    }
+
+    /// Skips a word if it comes next. Inlined, so that a constant word is compared without a call.
+    #[inline(always)]
+    pub fn skip(&mut self, word: &str) -> bool {
+        self.rest.strip_prefix(word.as_bytes()).map(|rest| self.rest = rest).is_some()
+    }
+
+    #[inline(always)]
+    pub fn skip_all(&mut self, is_blank: impl Fn(u8) -> bool) {
+        while let [byte, rest @ ..] = self.rest
+            && is_blank(*byte)
+        {
+            self.rest = rest;
+        }
+    }
+
+    /// Returns the next bytes, which must end with a whole character.
+    #[inline(always)]
+    pub fn take(&mut self, length: usize) -> &'a str {
+        let begin = self.at();
+        self.advance(length);
+        &self.text[begin..begin + length]
+    }
+}
+
+/// The parts of an event in one notation. Each function parses one at the cursor, or returns `None`.
+pub trait Grammar {
+    /// The gaps that this notation has learnt.
+    fn gaps(batch: &mut Batch) -> &mut Gaps;
+
+    /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next>;
+
+    /// Parses an integer that is not negative.
+    fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64>;
+
+    /// Parses a string or keyword.
+    fn name<'a>(cursor: &mut Cursor<'a>) -> Option<&'a str>;
+
+    fn event_type(cursor: &mut Cursor<'_>) -> Option<EventType>;
+
+    fn process(cursor: &mut Cursor<'_>, names: &mut Names) -> Option<ParsedProcess>;
+
+    /// Parses a value that is not a list.
+    fn scalar<'a>(cursor: &mut Cursor<'a>, lists: &mut Lists) -> Option<Item<'a>>;
+
+    /// Packs a list, which may contain lists up to `depth` levels. Returns the cursor after it: a cursor that is passed by
+    /// value stays in registers.
+    fn list<'a>(cursor: Cursor<'a>, depth: usize, lists: &mut Lists) -> Option<Cursor<'a>>;
+}
+
+/// Parses the event at the cursor. Returns it with the cursor after it, or `None` if it does not have the usual shape.
+#[inline(always)]
+pub fn event<'a, G: Grammar>(cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
+    if batch.renaming.concerns_events() {
+        return None;
+    }
+    let known = batch.lists.bytes.len();
+    let event = fields::<G>(cursor, batch);
+    if event.is_none() {
+        batch.lists.bytes.truncate(known);
+    }
+    event
+}
+
+#[inline(always)]
+fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
+    let at = cursor.at() as u32;
+    let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
+    let (mut function, mut key, mut value) = (None, None, Parsed::Scalar(Item::Nil));
+    let (mut known, mut position) = (0_u8, 0);
+    while let Next::Field(field) = gap::<G>(&mut cursor, position, G::gaps(batch))? {
+        match field {
+            Field::Index => index = Some(G::unsigned(&mut cursor)?),
+            Field::Time => time = Some(G::unsigned(&mut cursor)?),
+            Field::Process => process = G::process(&mut cursor, &mut batch.names)?,
+            Field::Type => event_type = Some(G::event_type(&mut cursor)?),
+            Field::F => function = Some(batch.names.id_of(G::name(&mut cursor)?)),
+            Field::Key => key = Some(Parsed::at::<G>(&mut cursor, &mut batch.lists)?),
+            Field::Value => value = Parsed::at::<G>(&mut cursor, &mut batch.lists)?,
+        }
+        (known, position) = (known | 1 << field as u8, position + 1);
+    }
+    // Rejects an event with a repeated field.
+    if known.count_ones() as usize != position {
+        return None;
+    }
+    let Batch { names, lists, .. } = batch;
+    let function = function.or_else(|| function_of(value.item(lists)).map(|name| names.id_of(name)))?;
+    let event = BatchedEvent {
+        at,
+        event_type: event_type?,
+        process,
+        function,
+        index,
+        time,
+        in_seconds: false,
+        key: key.map(|key| owned(key.item(lists))),
+        value: match value {
+            Parsed::Scalar(item) => BatchedValue::Plain(owned(item)),
+            Parsed::List(begin, end) => lists.packed(begin..end),
+        },
+        error: None,
+        is_final: false,
+    };
+    Some((event, cursor))
+}
+
+#[inline(always)]
+fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, gaps: &mut Gaps) -> Option<Next> {
+    // With more spaces than last time, the known gap is only the beginning of this one.
+    if let Some((length, next)) = gaps.find(position, cursor.rest)
+        && (cursor.rest.get(length) != Some(&b' ') || matches!(next, Next::End))
+    {
+        cursor.advance(length);
+        return Some(next);
+    }
+    let next;
+    (*cursor, next) = learn_gap::<G>(*cursor, position, gaps)?;
+    Some(next)
+}
+
+#[cold]
+fn learn_gap<'a, G: Grammar>(begin: Cursor<'a>, position: usize, gaps: &mut Gaps) -> Option<(Cursor<'a>, Next)> {
+    let mut end = begin;
+    let next = G::gap(&mut end, position == 0)?;
+    gaps.learn(position, &begin.rest[..end.at() - begin.at()], next);
+    Some((end, next))
+}
+
+/// A key or a value. Unlike a [`Value`], it owns no memory, so that an event needs no clean-up when it is rejected.
+#[derive(Clone, Copy)]
+enum Parsed<'a> {
+    Scalar(Item<'a>),
+    /// The range of its bytes in [`Lists`].
+    List(usize, usize),
+}
+
+impl<'a> Parsed<'a> {
+    #[inline(always)]
+    fn at<G: Grammar>(cursor: &mut Cursor<'a>, lists: &mut Lists) -> Option<Parsed<'a>> {
+        if cursor.rest.first() != Some(&b'[') {
+            return G::scalar(cursor, lists).map(Parsed::Scalar);
+        }
+        let begin = lists.bytes.len();
+        *cursor = G::list(*cursor, LISTS - 1, lists)?;
+        Some(Parsed::List(begin, lists.bytes.len()))
+    }
+
+    #[inline(always)]
+    fn item(self, lists: &'a Lists) -> Item<'a> {
+        match self {
+            Parsed::Scalar(item) => item,
+            Parsed::List(begin, end) => Item::of_packed(&lists.bytes[begin..end]),
+        }
+    }
+}
+
+/// [`Item::to_value`], without a call for the most frequent values.
+#[inline(always)]
+fn owned(item: Item<'_>) -> Value {
+    match item {
+        Item::Nil => Value::Nil,
+        Item::Int(number) => Value::Int(number),
+        other => other.to_value(),
+    }
+}

@@ -1,190 +1,128 @@
-//! A fast parser for the common shape of EDN events: only the standard fields, integers, keywords, short lists.
-//!
-//! It rejects everything else without an error and leaves it to the tokenizer, which alone decides if an event is valid.
-//! A property test checks that both parsers agree.
+//! The EDN grammar of the [fast parser](usual): integers, keywords, short vectors. The tokenizer reads all other events.
 
-use super::super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
-use super::super::usual::{Field, LISTS};
+use super::super::batch::{Batch, Lists, Names, ParsedProcess};
+use super::super::usual::{self, Cursor, Field, Gaps, Grammar, Next};
 use super::token::digits;
+use crate::history::EventType;
 use crate::history::packed::{Item, OpenList, pack_item};
-use crate::history::{EventType, Value};
 
-/// Parses the event at this offset and returns the offset of its end. Returns `None` if the event does not have the
-/// common shape.
-pub(super) fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-    let known = batch.lists.bytes.len();
-    let event = plain_event(text, at, batch);
-    if event.is_none() {
-        batch.lists.bytes.truncate(known);
+/// Adds consecutive events to a batch, from the one at this offset, as long as they have the usual shape. Returns the
+/// offset of the end of the last one, or `None` if the first has another shape.
+pub(super) fn events(text: &str, at: usize, batch: &mut Batch) -> Option<usize> {
+    let (mut cursor, mut last) = (Cursor::new(text, at), None);
+    while let Some((event, end)) = usual::event::<Edn>(cursor, batch) {
+        batch.events.push(event);
+        (cursor, last) = (end, Some(end.at()));
+        cursor.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' ' | b','));
     }
-    event
+    last
+}
+
+struct Edn;
+
+#[inline(always)]
+fn skip_blanks(cursor: &mut Cursor<'_>) {
+    cursor.skip_all(|byte| matches!(byte, b' ' | b','));
 }
 
 #[inline(always)]
-fn plain_event(text: &str, begin: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-    if batch.renaming.concerns_events() {
-        return None;
-    }
-    let Batch { names, lists, .. } = batch;
-    let mut plain = Plain { text, at: begin };
-    if !plain.skip("{") {
-        return None;
-    }
-    let mut known: u8 = 0;
-    let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
-    let (mut function, mut key, mut value) = (None, None, BatchedValue::Plain(Value::Nil));
-    while plain.peek()? != b'}' {
-        let field = plain.field()?;
-        match field {
-            Field::Index => index = Some(plain.number()? as u64),
-            Field::Time => time = Some(plain.number()? as u64),
-            Field::Process => process = ParsedProcess::numbered(plain.number()? as u64, names),
-            Field::Type => event_type = Some(EventType::from_name(plain.keyword()?)?),
-            Field::F => function = Some(names.id_of(plain.keyword()?)),
-            Field::Key => key = Some(Value::Int(plain.number()?)),
-            Field::Value => value = plain.value(lists)?,
-        }
-        if known & (1 << field as u8) != 0 {
-            return None;
-        }
-        known |= 1 << field as u8;
-    }
-    let event = BatchedEvent {
-        at: begin as u32,
-        event_type: event_type?,
-        process,
-        function: function?,
-        index,
-        time,
-        in_seconds: false,
-        key,
-        value,
-        error: None,
-        is_final: false,
-    };
-    Some((event, plain.at + 1))
+fn ends_token(cursor: &Cursor<'_>) -> bool {
+    matches!(cursor.rest.first(), Some(b' ' | b',' | b']' | b'}'))
 }
 
-struct Plain<'a> {
-    text: &'a str,
-    at: usize,
-}
-
-impl<'a> Plain<'a> {
-    /// The next byte that is neither a space nor a comma.
-    #[inline]
-    fn peek(&mut self) -> Option<u8> {
-        loop {
-            match *self.text.as_bytes().get(self.at)? {
-                b' ' | b',' => self.at += 1,
-                byte => return Some(byte),
-            }
-        }
-    }
-
-    /// Skips a word if it comes next. Inlined, so that a constant word is compared without a call.
+impl Grammar for Edn {
     #[inline(always)]
-    fn skip(&mut self, word: &str) -> bool {
-        let found = self.text.as_bytes()[self.at..].starts_with(word.as_bytes());
-        if found {
-            self.at += word.len();
+    fn gaps(batch: &mut Batch) -> &mut Gaps {
+        &mut batch.edn_gaps
+    }
+
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
+        (!is_first || cursor.skip("{")).then_some(())?;
+        skip_blanks(cursor);
+        if cursor.skip("}") {
+            return Some(Next::End);
         }
-        found
+        let field = Field::named(Edn::name(cursor)?)?;
+        // A blank must end the gap, or it would also match the beginning of a longer name.
+        cursor.skip(" ").then_some(())?;
+        skip_blanks(cursor);
+        Some(Next::Field(field))
     }
 
-    /// Parses the name of a field and the space after it.
-    #[inline]
-    fn field(&mut self) -> Option<Field> {
-        let (found, field) = match self.text.as_bytes().get(self.at + 1..self.at + 3)? {
-            b"in" => (self.skip(":index "), Field::Index),
-            b"ti" => (self.skip(":time "), Field::Time),
-            b"pr" => (self.skip(":process "), Field::Process),
-            b"ty" => (self.skip(":type "), Field::Type),
-            b"f " => (self.skip(":f "), Field::F),
-            b"ke" => (self.skip(":key "), Field::Key),
-            b"va" => (self.skip(":value "), Field::Value),
-            _ => return None,
-        };
-        found.then_some(field)
-    }
-
-    /// Parses a non-negative integer.
-    #[inline]
-    fn number(&mut self) -> Option<i64> {
-        self.peek()?;
-        let (number, length) = digits(&self.text.as_bytes()[self.at..])?;
-        self.at += length;
-        Some(number)
+    #[inline(always)]
+    fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64> {
+        let (number, length) = digits(cursor.rest)?;
+        cursor.advance(length);
+        Some(number as u64)
     }
 
     /// Parses a keyword of letters, digits and hyphens.
-    #[inline]
-    fn keyword(&mut self) -> Option<&'a str> {
-        if self.peek()? != b':' {
-            return None;
+    #[inline(always)]
+    fn name<'a>(cursor: &mut Cursor<'a>) -> Option<&'a str> {
+        cursor.skip(":").then_some(())?;
+        let length = cursor.rest.iter().position(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-')?;
+        let name = cursor.take(length);
+        (length > 0 && ends_token(cursor)).then_some(name)
+    }
+
+    #[inline(always)]
+    fn event_type(cursor: &mut Cursor<'_>) -> Option<EventType> {
+        EventType::from_name(Edn::name(cursor)?)
+    }
+
+    #[inline(always)]
+    fn process(cursor: &mut Cursor<'_>, names: &mut Names) -> Option<ParsedProcess> {
+        Some(ParsedProcess::numbered(Edn::unsigned(cursor)?, names))
+    }
+
+    #[inline(always)]
+    fn scalar<'a>(cursor: &mut Cursor<'a>, _: &mut Lists) -> Option<Item<'a>> {
+        match cursor.rest.first()? {
+            b'n' => (cursor.skip("nil") && ends_token(cursor)).then_some(Item::Nil),
+            _ => Some(Item::Int(Edn::unsigned(cursor)? as i64)),
         }
-        let begin = self.at + 1;
-        let rest = &self.text.as_bytes()[begin..];
-        let length = rest.iter().position(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-')?;
-        self.at = begin + length;
-        (length > 0 && ends_token(rest[length])).then(|| &self.text[begin..begin + length])
     }
 
-    #[inline]
-    fn nil(&mut self) -> Option<()> {
-        (self.skip("nil") && ends_token(*self.text.as_bytes().get(self.at)?)).then_some(())
-    }
-
-    fn value(&mut self, lists: &mut Lists) -> Option<BatchedValue> {
-        Some(match self.peek()? {
-            b'[' => {
-                let begin = lists.bytes.len();
-                self.pack_list(LISTS - 1, &mut lists.bytes)?;
-                lists.packed_since(begin)
-            }
-            b'n' => BatchedValue::Plain(self.nil().map(|()| Value::Nil)?),
-            _ => BatchedValue::Plain(Value::Int(self.number()?)),
-        })
-    }
-
-    /// Packs the list that comes next. It may contain lists up to `deep` levels.
-    fn pack_list(&mut self, deep: usize, out: &mut Vec<u8>) -> Option<()> {
-        self.at += 1;
-        let list = OpenList::begin(out);
+    fn list<'a>(mut cursor: Cursor<'a>, depth: usize, lists: &mut Lists) -> Option<Cursor<'a>> {
+        cursor.advance(1);
+        let list = OpenList::begin(&mut lists.bytes);
         let mut items = 0;
         loop {
-            match self.peek()? {
+            skip_blanks(&mut cursor);
+            match cursor.rest.first()? {
                 b']' => break,
-                b'[' if deep > 0 => self.pack_list(deep - 1, out)?,
-                b':' => pack_item(Item::Text(self.keyword()?), out),
-                b'n' => pack_item(self.nil().map(|()| Item::Nil)?, out),
-                _ => pack_item(Item::Int(self.number()?), out),
+                b'[' if depth > 0 => cursor = Edn::list(cursor, depth - 1, lists)?,
+                b':' => pack_item(Item::Text(Edn::name(&mut cursor)?), &mut lists.bytes),
+                _ => pack_item(Edn::scalar(&mut cursor, lists)?, &mut lists.bytes),
             }
             items += 1;
         }
-        self.at += 1;
-        list.end(items, out);
-        Some(())
+        cursor.advance(1);
+        list.end(items, &mut lists.bytes);
+        Some(cursor)
     }
-}
-
-fn ends_token(byte: u8) -> bool {
-    matches!(byte, b' ' | b',' | b']' | b'}')
 }
 
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::sample::select;
+    use proptest::sample::{Index, select};
 
     use super::super::value::{Depth, Forms};
     use super::*;
+    use crate::history::formats::batch::BatchedEvent;
+
+    fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
+        usual::event::<Edn>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
+    }
 
     proptest! {
         #[test]
-        fn plain_parser_agrees_with_the_tokenizer(parts in proptest::collection::vec(a_part(), 0..9)) {
-            let text = format!(" {{{}}} ", parts.join(", "));
+        fn plain_parser_agrees_with_the_tokenizer((before, text) in similar_events()) {
             let (mut batch, mut other) = (Batch::default(), Batch::default());
+            // The parser predicts an event from the one before it.
+            event(&before, 1, &mut batch);
+            other.names = batch.names.clone();
             if let Some((event, end)) = event(&text, 1, &mut batch) {
                 let mut forms = Forms::new(&text);
                 let (at, token) = forms.first_token(Depth::TOP).unwrap();
@@ -198,6 +136,21 @@ mod tests {
                 prop_assert_eq!(fields(&event, &batch), fields(&read.unwrap(), &other));
             }
         }
+    }
+
+    /// Two events that differ in at most one part, and sometimes in their separators.
+    fn similar_events() -> impl Strategy<Value = (String, String)> {
+        let between = || select(&[", ", " ", ",", " , "][..]);
+        let change = (any::<Index>(), proptest::option::of(a_part()), proptest::option::weighted(0.2, between()));
+        (proptest::collection::vec(a_part(), 0..6), between(), change).prop_map(|(mut parts, between, change)| {
+            let text = |parts: &[String], between| format!(" {{{}}}{:16}", parts.join(between), "");
+            parts.insert(0, ":type :invoke".to_owned());
+            let before = text(&parts, between);
+            if let (at, Some(part), _) = &change {
+                *at.get_mut(&mut parts) = part.clone();
+            }
+            (before, text(&parts, change.2.unwrap_or(between)))
+        })
     }
 
     fn a_part() -> impl Strategy<Value = String> {
@@ -237,8 +190,9 @@ mod tests {
                 "",
             ][..],
         );
-        let usual =
-            select(&[":index 3", ":process 1", ":type :ok", ":f :read", ":f :txn", ":time 5", ":value nil"][..]);
+        let usual = select(
+            &[":index 3", ":process 1", ":type :ok", ":f :read", ":f :txn", ":time 5", ":time  5", ":value nil"][..],
+        );
         prop_oneof![
             3 => usual.prop_map(str::to_owned),
             1 => (field, value).prop_map(|(field, value)| format!(":{field} {value}")),

@@ -94,7 +94,7 @@ fn line_between_events<'a>(text: &'a str, progress: &Progress<State>) -> Option<
 }
 
 impl Forms<'_> {
-    /// Reads the next event or enclosing bracket. Returns the new state, or `None` at the end.
+    /// Reads the next events, or an enclosing bracket. Returns the new state, or `None` at the end.
     fn step(&mut self, state: State, batch: &mut Batch) -> Result<Option<State>, Problem> {
         let (at, token) = self.first_token(Depth::TOP)?;
         match (state, token) {
@@ -115,14 +115,12 @@ impl Forms<'_> {
                 Err(Problem::new(at, format_args!("found {found} after the end of the history: expected nothing")))
             }
             (State::Unknown | State::Bare | State::Within(_), token) => {
-                let event = match plain::event(self.tokens.whole_text(), at, batch) {
-                    Some((event, end)) => {
-                        self.tokens.go_back(end);
-                        event
-                    }
-                    None => self.event(at, token, batch)?,
-                };
-                batch.events.push(event);
+                if let Some(end) = plain::events(self.tokens.whole_text(), at, batch) {
+                    self.tokens.go_back(end);
+                } else {
+                    let event = self.event(at, token, batch)?;
+                    batch.events.push(event);
+                }
                 Ok(Some(if state == State::Unknown { State::Bare } else { state }))
             }
         }

@@ -1,6 +1,7 @@
 //! Splits EDN text into tokens.
 
 use super::super::notation::Problem;
+use super::super::usual::integer;
 use super::text::string_end;
 
 /// A token. Numbers, characters and escapes are parsed only when their value is requested.
@@ -112,18 +113,10 @@ const CLASSES: [Class; 256] = {
 };
 
 /// The fast path for short decimal integers. Returns the number and its length.
-#[inline]
+#[inline(always)]
 pub(super) fn digits(text: &[u8]) -> Option<(i64, usize)> {
-    let mut number = 0;
-    for (length, byte) in text.iter().enumerate() {
-        if byte.is_ascii_digit() && length < 18 {
-            number = number * 10 + i64::from(byte - b'0');
-            continue;
-        }
-        let is_whole = matches!(CLASSES[usize::from(*byte)], Class::Blank | Class::End);
-        return (is_whole && length > 0 && (text[0] != b'0' || length == 1)).then_some((number, length));
-    }
-    None
+    let (number, length) = integer(text)?;
+    matches!(CLASSES[usize::from(*text.get(length)?)], Class::Blank | Class::End).then_some((number as i64, length))
 }
 
 pub(super) struct Tokens<'a> {

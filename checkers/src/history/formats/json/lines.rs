@@ -4,7 +4,7 @@ use serde::de::DeserializeSeed;
 
 use super::super::batch::{Batch, BatchedEvent};
 use super::super::lines;
-use super::super::notation::{Notation, Problem, Progress, each_line};
+use super::super::notation::{Notation, Problem, Progress, each_line_with_fast_path};
 use super::event::AnEvent;
 use super::plain;
 
@@ -19,7 +19,7 @@ impl Notation for JsonLines {
     fn beginning(&self) {}
 
     fn read(&self, text: &str, (): (), more: bool, batch: &mut Batch) -> Progress<()> {
-        each_line(text, more, |line, at| {
+        each_line_with_fast_path(text, more, batch, plain::lines, |line, at, batch| {
             let event = event(line, at, batch).map(Some).or_else(|refused| lines::search(line, at, refused, batch))?;
             batch.events.extend(event);
             Ok(())
@@ -30,9 +30,6 @@ impl Notation for JsonLines {
 fn event(line: &str, at: usize, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
     let blank = line.len() - line.trim_ascii_start().len();
     let begin = (at + blank) as u32;
-    if let Some((event, _)) = plain::event(&line[blank..], begin, batch).filter(|(_, end)| blank + end == line.len()) {
-        return Ok(event);
-    }
     let mut json = serde_json::Deserializer::from_str(line);
     let event = AnEvent { batch, at: begin }.deserialize(&mut json).map_err(|error| problem(&error, line))?;
     json.end().map_err(|error| {

@@ -9,10 +9,10 @@ use super::{plain, problem};
 
 /// Reads the event at a byte offset of a text. Returns the offset of its end, too.
 pub(crate) fn event_at(text: &str, at: usize, batch: &mut Batch) -> Result<(BatchedEvent, usize), Stop> {
-    let rest = &text[at..];
-    if let Some((event, end)) = plain::event(rest, at as u32, batch) {
-        return Ok((event, at + end));
+    if let Some(parsed) = plain::event(text, at, batch) {
+        return Ok(parsed);
     }
+    let rest = &text[at..];
     let mut json = serde_json::Deserializer::from_str(rest);
     match (AnEvent { batch, at: at as u32 }).deserialize(&mut json) {
         Ok(event) => Ok((event, at + json.into_iter::<IgnoredAny>().byte_offset())),

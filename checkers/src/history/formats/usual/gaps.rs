@@ -1,0 +1,50 @@
+//! Predicts the text between the values of an event from the previous event.
+//!
+//! ```text
+//!   {"index":7,"time":134364,"type":"ok"}
+//!   └───────┘ └──────┘      └──────┘    ┴      four gaps
+//! ```
+//!
+//! A program writes all its events with the same fields, order and spaces. One comparison of 16 bytes then replaces the
+//! parsing of a comma, a name, a colon and spaces. Mison (Li et al., VLDB 2017) speculates on the order in a similar way.
+
+use super::{FIELDS, Next};
+
+/// The gaps of the previous event, by position. Each notation needs its own.
+#[derive(Default)]
+pub struct Gaps([Gap; FIELDS + 1]);
+
+#[derive(Clone, Copy)]
+struct Gap {
+    bytes: u128,
+    /// Selects the first `length` bytes.
+    mask: u128,
+    length: usize,
+    next: Next,
+}
+
+impl Default for Gap {
+    /// A gap that matches no text.
+    fn default() -> Gap {
+        Gap { bytes: 1, mask: 0, length: 0, next: Next::End }
+    }
+}
+
+impl Gaps {
+    /// If the text starts with the gap that is known for this position, returns its length and what follows it.
+    #[inline(always)]
+    pub fn find(&self, position: usize, text: &[u8]) -> Option<(usize, Next)> {
+        let gap = self.0.get(position)?;
+        (u128::from_le_bytes(*text.first_chunk()?) & gap.mask == gap.bytes).then_some((gap.length, gap.next))
+    }
+
+    /// Remembers a gap, unless it is too long.
+    pub fn learn(&mut self, position: usize, text: &[u8], next: Next) {
+        let (mut bytes, mut mask, length) = ([0; 16], [0; 16], text.len());
+        if let (Some(gap), 1..=16) = (self.0.get_mut(position), length) {
+            bytes[..length].copy_from_slice(text);
+            mask[..length].fill(u8::MAX);
+            *gap = Gap { bytes: u128::from_le_bytes(bytes), mask: u128::from_le_bytes(mask), length, next };
+        }
+    }
+}
