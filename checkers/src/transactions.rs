@@ -59,6 +59,7 @@ mod polygraph;
 mod rw_register;
 mod search;
 mod shapes;
+mod writes;
 
 pub(crate) use commits::check_by_commits;
 

@@ -130,22 +130,21 @@ impl<'a> Registers<'a> {
     pub fn register(&self, object: &Object) -> Register<'_> {
         let mut numbering = Numbering::new(self, object.operations.len());
         let mut accesses = Vec::with_capacity(object.operations.len());
-        for &id in &object.operations {
-            let operation = self.history.operation(id);
-            let must = match operation.outcome() {
+        let rows = object.operations.chunks(ROWS_AT_ONCE).flat_map(|ids| Row::load(self.history, ids));
+        for Row { id, outcome, function, argument, result, invoked, completed } in rows {
+            let must = match outcome {
                 Outcome::Ok => true,
                 Outcome::Info => false,
                 Outcome::Fail => continue,
             };
-            let function = Some(operation.function_id());
+            let function = Some(function);
             let effect = if function == self.read {
-                let result = operation.result_id();
                 if !must || (self.unrecorded && result == ValueId::NIL) {
                     continue;
                 }
                 Effect::Read(numbering.state_of(result.0))
             } else if function == self.cas {
-                let (expected, new) = self.pairs[&operation.argument_id()];
+                let (expected, new) = self.pairs[&argument];
                 let (expected, new) = (numbering.state_of(expected), numbering.state_of(new));
                 if expected == new {
                     if !must {
@@ -160,10 +159,10 @@ impl<'a> Registers<'a> {
             } else if function == self.release {
                 Effect::Cas(numbering.state_of(self.held), numbering.state_of(self.initial))
             } else {
-                Effect::Write(numbering.state_of(operation.argument_id().0))
+                Effect::Write(numbering.state_of(argument.0))
             };
-            let completed = if must { operation.completed() } else { NEVER };
-            accesses.push(Access { operation: id, effect, invoked: operation.invoked(), completed, must });
+            let completed = if must { completed } else { NEVER };
+            accesses.push(Access { operation: id, effect, invoked, completed, must });
         }
         let mut register = Register { registers: self, values: numbering.values, accesses };
         if register.accesses.iter().any(|access| !access.must) {
@@ -188,6 +187,36 @@ impl<'a> Registers<'a> {
                 operation.argument_id().0 == value
             }
         })
+    }
+}
+
+/// The fields of an operation that a register needs.
+struct Row {
+    id: OperationId,
+    outcome: Outcome,
+    function: ValueId,
+    argument: ValueId,
+    result: ValueId,
+    invoked: EventPosition,
+    completed: EventPosition,
+}
+
+const ROWS_AT_ONCE: usize = 256;
+
+impl Row {
+    /// The operations of one key are spread over the history, so each field is a cache miss. In a loop without branches
+    /// on the fields, the processor waits for many of them at once.
+    fn load(history: &History, ids: &[OperationId]) -> Vec<Row> {
+        let row = |operation: Operation<'_>| Row {
+            id: operation.id(),
+            outcome: operation.outcome(),
+            function: operation.function_id(),
+            argument: operation.argument_id(),
+            result: operation.result_id(),
+            invoked: operation.invoked(),
+            completed: operation.completed(),
+        };
+        ids.iter().map(|&id| row(history.operation(id))).collect()
     }
 }
 
@@ -217,7 +246,7 @@ impl Numbering {
         let all = registers.history.values().len() + registers.more.len();
         let places = match operations >= all / 8 {
             true => Places::Table(vec![State::MAX; all]),
-            false => Places::Map(FxHashMap::default()),
+            false => Places::Map(FxHashMap::with_capacity_and_hasher(operations.min(1 << 12), FxBuildHasher)),
         };
         let mut numbering = Numbering { places, values: Vec::new() };
         numbering.state_of(registers.initial);

@@ -11,12 +11,11 @@
 //!
 //! A transaction that did not complete contributes only its writes, because the results of its reads are unknown.
 
-use std::collections::hash_map::Entry;
-
 use crate::History;
 use crate::history::{Interner, Item, List, Operation, OperationId, Outcome, Value, ValueId};
 
 use super::neighbours::{ByVersion, pair};
+use super::writes::Writes;
 use super::{NONE, TransactionMismatch, Workload};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,8 +41,7 @@ pub(super) struct MicroOperations<'h> {
     /// For a read: the write of the value, or of the last element of the list. For a write: itself. [`NONE`] if nobody
     /// wrote it.
     pub source: Vec<u32>,
-    /// The write of each key and element.
-    writes: ByVersion<u32>,
+    writes: Writes,
     /// For values that were written to a register more than once: all writes that did not fail.
     repeated: ByVersion<Vec<u32>>,
     /// For each micro-operation: true if it is the last write of its transaction to its key.
@@ -54,8 +52,10 @@ impl<'h> MicroOperations<'h> {
     /// Approximate memory in bytes.
     pub fn bytes(&self) -> usize {
         let columns = 4 * size_of::<u32>() + size_of::<Kind>() + size_of::<bool>();
-        // A table entry for each write, and an element.
-        self.kind.capacity() * columns + self.lists.capacity() * size_of::<List<'h>>() + self.writes.capacity() * 40
+        self.kind.capacity() * columns
+            + self.lists.capacity() * size_of::<List<'h>>()
+            + self.writes.bytes()
+            + self.elements.bytes()
     }
 
     pub fn read(
@@ -103,11 +103,10 @@ impl<'h> MicroOperations<'h> {
             initial: None,
             keys: Interner::default(),
             source: Vec::new(),
-            writes: ByVersion::default(),
+            writes: Writes::default(),
             repeated: ByVersion::default(),
             is_final: Vec::with_capacity(3 * rows),
         };
-        all.writes.reserve(2 * rows);
         // No value of a history is such a list, so it can represent nil among the elements.
         let nil = || Value::List(vec![Value::Nil; 3].into());
         all.initial = initial.map(|initial| (initial.clone(), all.elements.intern(nil()).0));
@@ -200,6 +199,7 @@ impl<'h> MicroOperations<'h> {
         Ok(())
     }
 
+    #[inline(always)]
     fn number_of(&mut self, value: Item<'_>) -> u32 {
         match &self.initial {
             Some((_, nil)) if value == Item::Nil => *nil,
@@ -217,6 +217,7 @@ impl<'h> MicroOperations<'h> {
         }
     }
 
+    #[inline(always)]
     fn push(&mut self, kind: Kind, key: Item<'_>, value: u32, last_on_key: &mut Vec<u32>) -> u32 {
         let key = self.keys.intern_item(key).0;
         if key as usize >= last_on_key.len() {
@@ -234,6 +235,7 @@ impl<'h> MicroOperations<'h> {
     }
 
     /// Records a write by key and value, and marks an earlier write of its transaction to the same key as not final.
+    #[inline]
     fn note_write(&mut self, history: &History, workload: Workload, at: u32) -> Result<(), TransactionMismatch> {
         let mut earlier = self.previous[at as usize];
         while earlier != NONE {
@@ -243,29 +245,33 @@ impl<'h> MicroOperations<'h> {
             }
             earlier = self.previous[earlier as usize];
         }
-        let id = pair(self.key[at as usize], self.value[at as usize]);
-        let other = match self.writes.entry(id) {
-            Entry::Occupied(other) => *other.get(),
-            Entry::Vacant(place) => {
-                place.insert(at);
-                return Ok(());
-            }
-        };
+        let other = *self.writes.get_or_insert(self.key[at as usize], self.value[at as usize], at);
+        if other == at { Ok(()) } else { self.note_repeated(history, workload, other, at) }
+    }
+
+    /// Records a write of the same value to the same key as an `other` one.
+    #[cold]
+    fn note_repeated(
+        &mut self,
+        history: &History,
+        workload: Workload,
+        other: u32,
+        at: u32,
+    ) -> Result<(), TransactionMismatch> {
+        let (key, element) = (self.key[at as usize], self.value[at as usize]);
         let operation = |at| history.operation(OperationId(self.row_of(at)));
         let (first, second) = (operation(other), operation(at));
         match (first.outcome(), second.outcome()) {
             (_, Outcome::Fail) => {}
             // A failed write may have been retried.
-            (Outcome::Fail, _) => {
-                self.writes.insert(id, at);
-            }
+            (Outcome::Fail, _) => *self.writes.get_or_insert(key, element, at) = at,
             _ if workload == Workload::RwRegister => {
-                self.repeated.entry(id).or_insert_with(|| vec![other]).push(at);
+                self.repeated.entry(pair(key, element)).or_insert_with(|| vec![other]).push(at);
             }
             _ => {
                 return Err(TransactionMismatch::Repeated {
-                    key: self.key_value(self.key[at as usize]).clone(),
-                    value: self.element(self.value[at as usize]).clone(),
+                    key: self.key_value(key).clone(),
+                    value: self.element(element).clone(),
                     first: first.index(),
                     second: second.index(),
                 });
@@ -300,7 +306,7 @@ impl<'h> MicroOperations<'h> {
 
     /// Returns a micro-operation that writes this element to this key.
     pub fn writer(&self, key: u32, element: u32) -> Option<u32> {
-        self.writes.get(&pair(key, element)).copied()
+        self.writes.get(key, element)
     }
 
     /// Returns all writes of this element to this key that did not fail, if there are several.
@@ -335,6 +341,7 @@ fn writes_nil(history: &History, operation: Operation<'_>) -> bool {
 }
 
 /// Returns the function, the key and the value of a micro-operation; no value for `["r", key]`.
+#[inline(always)]
 fn parts(item: Item<'_>) -> Option<(&str, Item<'_>, Option<Item<'_>>)> {
     let Item::List(parts) = item else { return None };
     let mut items = parts.iter();

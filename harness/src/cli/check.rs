@@ -29,7 +29,7 @@ use clap::Args;
 use serde_json::json;
 use shakedown_checkers::history::{ReadError, ReadOptions};
 use shakedown_checkers::requests::log::is_request_log;
-use shakedown_checkers::{Answer, Budget, History, parallel};
+use shakedown_checkers::{Answer, Budget, History, Value, parallel};
 
 use super::{CliError, Status, inert, print};
 use clients::Recording;
@@ -206,7 +206,7 @@ fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileRe
         )));
     }
     // Runs with the workload `requests` record a history, too, but no model of an object explains it.
-    let are_requests = matches!(&read, Ok(history) if history.operations().any(|one| one.function() == "request"));
+    let are_requests = matches!(&read, Ok(history) if has_requests(history));
     let may_leave_out = is_broken && !limits.partial && file != Path::new("-") && read_with(&whole_lines).is_ok();
     let result = judged(request, limits, file, read, begun, &OperationCounts::default());
     let mut result = result.map_err(|CliError(trouble)| match may_leave_out {
@@ -216,6 +216,11 @@ fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileRe
     })?;
     result.seconds = begun.elapsed().as_secs_f64();
     Ok(result)
+}
+
+fn has_requests(history: &History) -> bool {
+    let request = history.id_of(&Value::text("request"));
+    request.is_some_and(|request| history.operations().any(|operation| operation.function_id() == request))
 }
 
 /// Judges the result of reading a file. `before` counts operations that were judged earlier and dropped.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
 use serde::Serialize;
+use shakedown_checkers::history::ValueId;
 use shakedown_checkers::{History, ModelName, Operation, OperationId, Outcome, Subject, Value};
 
 /// The outcomes of the operations, for each function.
@@ -30,20 +32,21 @@ impl OperationCounts {
     pub fn of(history: &History, subject: Subject, is_wanted: impl Fn(OperationId) -> bool) -> OperationCounts {
         // These objects never return nil, so nil means that the answer is missing.
         let is_filled = matches!(subject, Subject::Objects(ModelName::Set | ModelName::Counter));
-        let mut functions: BTreeMap<&str, Outcomes> = BTreeMap::new();
+        let mut functions: FxHashMap<ValueId, (&str, Outcomes)> = FxHashMap::default();
         for operation in history.operations().filter(|operation| is_wanted(operation.id())) {
-            let of = functions.entry(operation.function()).or_default();
+            let first = || (operation.function(), Outcomes::default());
+            let (function, of) = functions.entry(operation.function_id()).or_insert_with(first);
             match operation.outcome() {
                 Outcome::Ok => {
                     of.ok += 1;
-                    let is_nil = operation.function() == "read" && *operation.result() == Value::Nil;
-                    of.unrecorded += usize::from(is_filled && is_nil);
+                    of.unrecorded +=
+                        usize::from(is_filled && *function == "read" && operation.result_id() == ValueId::NIL);
                 }
                 Outcome::Fail => of.fail += 1,
                 Outcome::Info => of.info += 1,
             }
         }
-        OperationCounts(functions.into_iter().map(|(name, of)| (name.to_owned(), of)).collect())
+        OperationCounts(functions.into_values().map(|(name, of)| (name.to_owned(), of)).collect())
     }
 
     pub fn and(mut self, others: &OperationCounts) -> OperationCounts {
