@@ -53,10 +53,7 @@ pub(super) fn judge(
 
 /// Finds a read that misses an append, although its session has already seen another append of the same transaction.
 fn missed(history: &History) -> Option<Anomaly> {
-    let mut writers: FxHashMap<(&Value, &Value), OperationId> = FxHashMap::default();
-    for operation in history.operations().filter(|operation| operation.outcome() != Outcome::Fail) {
-        writers.extend(appends(operation).map(|append| (append, operation.id())));
-    }
+    let writers = only_writers(history);
     // For each session: the transactions that it has seen, with the first read of each, and the elements that it must
     // see.
     let mut seen: FxHashMap<u32, FxHashMap<OperationId, OperationId>> = FxHashMap::default();
@@ -84,7 +81,7 @@ fn missed(history: &History) -> Option<Anomaly> {
                 let Some(&writer) = writers.get(&(key, element)) else { continue };
                 if writer != operation.id() && seen.entry(session).or_default().insert(writer, operation.id()).is_none()
                 {
-                    for (key, value) in appends(history.operation(writer)) {
+                    for (key, value) in appends(history.operation(writer)).filter(|one| writers.contains_key(one)) {
                         required.entry((session, key)).or_default().insert(value);
                     }
                 }
@@ -92,6 +89,19 @@ fn missed(history: &History) -> Option<Anomaly> {
         }
     }
     None
+}
+
+/// The transaction that appended each element to each key. An element that several transactions appended is left out: a
+/// read of it does not show which of them it saw.
+fn only_writers(history: &History) -> FxHashMap<(&Value, &Value), OperationId> {
+    let mut writers = FxHashMap::default();
+    for operation in history.operations().filter(|operation| operation.outcome() != Outcome::Fail) {
+        for append in appends(operation) {
+            let writer = writers.entry(append).or_insert(Some(operation.id()));
+            *writer = writer.filter(|writer| *writer == operation.id());
+        }
+    }
+    writers.into_iter().filter_map(|(append, writer)| Some((append, writer?))).collect()
 }
 
 /// Finds a read that shows two appends in another order than the session which issued them (monotonic writes), or than

@@ -108,6 +108,19 @@ fn session_guarantees_on_lists_judge_the_order_of_appends() {
 }
 
 #[test]
+fn session_guarantees_on_lists_are_judged_if_two_transactions_append_the_same_element() {
+    let lines = r#"1 invoke txn [["r","x",null]]
+        1 ok txn [["r","x",[2]]]
+        3 invoke txn [["append","x",1],["append","x",2]]
+        1 invoke txn [["r","x",null],["append","x",1]]
+        1 ok txn [["r","x",[2]],["append","x",1]]
+        3 ok txn [["append","x",1],["append","x",2]]"#;
+    let verdict = |level| asked(lines, &of(Subject::Transactions(Workload::ListAppend), level));
+    // Process 1 has seen 2, so it must see the 1 of the same transaction.
+    assert_eq!([verdict(Level::MonotonicReads), verdict(Level::MonotonicWrites)], ["invalid", "unknown"]);
+}
+
+#[test]
 fn session_guarantees_on_lists_match_their_definitions() {
     let mut counts = [[0_u64; 2]; 2];
     for seed in 0..histories() {
