@@ -48,30 +48,38 @@ impl Campaign<'_> {
     /// Runs the jobs. `finished` receives each run in the order of the jobs, with the error if its files could not be
     /// written. Such an error does not stop the campaign.
     pub fn run(&self, jobs: &[Job<'_>], mut finished: impl FnMut(&JudgedRun, Option<WriteError>)) -> Vec<RunRecord> {
+        let mut records = Vec::new();
+        self.for_each(jobs, |judged, unwritten| {
+            finished(&judged, unwritten);
+            records.push(judged.record);
+        });
+        records
+    }
+
+    /// Like [`Campaign::run`], but holds no records. Use it for long campaigns.
+    pub fn for_each(&self, jobs: &[Job<'_>], mut finished: impl FnMut(JudgedRun, Option<WriteError>)) {
         let is_interrupted = || self.interrupted.load(Ordering::Relaxed);
         let waiting = jobs.iter().take_while(|_| !is_interrupted());
-        let mut records = Vec::new();
         let mut causes: BTreeMap<String, usize> = BTreeMap::new();
         let mut failures = 0;
         parallel::for_each(
             self.threads,
             waiting,
-            |job| self.one(job),
-            |judged| {
+            |job| (job, self.one(job)),
+            |(job, mut judged)| {
                 let failed = judged.record.verdict != VerdictWord::Valid;
                 let kept = causes.entry(cause(&judged.record)).or_default();
-                let keep = jobs[records.len()].keep || failed && *kept < KEPT_PER_CAUSE;
+                let keep = job.keep || failed && *kept < KEPT_PER_CAUSE;
                 *kept += usize::from(failed);
-                let record = self.keep(judged, keep, &mut finished);
-                failures += usize::from(record.verdict == VerdictWord::Invalid);
-                records.push(record);
+                let unwritten = self.out.filter(|_| keep).and_then(|out| self.keep(&mut judged, out).err());
+                failures += usize::from(judged.record.verdict == VerdictWord::Invalid);
+                finished(judged, unwritten);
                 match self.stop_after {
                     Some(enough) if failures >= enough => ControlFlow::Break(()),
                     _ => ControlFlow::Continue(()),
                 }
             },
         );
-        records
     }
 
     fn one(&self, job: &Job<'_>) -> JudgedRun {
@@ -92,23 +100,11 @@ impl Campaign<'_> {
         judged
     }
 
-    fn keep(
-        &self,
-        mut judged: JudgedRun,
-        keep: bool,
-        finished: &mut impl FnMut(&JudgedRun, Option<WriteError>),
-    ) -> RunRecord {
-        let mut unwritten = None;
-        if let Some(out) = self.out.filter(|_| keep) {
-            let folder = out.join(&judged.record.run);
-            judged.settle(&folder, (self.replay)(&folder));
-            unwritten = judged.write(out).err();
-            if unwritten.is_some() {
-                judged.record.directory = None;
-            }
-        }
-        finished(&judged, unwritten);
-        judged.record
+    /// Writes the files of a run.
+    fn keep(&self, judged: &mut JudgedRun, out: &Path) -> Result<(), WriteError> {
+        let folder = out.join(&judged.record.run);
+        judged.settle(&folder, (self.replay)(&folder));
+        judged.write(out).map(drop).inspect_err(|_| judged.record.directory = None)
     }
 }
 

@@ -7,15 +7,40 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value as Json, json};
 
+use crate::page::text::counted;
 use crate::record::{ONLY_MODE, Place, RunRecord, VerdictWord};
+use crate::tally::{Group, Tally};
 use crate::terminal;
 use crate::visible;
 
 /// Returns a JUnit report with a suite for each system, mode and workload, and a test case for each run. Undecided runs
 /// are errors, not failures.
 pub fn junit(records: &[RunRecord]) -> String {
+    junit_report(records.iter().map(TestedRuns::One))
+}
+
+/// Like [`junit`], for a campaign of any length. Runs that are not listed share one test case for each kind.
+pub fn junit_of(tally: &Tally) -> String {
+    let unlisted = tally.weighted().filter(|(_, runs)| *runs > 1).map(|(like, runs)| TestedRuns::Later(runs - 1, like));
+    junit_report(tally.listed().iter().map(TestedRuns::One).chain(unlisted))
+}
+
+/// The runs behind a test case.
+enum TestedRuns<'a> {
+    One(&'a RunRecord),
+    /// A number of runs with the same result as this one.
+    Later(usize, &'a RunRecord),
+}
+
+fn junit_report<'a>(cases: impl Iterator<Item = TestedRuns<'a>>) -> String {
     let mut suites: Vec<TestSuite> = Vec::new();
-    for record in records {
+    for runs in cases {
+        let (record, title, seconds) = match runs {
+            TestedRuns::One(record) => (record, format!("seed {}", record.seed), record.seconds),
+            TestedRuns::Later(runs, like) => {
+                (like, format!("{} like seed {}", counted(runs as u64, "later run"), like.seed), 0.0)
+            }
+        };
         let name = subject(record);
         let mut status = match record.verdict {
             VerdictWord::Valid => TestCaseStatus::success(),
@@ -28,8 +53,8 @@ pub fn junit(records: &[RunRecord]) -> String {
             status.set_message(sentence);
             status.set_description(plain(&terminal::failure(record, None, "shakedown")));
         }
-        let mut case = TestCase::new(format!("seed {}", record.seed), status);
-        case.set_classname(&name).set_time(Duration::from_secs_f64(record.seconds));
+        let mut case = TestCase::new(title, status);
+        case.set_classname(&name).set_time(Duration::from_secs_f64(seconds));
         match suites.iter_mut().find(|suite| suite.name.as_str() == name) {
             Some(suite) => _ = suite.add_test_case(case),
             None => {
@@ -51,22 +76,26 @@ const BLOCKS: usize = 3;
 
 /// Returns a Markdown summary of a campaign: the verdict, the failures, and how to replay them.
 pub fn markdown(records: &[RunRecord]) -> String {
-    let count = |word| records.iter().filter(|record| record.verdict == word).count();
-    let (failed, undecided) = (count(VerdictWord::Invalid), count(VerdictWord::Unknown));
-    let mut text = format!("### Shakedown: {} runs, {failed} failed, {undecided} undecided\n\n", records.len());
-    let mut causes: BTreeMap<(String, String), Vec<&RunRecord>> = BTreeMap::new();
-    for record in records.iter().filter(|record| record.verdict != VerdictWord::Valid) {
-        causes.entry((subject(record), cause(record).0)).or_default().push(record);
+    markdown_of(&records.iter().cloned().collect())
+}
+
+/// Like [`markdown`], for a campaign of any length.
+pub fn markdown_of(tally: &Tally) -> String {
+    let (failed, undecided) = (tally.with_verdict(VerdictWord::Invalid), tally.with_verdict(VerdictWord::Unknown));
+    let mut text = format!("### Shakedown: {} runs, {failed} failed, {undecided} undecided\n\n", tally.totals().runs);
+    let mut causes: BTreeMap<(String, String), Group<'_>> = BTreeMap::new();
+    for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict != VerdictWord::Valid) {
+        causes.entry((subject(record), cause(record).0)).or_default().0.push((record, runs));
     }
     if !causes.is_empty() {
         text.push_str("| runs | where | what | first seed |\n| ---: | --- | --- | ---: |\n");
     }
-    for ((place, what), runs) in &causes {
-        let _ =
-            writeln!(text, "| {} | {} | {} | {} |", runs.len(), in_markdown(place), in_markdown(what), runs[0].seed);
+    for ((place, what), group) in &causes {
+        let (runs, seed) = (group.runs(), group.first().seed);
+        let _ = writeln!(text, "| {runs} | {} | {} | {seed} |", in_markdown(place), in_markdown(what));
     }
-    for ((place, what), runs) in causes.iter().take(BLOCKS) {
-        let block = plain(&terminal::failure(runs[0], None, "shakedown"));
+    for ((place, what), group) in causes.iter().take(BLOCKS) {
+        let block = plain(&terminal::failure(group.first(), None, "shakedown"));
         let summary = in_html(&format!("{place}: {what}"));
         // Names may hold backticks, which would end a shorter fence.
         let fence = "`".repeat(block.split(|char| char != '`').map(str::len).max().unwrap_or(0).max(2) + 1);

@@ -14,7 +14,7 @@ use crate::page::sentences::split;
 use crate::page::text::{anomaly_words, clipped, counted, grouped, shortened, visible};
 use crate::page::verdict::{failing, subject};
 use crate::record::{RunRecord, VerdictWord};
-use crate::saturation::Saturation;
+use crate::tally::{Group, Reached, Tally, Totals};
 use crate::terminal::{still_overloaded, what_failed};
 use modes::ModeRow;
 
@@ -31,6 +31,8 @@ struct Index {
     failures: Vec<Failure>,
     modes: Vec<ModeRow>,
     runs: Vec<Run>,
+    /// Example: `12 later runs`; runs that are counted, but not listed.
+    unlisted: Option<String>,
     /// Example: `12 runs`; listed runs of earlier campaigns.
     earlier: Option<String>,
     reach: Vec<Reach>,
@@ -96,44 +98,49 @@ struct Reach {
     never: bool,
 }
 
-/// Renders `index.html`. The runs' reports are linked as `RUN/report.html`.
+/// Renders `index.html`. The runs' reports are linked as `RUN/report.html`. Its table has the runs that a [`Tally`] lists.
 pub fn render_index(runs: &[RunRecord], again: &Again) -> String {
     render_index_after(runs, &[], again)
 }
 
 /// Renders `index.html`, and lists the runs of earlier campaigns in the same directory at the end. They aren't counted.
 pub fn render_index_after(runs: &[RunRecord], earlier: &[RunRecord], again: &Again) -> String {
-    let mut ordered: Vec<&RunRecord> = runs.iter().collect();
-    // Shrunk runs are listed, but not counted.
-    let runs: Vec<RunRecord> = runs.iter().filter(|run| run.shrunk.is_none()).cloned().collect();
-    let runs = runs.as_slice();
-    ordered.sort_by(|a, b| order(a).cmp(&order(b)));
+    let (shrunk, whole): (Vec<RunRecord>, Vec<RunRecord>) = runs.iter().cloned().partition(|run| run.shrunk.is_some());
+    render_tally(&whole.into_iter().collect(), &shrunk, earlier, again)
+}
+
+/// Like [`render_index_after`], for a campaign of any length. The `shrunk` runs are listed, but not counted.
+pub fn render_tally(tally: &Tally, shrunk: &[RunRecord], earlier: &[RunRecord], again: &Again) -> String {
+    let mut ordered: Vec<(&RunRecord, usize)> = tally.weighted().chain(shrunk.iter().map(|run| (run, 0))).collect();
+    ordered.sort_by(|(a, _), (b, _)| order(a).cmp(&order(b)));
     let mut earlier_ordered: Vec<&RunRecord> = earlier.iter().collect();
     earlier_ordered.sort_by(|a, b| order(a).cmp(&order(b)));
     let earlier_rows = earlier_ordered.iter().map(|run| Run { is_earlier: true, ..row(run) });
-    let (reach, modes) = (reach(runs), modes::rows(runs));
-    let failed = runs.iter().filter(|run| run.verdict == VerdictWord::Invalid).count();
-    let undecided = runs.iter().filter(|run| run.verdict == VerdictWord::Unknown).count();
+    let (reach, modes) = (reach(tally), modes::rows(tally));
+    let (failed, undecided) = (tally.with_verdict(VerdictWord::Invalid), tally.with_verdict(VerdictWord::Unknown));
+    let unlisted = tally.totals().runs - tally.listed().len();
     // As on the terminal, a failure comes first.
-    let overloaded = still_overloaded(runs).filter(|_| failed == 0).map(|names| names + ". ").unwrap_or_default();
+    let overloaded =
+        still_overloaded(tally.listed()).filter(|_| failed == 0).map(|names| names + ". ").unwrap_or_default();
     let index = Index {
         policy: policy::content_security_policy(policy::STYLE, policy::INDEX_SCRIPT),
         style: policy::STYLE,
         script: policy::INDEX_SCRIPT,
-        headline: overloaded + &headline(runs.len(), failed, undecided),
+        headline: overloaded + &headline(tally.totals().runs, failed, undecided),
         bound: excluded(&modes),
         class: match (failed, undecided) {
             (0, 0) => "valid",
             (0, _) => "unknown",
             _ => "invalid",
         },
-        counts: counts(runs, failed, undecided),
+        counts: counts(tally.totals(), failed, undecided),
         failures: failures(&ordered),
         modes,
-        runs: ordered.iter().map(|run| row(run)).chain(earlier_rows).collect(),
+        runs: ordered.iter().map(|(run, _)| row(run)).chain(earlier_rows).collect(),
+        unlisted: (unlisted > 0).then(|| counted(unlisted as u64, "later run")),
         earlier: (!earlier.is_empty())
             .then(|| counted(earlier.iter().filter(|run| run.shrunk.is_none()).count() as u64, "run")),
-        saturation: Saturation::of(runs).map(|saturation| saturation.sentence()),
+        saturation: tally.saturation().map(|saturation| saturation.sentence()),
         never_reached: reach.iter().filter(|row| row.never).count(),
         reach,
         version: env!("CARGO_PKG_VERSION"),
@@ -175,11 +182,9 @@ fn headline(runs: usize, failed: usize, undecided: usize) -> String {
     }
 }
 
-fn counts(runs: &[RunRecord], failed: usize, undecided: usize) -> Vec<Count> {
-    let operations: usize = runs.iter().map(|run| run.operations.ok + run.operations.fail + run.operations.info).sum();
-    let faults: usize = runs.iter().map(|run| run.faults).sum();
-    let simulated: f64 = runs.iter().map(|run| run.simulated_seconds).sum();
-    let held = runs.len() - failed - undecided;
+fn counts(totals: Totals, failed: usize, undecided: usize) -> Vec<Count> {
+    let Totals { runs, operations, faults, simulated_seconds: simulated } = totals;
+    let held = runs - failed - undecided;
     let count = |name, value: usize, class| Count { name, value: grouped(value as u64), class };
     vec![
         count("failed", failed, if failed > 0 { "invalid" } else { "" }),
@@ -191,35 +196,36 @@ fn counts(runs: &[RunRecord], failed: usize, undecided: usize) -> Vec<Count> {
     ]
 }
 
-fn failures(ordered: &[&RunRecord]) -> Vec<Failure> {
-    let mut alike: BTreeMap<(&str, &str, &str, &str, &str), Vec<&RunRecord>> = BTreeMap::new();
-    let is_whole = |run: &&&RunRecord| run.verdict == VerdictWord::Invalid && run.shrunk.is_none();
-    for run in ordered.iter().filter(is_whole) {
+fn failures(ordered: &[(&RunRecord, usize)]) -> Vec<Failure> {
+    let mut alike: BTreeMap<(&str, &str, &str, &str, &str), Group<'_>> = BTreeMap::new();
+    for &(run, runs) in ordered.iter().filter(|(run, _)| run.verdict == VerdictWord::Invalid && run.shrunk.is_none()) {
         let (breaks, anomaly) = failing(run).map_or(("", ""), |anomaly| (&anomaly.breaks, &anomaly.name));
         let defect = run.defect.as_deref().unwrap_or_default();
-        alike.entry((&run.system, &run.mode, defect, breaks, anomaly)).or_default().push(run);
+        alike.entry((&run.system, &run.mode, defect, breaks, anomaly)).or_default().0.push((run, runs));
     }
     let mut failures: Vec<(usize, Failure)> = alike
         .into_iter()
-        .map(|((system, mode, defect, breaks, anomaly), runs)| {
+        .map(|((system, mode, defect, breaks, anomaly), group)| {
+            let first = group.first();
             let failure = Failure {
                 system: visible(system),
                 mode: visible(mode),
                 defect: visible(defect),
                 breaks: visible(breaks),
                 anomaly: anomaly_words(anomaly),
-                runs: grouped(runs.len() as u64),
-                first: runs[0].run.clone(),
-                kept: runs[0].directory.is_some(),
-                seed: runs[0].seed,
-                needs: ordered.iter().find_map(|run| {
-                    let shrunk = run.shrunk.as_ref().filter(|shrunk| runs.iter().any(|run| run.run == shrunk.from))?;
+                runs: grouped(group.runs() as u64),
+                first: first.run.clone(),
+                kept: first.directory.is_some(),
+                seed: first.seed,
+                needs: ordered.iter().find_map(|(run, _)| {
+                    let shrunk =
+                        run.shrunk.as_ref().filter(|shrunk| group.0.iter().any(|(run, _)| run.run == shrunk.from))?;
                     let [operations, faults] = [shrunk.operations[1], shrunk.faults[1]].map(|count| count as u64);
                     let size = format!("{}, {}", counted(operations, "operation"), counted(faults, "fault"));
                     Some((run.run.clone(), size))
                 }),
             };
-            (runs.len(), failure)
+            (group.runs(), failure)
         })
         .collect();
     failures.sort_by_key(|(runs, _)| std::cmp::Reverse(*runs));
@@ -276,24 +282,15 @@ fn names(run: &RunRecord) -> String {
 }
 
 /// Returns for each state the number of runs that reached it and the total count, rarest first.
-fn reach(runs: &[RunRecord]) -> Vec<Reach> {
-    let mut marks: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
+fn reach(tally: &Tally) -> Vec<Reach> {
     // This one is no state of the system.
-    let states = runs.iter().flat_map(|run| &run.reach).filter(|(mark, _)| *mark != "defect-bit");
-    for (mark, &count) in states {
-        let (reached, total) = marks.entry(mark).or_default();
-        *reached += u64::from(count > 0);
-        *total += count;
-    }
-    let mut marks: Vec<(&str, (u64, u64))> = marks.into_iter().collect();
-    marks.sort_by_key(|(_, (reached, _))| *reached);
-    marks
-        .into_iter()
-        .map(|(mark, (reached, total))| Reach {
-            mark: visible(mark),
-            runs: grouped(reached),
-            total: grouped(total),
-            never: total == 0,
-        })
-        .collect()
+    let mut marks: Vec<(&str, Reached)> = tally.reach().into_iter().filter(|(mark, _)| *mark != "defect-bit").collect();
+    marks.sort_by_key(|(_, reached)| reached.runs);
+    let row = |(mark, Reached { runs, times })| Reach {
+        mark: visible(mark),
+        runs: grouped(runs),
+        total: grouped(times),
+        never: times == 0,
+    };
+    marks.into_iter().map(row).collect()
 }

@@ -8,7 +8,7 @@
 //!                                                    cause          why it failed, in one sentence
 //!                                                    otlp, …        the run for other tools
 //!   each RunRecord ────────────────────────────────► journal        runs.jsonl, for resuming a campaign
-//!   all RunRecords ────────────────────────────────► index          index.html
+//!   all RunRecords ──────────────── tally ─────────► index          index.html
 //!                                                    terminal       a table
 //! ```
 //!
@@ -36,11 +36,11 @@ pub mod page;
 #[cfg(feature = "exports")]
 pub mod perfetto;
 pub mod record;
-#[cfg(feature = "exports")]
 pub mod saturation;
 #[cfg(feature = "exports")]
 pub mod shiviz;
 pub mod spans;
+pub mod tally;
 pub mod terminal;
 pub mod trace;
 mod transactions;
@@ -53,5 +53,6 @@ pub use record::{
     Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord, TurningPoint, VerdictWord,
     ZoneRecord,
 };
+pub use tally::Tally;
 pub use trace::TraceLine;
 pub use versions::MixedVersions;

@@ -24,7 +24,7 @@ pub(crate) use finding::what_failed;
 pub use finding::{finding, headline};
 pub use overview::{LINES, Overview, rows, still_overloaded};
 #[cfg(feature = "exports")]
-pub use table::table;
+pub use table::{table, table_of};
 pub use waterfall::waterfall;
 
 const BAD: Style = AnsiColor::Red.on_default().bold();

@@ -10,15 +10,14 @@ use serde::{Deserialize, Serialize};
 use shakedown_results::index::{self, Again};
 use shakedown_results::saturation::Saturation;
 use shakedown_results::terminal::{self, Overview};
-use shakedown_results::{RunRecord, VerdictWord, directory, export, journal};
+use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal};
 
 use crate::campaign::{self, cause};
 
 use super::{CliError, Status, print, print_command, program};
 
 pub(super) struct Ending<'a> {
-    /// Its runs, in order.
-    pub runs: &'a [RunRecord],
+    pub runs: &'a Tally,
     /// Shrunk versions of failing runs.
     pub smaller: &'a [RunRecord],
     /// Number of planned runs.
@@ -100,7 +99,7 @@ impl Ending<'_> {
         let mut causes = Vec::new();
         let mut failures = Vec::new();
         for verdict in [VerdictWord::Invalid, VerdictWord::Unknown] {
-            for run in self.runs.iter().filter(|run| run.verdict == verdict) {
+            for run in self.runs.listed().iter().filter(|run| run.verdict == verdict) {
                 let cause = cause(run);
                 if causes.contains(&cause) {
                     continue;
@@ -125,12 +124,12 @@ impl Ending<'_> {
     }
 
     fn write(&self, out: &Path, summary: &Summary<'_>) -> Result<(), CliError> {
-        let listed = [self.runs, self.smaller].concat();
-        let names: HashSet<&str> = listed.iter().map(|run| run.run.as_str()).collect();
-        let earlier = journal::earlier(out, |run| names.contains(run));
-        directory::write_file(out, "index.html", &index::render_index_after(&listed, &earlier, &self.again))?;
+        let names: HashSet<&str> = self.runs.listed().iter().chain(self.smaller).map(|run| run.run.as_str()).collect();
+        let mut earlier = journal::earlier(out, |run| names.contains(run));
+        earlier.retain(|run| !self.runs.may_be_unlisted(run));
+        directory::write_file(out, "index.html", &index::render_tally(self.runs, self.smaller, &earlier, &self.again))?;
         directory::write_file(out, "summary.json", &serde_json::to_string(summary)?)?;
-        directory::write_file(out, "junit.xml", &export::junit(self.runs))?;
+        directory::write_file(out, "junit.xml", &export::junit_of(self.runs))?;
         Ok(())
     }
 }
@@ -161,30 +160,25 @@ struct Summary<'a> {
 
 impl<'a> Summary<'a> {
     fn of(ending: &Ending<'a>) -> Summary<'a> {
-        let records = ending.runs;
-        let count = |word| records.iter().filter(|record| record.verdict == word).count();
-        let mut reach: BTreeMap<&str, u64> = BTreeMap::new();
+        let (tally, totals) = (ending.runs, ending.runs.totals());
         let mut causes: BTreeMap<String, usize> = BTreeMap::new();
-        for record in records {
-            record.reach.iter().for_each(|(mark, times)| *reach.entry(mark).or_default() += times);
-            if record.verdict == VerdictWord::Invalid {
-                *causes.entry(cause(record)).or_default() += 1;
-            }
+        for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict == VerdictWord::Invalid) {
+            *causes.entry(cause(record)).or_default() += runs;
         }
         Summary {
             schema: "shakedown/summary/1",
             planned: ending.planned,
-            runs: records.len(),
-            valid: count(VerdictWord::Valid),
-            invalid: count(VerdictWord::Invalid),
-            undecided: count(VerdictWord::Unknown),
+            runs: totals.runs,
+            valid: tally.with_verdict(VerdictWord::Valid),
+            invalid: tally.with_verdict(VerdictWord::Invalid),
+            undecided: tally.with_verdict(VerdictWord::Unknown),
             interrupted: ending.interrupted,
-            operations: records.iter().map(|r| r.operations.ok + r.operations.fail + r.operations.info).sum(),
-            simulated_seconds: records.iter().map(|record| record.simulated_seconds).sum(),
+            operations: totals.operations,
+            simulated_seconds: totals.simulated_seconds,
             seconds: ending.took.as_secs_f64(),
-            reach,
+            reach: tally.reach().into_iter().map(|(mark, reached)| (mark, reached.times)).collect(),
             causes,
-            saturation: Saturation::of(records),
+            saturation: tally.saturation(),
         }
     }
 
@@ -201,8 +195,8 @@ impl<'a> Summary<'a> {
         self.interrupted.then(|| format!("interrupted after {} of {} runs{rest}", self.runs, self.planned))
     }
 
-    fn print(&self, records: &[RunRecord], since: Option<(&[String], &Path)>, out: Option<&Path>) {
-        print(terminal::table(records));
+    fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, out: Option<&Path>) {
+        print(terminal::table_of(runs));
         print("");
         let reached: Vec<String> = self.reach.iter().map(|(mark, times)| format!("{mark} {times}")).collect();
         if !reached.is_empty() {
@@ -274,18 +268,18 @@ impl EarlierCampaign {
 }
 
 /// On GitHub Actions, adds the failures to the job summary and to the annotations.
-fn report_to_ci(records: &[RunRecord], since: Option<&[String]>, json: bool) -> Result<(), CliError> {
+fn report_to_ci(runs: &Tally, since: Option<&[String]>, json: bool) -> Result<(), CliError> {
     if let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") {
         let place = Path::new(&file).display().to_string();
         let changes: Vec<String> =
             since.into_iter().flatten().map(|line| format!("- {}\n", export::in_markdown(line))).collect();
-        let text = export::markdown(records) + "\n" + &changes.concat();
+        let text = export::markdown_of(runs) + "\n" + &changes.concat();
         let opened = std::fs::OpenOptions::new().create(true).append(true).open(&file);
         let written = opened.and_then(|mut file| file.write_all(text.as_bytes()));
         written.map_err(|error| CliError(format!("{place}: {error}")))?;
     }
     if std::env::var_os("GITHUB_ACTIONS").is_some() && !json {
-        export::annotations(records).into_iter().for_each(print_command);
+        export::annotations(runs.listed()).into_iter().for_each(print_command);
     }
     Ok(())
 }

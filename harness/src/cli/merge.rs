@@ -7,7 +7,7 @@ use std::time::Instant;
 use clap::Args;
 use shakedown_results::index::Again;
 use shakedown_results::journal::{Journal, write_whole};
-use shakedown_results::{RunRecord, VerdictWord, directory};
+use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
 
 use crate::campaign::{KEPT_PER_CAUSE, cause};
 
@@ -69,11 +69,11 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
     }
     write_whole(&arguments.out, &campaign, &runs)?;
     let planned = (campaign.seeds[1] - campaign.seeds[0]) as usize * campaign.subjects.len();
-    let runs = found(runs, &campaign, &arguments.out);
+    let runs: Tally = found(runs, &campaign, &arguments.out).into_iter().collect();
     let ending = Ending {
         runs: &runs,
         smaller: &smaller,
-        planned: if campaign.open_ended { runs.len() } else { planned },
+        planned: if campaign.open_ended { runs.totals().runs } else { planned },
         interrupted: false,
         took: begun.elapsed(),
         out: Some(&arguments.out),

@@ -4,6 +4,8 @@ mod arguments;
 mod reporter;
 
 use std::collections::{BTreeMap, HashSet};
+use std::fs::File;
+use std::io::{self, Read};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,17 +13,17 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use shakedown_checkers::parallel;
-use shakedown_results::directory::Root;
+use shakedown_results::directory::{Root, WriteError};
 use shakedown_results::index::Again;
 use shakedown_results::journal::{
     CAMPAIGN_SCHEMA, CampaignRecord, Journal, Lock, Subject, Writer, keep_earlier, set_aside, write_whole,
 };
-use shakedown_results::{RunRecord, VerdictWord, directory};
+use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
 use shakedown_workloads::OpenLoad;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::Xxh3;
 
 use crate::campaign::{self, Campaign, Job, cause};
-use crate::catalogue::{Pairing, pairings};
+use crate::catalogue::{JudgedRun, Pairing, pairings};
 use crate::shrink::{Effort, shrink_and_report};
 use crate::turning::quick_turning_point;
 
@@ -60,20 +62,22 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let request = Request::read(arguments, &pairings)?;
     let of = request.record()?;
     let mut destination = Destination::open(arguments, &of)?;
-    let Finished { records, planned, took, unwritten, findings, is_interrupted } =
+    let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
         run_missing(arguments, json, begun, &request, &of, &mut destination)?;
     let out = destination.out;
     let smaller = match out {
-        Some(out) if !json => shrink_failures(&records, &pairings, out, threads(arguments), arguments),
+        Some(out) if !json => shrink_failures(runs.listed(), &pairings, out, threads(arguments), arguments),
         _ => Vec::new(),
     };
-    let is_cut_short =
-        !is_interrupted && INTERRUPTED.load(Ordering::Relaxed) && out.is_some() && has_failures(&records);
+    let is_cut_short = !is_interrupted
+        && INTERRUPTED.load(Ordering::Relaxed)
+        && out.is_some()
+        && runs.with_verdict(VerdictWord::Invalid) > 0;
     if arguments.verify_determinism && !json {
-        print_determinism(&records);
+        print_determinism(&runs);
     }
     let ending = Ending {
-        runs: &records,
+        runs: &runs,
         smaller: &smaller,
         planned,
         interrupted: is_interrupted,
@@ -84,12 +88,12 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         against: request.against.as_ref(),
         verbose: arguments.verbose,
         findings: &findings,
-        advice: advice(arguments, request.seeds.start, &records),
+        advice: advice(arguments, request.seeds.start, runs.listed()),
     };
     let status = ending.report(json)?;
     let status = if unwritten > 0 && status == Status::Held { Status::Bad } else { status };
     if let (Some(defect), Status::Held, false, true) = (&arguments.what.defect, status, json, arguments.verbose) {
-        print(format_args!("the defect {defect} was not found in {}", counted(records.len(), "run")));
+        print(format_args!("the defect {defect} was not found in {}", counted(runs.totals().runs, "run")));
     }
     if is_cut_short {
         anstream::eprintln!("interrupted during the reduction: the reproduction may hold parts that are not needed");
@@ -146,7 +150,7 @@ fn threads(arguments: &RunArguments) -> usize {
 
 /// The runs of a campaign, with those of the interrupted one that `--resume` continues.
 struct Finished {
-    records: Vec<RunRecord>,
+    runs: Tally,
     planned: usize,
     took: Duration,
     /// Runs whose files or journal line could not be written.
@@ -184,17 +188,33 @@ fn run_missing(
     let progress = Progress::new(jobs.len(), json);
     let mut reporter = Reporter::new(progress, destination.journal.take(), json, arguments.verbose);
     let end = request.limit.map(|limit| begun + limit);
-    let (records, is_over) = run_until(end, &campaign, &jobs, &mut reporter);
+    let wanted = known.len() + jobs.len();
+    // Usually the new runs follow the known ones. If they fill gaps, all are sorted before they are counted.
+    let (mut runs, mut unsorted) = match is_followed_by(&known, jobs.first(), of) {
+        true => (known.into_iter().collect(), None),
+        false => (Tally::default(), Some(known)),
+    };
+    let is_over = run_until(end, &campaign, &jobs, |judged, error| {
+        reporter.take(&judged, error);
+        match &mut unsorted {
+            Some(unsorted) => unsorted.push(judged.record),
+            None => runs.add(judged.record),
+        }
+    });
     let Reporter { progress, journal, unwritten, findings, .. } = reporter;
     progress.end();
     let took = begun.elapsed();
-    let is_interrupted = INTERRUPTED.load(Ordering::Relaxed) && records.len() < jobs.len();
-    let planned = known.len() + if is_over { records.len() } else { jobs.len() };
-    let records = if known.is_empty() { records } else { in_order([known, records].concat(), of) };
-    if let (Some(out), true) = (out.filter(|_| journal.is_some()), arguments.resume || is_interrupted) {
-        write_whole(out, of, &records)?;
+    if let Some(mut records) = unsorted {
+        records.sort_by_cached_key(|record| position(record.seed, &record.run, of));
+        if let Some(out) = out.filter(|_| journal.is_some()) {
+            write_whole(out, of, &records)?;
+        }
+        runs = records.into_iter().collect();
     }
-    Ok(Finished { records, planned, took, unwritten, findings, is_interrupted })
+    let done = runs.totals().runs;
+    let is_interrupted = INTERRUPTED.load(Ordering::Relaxed) && done < wanted;
+    let planned = if is_over { done } else { wanted };
+    Ok(Finished { runs, planned, took, unwritten, findings, is_interrupted })
 }
 
 /// Tells the user about plans that are longer than requested, because the system could not recover before the load ends.
@@ -263,29 +283,28 @@ fn missing_jobs<'a>(
         .collect()
 }
 
-/// Runs the jobs, but starts none after `end`. Returns the runs, and true if the time was over before the last one.
+/// Runs the jobs, but starts none after `end`. Returns true if the time was over before the last one.
 fn run_until(
     end: Option<Instant>,
     campaign: &Campaign<'_>,
     jobs: &[Job<'_>],
-    reporter: &mut Reporter,
-) -> (Vec<RunRecord>, bool) {
+    mut finished: impl FnMut(JudgedRun, Option<WriteError>),
+) -> bool {
     let enough = AtomicBool::new(false);
     let interrupted = if end.is_some() { &enough } else { campaign.interrupted };
     let mut is_over = false;
-    let records = Campaign { interrupted, ..*campaign }.run(jobs, |judged, error| {
+    Campaign { interrupted, ..*campaign }.for_each(jobs, |judged, error| {
         is_over |= end.is_some_and(|end| Instant::now() >= end);
         enough.store(is_over || INTERRUPTED.load(Ordering::Relaxed), Ordering::Relaxed);
-        reporter.take(judged, error);
+        finished(judged, error);
     });
     RUNS_ENDED.store(true, Ordering::SeqCst);
-    (records, is_over)
+    is_over
 }
 
-fn print_determinism(records: &[RunRecord]) {
-    let differs = |record: &&RunRecord| record.anomalies.iter().any(|anomaly| anomaly.name == "nondeterminism");
-    let differ = records.iter().filter(differs).count();
-    print(format_args!("determinism: {} run twice, {differ} differ\n", counted(records.len(), "plan")));
+fn print_determinism(runs: &Tally) {
+    let differ = runs.count(|run| run.anomalies.first().is_some_and(|anomaly| anomaly.name == "nondeterminism"));
+    print(format_args!("determinism: {} run twice, {differ} differ\n", counted(runs.totals().runs, "plan")));
 }
 
 /// Suggests more seeds after a campaign with the default number of seeds.
@@ -331,17 +350,28 @@ fn keep_interrupted(out: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
+/// Hashes the running binary piece by piece. Reading it at once would triple the peak memory of a campaign.
+fn hash_of_program() -> io::Result<u64> {
+    let mut program = File::open(std::env::current_exe()?)?;
+    let (mut hasher, mut piece) = (Xxh3::new(), vec![0; 128 << 10]);
+    loop {
+        match program.read(&mut piece)? {
+            0 => return Ok(hasher.digest()),
+            length => hasher.update(&piece[..length]),
+        }
+    }
+}
+
 /// The description of the campaign for its journal.
 fn record_of(wanted: &[Wanted<'_>], seeds: Range<u64>) -> Result<CampaignRecord, CliError> {
     let subject = |(pairing, scenario): &Wanted<'_>| Subject {
         runs: scenario.run_name(pairing.workload(), "{seed}"),
         command: scenario.command(pairing.workload(), "{seed}"),
     };
-    let program = std::fs::read(std::env::current_exe()?)?;
     Ok(CampaignRecord {
         schema: CAMPAIGN_SCHEMA.to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        build: format!("{:016x}", xxh3_64(&program)),
+        build: format!("{:016x}", hash_of_program()?),
         seeds: [seeds.start, seeds.end],
         open_ended: false,
         subjects: wanted.iter().map(subject).collect(),
@@ -376,11 +406,15 @@ pub(super) fn found(mut records: Vec<RunRecord>, of: &CampaignRecord, out: &Path
     records
 }
 
-/// Sorts the runs into the order of a single uninterrupted process.
-fn in_order(mut records: Vec<RunRecord>, of: &CampaignRecord) -> Vec<RunRecord> {
-    let subject = |record: &RunRecord| of.subjects.iter().position(|subject| subject.run(record.seed) == record.run);
-    records.sort_by_cached_key(|record| (record.seed, subject(record)));
-    records
+/// The position of a run in a single uninterrupted process.
+fn position(seed: u64, run: &str, of: &CampaignRecord) -> (u64, Option<usize>) {
+    (seed, of.subjects.iter().position(|subject| subject.run(seed) == run))
+}
+
+/// True if the known runs are in order, and the next job comes after all of them.
+fn is_followed_by(known: &[RunRecord], next: Option<&Job<'_>>, of: &CampaignRecord) -> bool {
+    let next = next.map(|job| position(job.seed, &job.scenario.run_name(job.pairing.workload(), job.seed), of));
+    known.iter().map(|record| position(record.seed, &record.run, of)).chain(next).is_sorted()
 }
 
 /// The options that all runs share. Users append them to system, mode and workload.
@@ -439,8 +473,4 @@ fn shrink_failures(
         smaller.push(shrunk.record);
     }
     smaller
-}
-
-fn has_failures(records: &[RunRecord]) -> bool {
-    records.iter().any(|record| record.verdict == VerdictWord::Invalid)
 }

@@ -6,7 +6,8 @@ use shakedown_checkers::Level;
 
 use crate::bound;
 use crate::page::text::{anomaly_words, grouped, visible};
-use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
+use crate::record::{ONLY_MODE, VerdictWord};
+use crate::tally::{Group, Tally};
 
 pub struct ModeRow {
     pub system: String,
@@ -28,33 +29,25 @@ fn broken(name: &str) -> String {
 }
 
 /// Returns the modes in alphabetical order.
-pub fn rows(runs: &[RunRecord]) -> Vec<ModeRow> {
-    let mut modes: BTreeMap<(&str, &str), Vec<&RunRecord>> = BTreeMap::new();
-    for run in runs {
-        modes.entry((&run.system, &run.mode)).or_default().push(run);
+pub fn rows(tally: &Tally) -> Vec<ModeRow> {
+    let mut modes: BTreeMap<(&str, &str), Group<'_>> = BTreeMap::new();
+    for (run, runs) in tally.weighted() {
+        modes.entry((&run.system, &run.mode)).or_default().0.push((run, runs));
     }
-    modes.into_iter().map(|((system, mode), runs)| row(system, mode, &runs)).collect()
+    modes.into_iter().map(|((system, mode), group)| row(system, mode, &group)).collect()
 }
 
-fn row(system: &str, mode: &str, runs: &[&RunRecord]) -> ModeRow {
-    let mut allowed: BTreeMap<&str, usize> = BTreeMap::new();
-    for run in runs {
-        let mut names: Vec<&str> =
-            run.anomalies.iter().filter(|anomaly| !anomaly.claimed).map(|anomaly| anomaly.name.as_str()).collect();
-        names.sort_unstable();
-        names.dedup();
-        names.into_iter().for_each(|name| *allowed.entry(name).or_default() += 1);
-    }
-    let allowed: Vec<String> = allowed.iter().map(|(name, runs)| format!("{} {runs}", broken(name))).collect();
-    let failed = runs.iter().filter(|run| run.verdict == VerdictWord::Invalid).count();
-    let is_clean = runs.iter().all(|run| run.verdict == VerdictWord::Valid);
+fn row(system: &str, mode: &str, group: &Group<'_>) -> ModeRow {
+    let allowed: Vec<String> = group.allowed().iter().map(|(name, runs)| format!("{} {runs}", broken(name))).collect();
+    let runs = group.runs();
+    let is_clean = group.with_verdict(VerdictWord::Valid) == runs;
     ModeRow {
         system: visible(system),
         mode: if mode == ONLY_MODE { String::new() } else { visible(mode) },
-        runs: grouped(runs.len() as u64),
-        failed,
+        runs: grouped(runs as u64),
+        failed: group.with_verdict(VerdictWord::Invalid),
         allowed: allowed.join(", "),
-        bound: if is_clean { bound::rate(runs.len()) } else { String::new() },
-        clean: if is_clean { runs.len() } else { 0 },
+        bound: if is_clean { bound::rate(runs) } else { String::new() },
+        clean: if is_clean { runs } else { 0 },
     }
 }

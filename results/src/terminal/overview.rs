@@ -9,6 +9,7 @@ use super::{DIM, GOOD, clipped, headline};
 use crate::page::text::counted;
 use crate::page::verdict::allowed_overload;
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
+use crate::tally::Tally;
 
 /// The number of lines that fit on a small terminal, together with the prompt.
 pub const LINES: usize = 20;
@@ -23,7 +24,7 @@ pub fn rows(text: &str) -> usize {
 #[derive(Clone, Copy, Debug)]
 pub struct Overview<'a> {
     /// All runs.
-    pub runs: &'a [RunRecord],
+    pub runs: &'a Tally,
     /// A run for each cause of failure: the shrunk one, if there is one. Their replay commands are printed as they are.
     pub failures: &'a [&'a RunRecord],
     /// The [`finding`](super::finding) of the first failure.
@@ -38,7 +39,7 @@ impl Overview<'_> {
         let counts = self.counts();
         let mut notes = self.notes.to_vec();
         let Some(finding) = self.finding else {
-            let mut lines: Vec<String> = still_overloaded(self.runs).into_iter().collect();
+            let mut lines: Vec<String> = still_overloaded(self.runs.listed()).into_iter().collect();
             lines.extend([format!("{GOOD}{counts}{GOOD:#}"), String::new()]);
             let shares = self.shares(LINES.saturating_sub(lines.len() + rows(&notes.join("\n")) + 2));
             if !shares.is_empty() {
@@ -83,9 +84,9 @@ impl Overview<'_> {
 
     /// Example: `160 runs, 40 modes: every claim held`.
     fn counts(&self) -> String {
-        let count = |word| self.runs.iter().filter(|run| run.verdict == word).count() as u64;
-        let modes: BTreeSet<(&str, &str)> = self.runs.iter().map(|run| (&*run.system, &*run.mode)).collect();
-        let mut text = counted(self.runs.len() as u64, "run");
+        let count = |word| self.runs.with_verdict(word) as u64;
+        let modes: BTreeSet<(&str, &str)> = self.runs.listed().iter().map(|run| (&*run.system, &*run.mode)).collect();
+        let mut text = counted(self.runs.totals().runs as u64, "run");
         let _ = match modes.first() {
             Some((system, ONLY_MODE)) if modes.len() == 1 => write!(text, " of {system}"),
             Some((system, mode)) if modes.len() == 1 => write!(text, " of {system}/{mode}"),
@@ -96,8 +97,8 @@ impl Overview<'_> {
         parts.extend((failing > 0).then(|| format!("{failing} failing")));
         parts.extend((undecided > 0).then(|| format!("{undecided} undecided")));
         match &parts[..] {
-            [] if self.runs.is_empty() => "no runs".to_owned(),
-            [] => match self.runs.iter().find_map(|run| run.defect.as_ref()) {
+            [] if self.runs.listed().is_empty() => "no runs".to_owned(),
+            [] => match self.runs.listed().iter().find_map(|run| run.defect.as_ref()) {
                 Some(defect) => format!("{text}: the planted bug {defect} was not found"),
                 None => text + ": every claim held",
             },
@@ -110,7 +111,7 @@ impl Overview<'_> {
         let names: [fn(&RunRecord) -> &str; 3] = [|run| &run.system, |run| &run.mode, |run| &run.workload];
         let distinct = |name: &fn(&RunRecord) -> &str| {
             let mut seen: Vec<&str> = Vec::new();
-            for run in self.runs.iter().map(name) {
+            for run in self.runs.listed().iter().map(name) {
                 if !seen.contains(&run) {
                     seen.push(run);
                 }
@@ -122,9 +123,8 @@ impl Overview<'_> {
             return Vec::new();
         };
         let share = |group: &&str| {
-            let of_group = self.runs.iter().filter(|run| name(run) == *group);
-            let held = of_group.clone().filter(|run| run.verdict == VerdictWord::Valid).count();
-            format!("{held}/{}", of_group.count())
+            let held = self.runs.count(|run| name(run) == *group && run.verdict == VerdictWord::Valid);
+            format!("{held}/{}", self.runs.count(|run| name(run) == *group))
         };
         let cells: Vec<(&str, String)> = groups.iter().map(|group| (*group, share(group))).collect();
         in_columns(&cells, most)
@@ -132,12 +132,10 @@ impl Overview<'_> {
 
     /// Returns anomalies that the modes allow, and states that no run reached.
     fn weaknesses(&self) -> Option<String> {
-        let allows = self.runs.iter().filter(|run| run.anomalies.iter().any(|anomaly| !anomaly.claimed));
+        let allows = self.runs.listed().iter().filter(|run| run.anomalies.iter().any(|anomaly| !anomaly.claimed));
         let allowing: BTreeSet<(&str, &str)> = allows.map(|run| (&*run.system, &*run.mode)).collect();
-        let marks = || self.runs.iter().flat_map(|run| &run.reach).filter(|(mark, _)| *mark != "defect-bit");
-        let reached: BTreeSet<&String> = marks().filter(|(_, times)| **times > 0).map(|(mark, _)| mark).collect();
-        let all: BTreeSet<&String> = marks().map(|(mark, _)| mark).collect();
-        let missed = all.len() - reached.len();
+        let missed =
+            self.runs.reach().iter().filter(|(mark, reached)| **mark != "defect-bit" && reached.runs == 0).count();
         let mut parts = Vec::new();
         parts.extend(
             (!allowing.is_empty()).then(|| format!("allowed anomalies in {}", counted(allowing.len() as u64, "mode"))),

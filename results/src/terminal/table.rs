@@ -1,10 +1,9 @@
 //! The table of a campaign.
 
-use std::collections::BTreeMap;
-
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
 
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
+use crate::tally::{Group, Tally};
 
 /// The width of tables that aren't written to a terminal.
 const WIDTH: u16 = 150;
@@ -16,17 +15,22 @@ const SEEN: usize = 2;
 
 /// Returns the table of a campaign, with a row for each system, mode and workload.
 pub fn table(records: &[RunRecord]) -> String {
-    table_in(records, Table::new().width().unwrap_or(WIDTH))
+    table_of(&records.iter().cloned().collect())
+}
+
+/// Like [`table`], for a campaign of any length.
+pub fn table_of(tally: &Tally) -> String {
+    table_in(tally, Table::new().width().unwrap_or(WIDTH))
 }
 
 /// Narrow tables omit the claims and the other anomalies, which the HTML page shows.
-fn table_in(records: &[RunRecord], columns: u16) -> String {
-    let mut rows: Vec<(String, Vec<&RunRecord>)> = Vec::new();
-    for record in records {
+fn table_in(tally: &Tally, columns: u16) -> String {
+    let mut rows: Vec<(String, Group<'_>)> = Vec::new();
+    for (record, runs) in tally.weighted() {
         let key = format!("{}\0{}\0{}\0{:?}", record.system, record.mode, record.workload, record.defect);
         match rows.iter_mut().find(|(known, _)| *known == key) {
-            Some((_, runs)) => runs.push(record),
-            None => rows.push((key, vec![record])),
+            Some((_, group)) => group.0.push((record, runs)),
+            None => rows.push((key, Group(vec![(record, runs)]))),
         }
     }
     let mut table = Table::new();
@@ -39,12 +43,12 @@ fn table_in(records: &[RunRecord], columns: u16) -> String {
     };
     let names = ["mode", "workload", "claims", "seeds", "held", "broken", "undecided", "seen", "reach"];
     table.set_header(shown(names.map(str::to_owned)));
-    for (_, runs) in rows {
-        let first = runs[0];
-        let count = |word: VerdictWord| runs.iter().filter(|run| run.verdict == word).count().to_string();
+    for (_, group) in rows {
+        let first = group.first();
+        let count = |word: VerdictWord| group.with_verdict(word).to_string();
         let claims: Vec<&str> = first.claims.iter().map(|claim| claim.claim.as_str()).collect();
-        let reached = |mark: &&String| runs.iter().any(|run| run.reach.get(*mark).is_some_and(|times| *times > 0));
-        let reach = format!("{}/{}", first.reach.keys().filter(reached).count(), first.reach.len());
+        let reached = tally.reach_like(first).filter(|reached| reached.runs > 0).count();
+        let reach = format!("{reached}/{}", first.reach.len());
         let between = if is_wide { "/" } else { "/\n" };
         table.add_row(shown([
             if first.mode == ONLY_MODE {
@@ -54,11 +58,11 @@ fn table_in(records: &[RunRecord], columns: u16) -> String {
             },
             first.workload.clone(),
             claims.join(", "),
-            runs.len().to_string(),
+            group.runs().to_string(),
             count(VerdictWord::Valid),
             count(VerdictWord::Invalid),
             count(VerdictWord::Unknown),
-            seen(&runs),
+            seen(&group),
             reach,
         ]));
     }
@@ -80,16 +84,8 @@ fn table_in(records: &[RunRecord], columns: u16) -> String {
 }
 
 /// Returns the anomalies that the mode allows, with the number of runs that showed them.
-fn seen(runs: &[&RunRecord]) -> String {
-    let mut names: BTreeMap<&str, usize> = BTreeMap::new();
-    for run in runs {
-        let mut mine: Vec<&str> =
-            run.anomalies.iter().filter(|anomaly| !anomaly.claimed).map(|anomaly| anomaly.name.as_str()).collect();
-        mine.sort_unstable();
-        mine.dedup();
-        mine.into_iter().for_each(|name| *names.entry(name).or_default() += 1);
-    }
-    let mut names: Vec<(&str, usize)> = names.into_iter().collect();
+fn seen(group: &Group<'_>) -> String {
+    let mut names: Vec<(&str, usize)> = group.allowed().into_iter().collect();
     names.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
     let more = names.len().saturating_sub(SEEN);
     let mut shown: Vec<String> = names.into_iter().take(SEEN).map(|(name, runs)| format!("{name} {runs}")).collect();
@@ -120,7 +116,7 @@ mod tests {
             run("quorum-cache", "near-cache-invalidate", "registers-with-deletes"),
         ];
         for columns in [60, 80, 100, 120] {
-            let table = table_in(&runs, columns);
+            let table = table_in(&runs.iter().cloned().collect(), columns);
             let widest = table.lines().map(|line| line.trim_end().chars().count()).max();
             assert!(widest <= Some(usize::from(columns)), "{columns}: {widest:?}\n{table}");
             for word in ["phase", "presumed", "cooperative", "invalidate", "deletes", "undecided"] {

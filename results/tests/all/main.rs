@@ -13,4 +13,5 @@ mod logs;
 mod mistakes;
 mod page;
 mod schema;
+mod tally;
 mod terminal;

@@ -54,7 +54,7 @@ fn a_passing_campaign_ends_with_the_share_of_each_system() {
     };
     let runs = [run("raft-kv", "log", 0), run("raft-kv", "log", 1), run("quorum-cache", "abd", 0)];
     let notes = ["Report  results/runs/index.html".to_owned()];
-    let overview = Overview { runs: &runs, failures: &[], finding: None, notes: &notes };
+    let overview = Overview { runs: &runs.iter().cloned().collect(), failures: &[], finding: None, notes: &notes };
     let expected = "\
 3 runs, 2 modes: every claim held
 
@@ -74,7 +74,9 @@ fn many_failures_fit_on_one_screen() {
     let failures: Vec<&RunRecord> = runs.iter().collect();
     let finding = finding(&runs[0], Some((&fixture.history, &fixture.trace)), "shakedown");
     let notes = ["Report  results/runs/index.html".to_owned()];
-    let text = Overview { runs: &runs, failures: &failures, finding: Some(&finding), notes: &notes }.text();
+    let text =
+        Overview { runs: &runs.iter().cloned().collect(), failures: &failures, finding: Some(&finding), notes: &notes }
+            .text();
     assert!(rows(&text) <= LINES && text.contains("other failures\n"), "{text}");
     assert!(text.contains("30 runs, 30 modes: 30 failing\n"), "{text}");
     assert!(runs.iter().all(|run| run.verdict == VerdictWord::Invalid));
