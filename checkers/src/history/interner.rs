@@ -107,6 +107,7 @@ impl Interner {
     ///
     /// # Panics
     /// If the id belongs to another interner.
+    #[inline]
     pub fn item(&self, id: ValueId) -> Item<'_> {
         match &self.values[id.0 as usize] {
             Stored::Plain(value) => Item::of_plain(value).expect("lists and maps are packed"),

@@ -34,6 +34,7 @@ pub enum Item<'a> {
 
 impl<'a> Item<'a> {
     /// The two items of a list of length two.
+    #[inline(always)]
     pub fn as_pair(self) -> Option<(Item<'a>, Item<'a>)> {
         match self {
             Item::List(list) if list.len() == 2 => {
@@ -45,6 +46,7 @@ impl<'a> Item<'a> {
     }
 
     /// Converts the item to an owned value.
+    #[inline(always)]
     pub fn to_value(self) -> Value {
         match self {
             Item::Nil => Value::Nil,
@@ -52,15 +54,8 @@ impl<'a> Item<'a> {
             Item::Int(number) => Value::Int(number),
             Item::Decimal(number) => Value::Decimal(number.into()),
             Item::Text(text) => Value::text(text),
-            Item::List(items) => Value::List(items.iter().map(Item::to_value).collect()),
-            Item::Map(items) => {
-                let mut items = items.iter().map(Item::to_value);
-                let mut entries = Vec::with_capacity(items.len() / 2);
-                while let (Some(key), Some(value)) = (items.next(), items.next()) {
-                    entries.push((key, value));
-                }
-                Value::Map(entries.into_boxed_slice())
-            }
+            Item::List(items) => items.to_list(),
+            Item::Map(items) => items.to_map(),
         }
     }
 
@@ -77,6 +72,7 @@ impl<'a> Item<'a> {
     }
 
     /// Decodes a packed value.
+    #[inline]
     pub(super) fn of_packed(mut bytes: &'a [u8]) -> Item<'a> {
         next_item(&mut bytes)
     }
@@ -119,6 +115,19 @@ impl<'a> List<'a> {
     /// True if the list starts with all items of `other`.
     pub fn starts_with(self, other: List<'_>) -> bool {
         self.bytes.starts_with(other.bytes)
+    }
+
+    fn to_list(self) -> Value {
+        Value::List(self.iter().map(Item::to_value).collect())
+    }
+
+    fn to_map(self) -> Value {
+        let mut items = self.iter().map(Item::to_value);
+        let mut entries = Vec::with_capacity(items.len() / 2);
+        while let (Some(key), Some(value)) = (items.next(), items.next()) {
+            entries.push((key, value));
+        }
+        Value::Map(entries.into_boxed_slice())
     }
 }
 

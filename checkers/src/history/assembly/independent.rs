@@ -111,6 +111,7 @@ enum Rest<'a> {
 }
 
 impl Rest<'_> {
+    #[inline]
     fn to_value(&self) -> Value {
         match self {
             Rest::One(value) => value.to_value(),
@@ -120,6 +121,7 @@ impl Rest<'_> {
 }
 
 /// Splits a value into a key and the rest, if it has the right shape.
+#[inline(always)]
 fn split<'a>(value: Item<'a>, function: &str) -> Option<(Item<'a>, Rest<'a>)> {
     if let Some((key, value)) = value.as_pair() {
         return Some((key, Rest::One(value)));

@@ -8,8 +8,8 @@ mod gaps;
 mod integer;
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, Names, ParsedProcess, function_of};
+use crate::history::EventType;
 use crate::history::packed::Item;
-use crate::history::{EventType, Value};
 
 pub use gaps::Gaps;
 pub use integer::integer;
@@ -173,9 +173,9 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
         index,
         time,
         in_seconds: false,
-        key: key.map(|key| owned(key.item(lists))),
+        key: key.map(|key| key.item(lists).to_value()),
         value: match value {
-            Parsed::Scalar(item) => BatchedValue::Plain(owned(item)),
+            Parsed::Scalar(item) => BatchedValue::Plain(item.to_value()),
             Parsed::List(begin, end) => lists.packed(begin..end),
         },
         error: None,
@@ -206,7 +206,7 @@ fn learn_gap<'a, G: Grammar>(begin: Cursor<'a>, position: usize, gaps: &mut Gaps
     Some((end, next))
 }
 
-/// A key or a value. Unlike a [`Value`], it owns no memory, so that an event needs no clean-up when it is rejected.
+/// A key or a value. Unlike a [`Value`](crate::Value), it owns no memory, so that an event needs no clean-up when it is rejected.
 #[derive(Clone, Copy)]
 enum Parsed<'a> {
     Scalar(Item<'a>),
@@ -231,15 +231,5 @@ impl<'a> Parsed<'a> {
             Parsed::Scalar(item) => item,
             Parsed::List(begin, end) => Item::of_packed(&lists.bytes[begin..end]),
         }
-    }
-}
-
-/// [`Item::to_value`], without a call for the most frequent values.
-#[inline(always)]
-fn owned(item: Item<'_>) -> Value {
-    match item {
-        Item::Nil => Value::Nil,
-        Item::Int(number) => Value::Int(number),
-        other => other.to_value(),
     }
 }
