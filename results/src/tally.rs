@@ -1,8 +1,8 @@
 //! The runs of a campaign, in little memory. The summaries of a campaign are made from it.
 //!
-//! The record of a run takes some 30 KB, and a campaign can have a million runs. A tally therefore *lists* only the first
-//! runs, those with a directory, and a few of each kind. Any other run takes a few bytes. It is counted with a listed one
-//! of its kind: the same setup, verdict and anomalies. The journal has the records of all runs.
+//! The record of a run takes kilobytes, and a campaign can have a million runs. A tally therefore *lists* only the first
+//! runs, those with a directory, and a few of each kind. Any other run is counted with a listed one of its kind: the same
+//! setup, verdict and anomalies. The journal has the records of all runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ pub struct Tally {
 /// The system, the mode, the workload and the defect of a run.
 type Setup = (String, String, String, Option<String>);
 
-/// Everything by which summaries group runs.
+/// The properties that summaries group runs by. Runs of one kind can be counted together.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Kind {
     setup: Setup,
@@ -41,7 +41,7 @@ struct Kind {
     allowed: BTreeSet<String>,
 }
 
-/// How often runs reached a state.
+/// The counts of one state over a campaign.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reached {
     /// The runs that reached it at least once.
