@@ -13,6 +13,10 @@ use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use shakedown_checkers::history::{ReadOptions, read_with};
 use shakedown_checkers::{Budget, ModelName, linearizability};
 
+/// The allocator of the binary.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const OPERATIONS: u64 = 100_000;
 const CLIENTS: usize = 30;
 

@@ -37,7 +37,7 @@ use super::formats::moment;
 use super::renaming::Renaming;
 use super::spelling::{self, may_spell_number};
 use super::write::has_duplicates;
-use super::{EventType, History, HistoryBuilder, NemesisEvent, Place, ValueId};
+use super::{EventType, History, HistoryBuilder, NemesisEvent, Place, Value, ValueId};
 use clients::Clients;
 use clock::Clock;
 use collected::{CollectedEvent, ParsedEvent};
@@ -198,10 +198,11 @@ impl Assembly {
         }
         self.functions.clear();
         self.functions.resize(names.len(), None);
-        for event in events.drain(..) {
+        for event in events {
             let at = event.at as usize;
-            let names = (&*names, &*renaming);
-            self.add_event(event, names, lists, || place(at)).map_err(|error| self.misfit().unwrap_or(error))?;
+            if let Err(error) = self.add_event(event, (names, renaming), lists, || place(at)) {
+                return Err(self.misfit().unwrap_or(error));
+            }
         }
         batch.clear();
         Ok(())
@@ -291,7 +292,7 @@ impl Assembly {
     #[inline(always)]
     fn add_event(
         &mut self,
-        event: BatchedEvent,
+        event: &mut BatchedEvent,
         (names, renaming): (&Names, &Renaming),
         lists: &Lists,
         place: impl Fn() -> Place,
@@ -343,15 +344,15 @@ impl Assembly {
             process: process.unwrap_or_default(),
             event_type: event.event_type,
             function: *known.get_or_insert_with(|| self.history.function(renaming.of(names.get(event.function)))),
-            key: event.key.map(|key| {
-                self.may_spell_numbers |= may_spell_number(&key);
+            key: event.key.as_mut().map(|key| {
+                self.may_spell_numbers |= !matches!(key, Value::Int(_)) && may_spell_number(key);
                 self.history.intern(key)
             }),
             value: match event.value {
-                BatchedValue::Plain(value) => self.history.intern(value),
+                BatchedValue::Plain(ref mut value) => self.history.intern(value),
                 BatchedValue::Packed { begin, end, hash } => self.history.intern_packed(lists.of(begin, end), hash),
             },
-            error: event.error.map(|error| *error),
+            error: event.error.take(),
             is_final: event.is_final,
         };
         // The fast path: the event is in order.
@@ -380,7 +381,7 @@ impl Assembly {
         place: impl Fn() -> Place,
     ) -> Result<(), EventError> {
         let process = names_process.then_some(event.process);
-        let alone = self.is_alone(event.event_type, event.function, process, &place)?;
+        let alone = !self.invoked && self.is_alone(event.event_type, event.function, process, &place)?;
         if let Some(time) = event.time {
             self.clock.record(time, &place);
         }
@@ -394,13 +395,14 @@ impl Assembly {
             keys.record(&event, value, function, history.open_operation(event.process), &place)?;
         }
         let added = if alone { self.history.push_alone(event) } else { self.history.push_client(event) };
-        added.map(drop).map_err(|rule| match names_process {
-            true => (place(), self.clients.with_names(rule.to_string())),
-            false => (place(), NO_PROCESS.to_owned()),
-        })
+        match added {
+            Ok(_) => Ok(()),
+            Err(rule) if names_process => Err((place(), self.clients.with_names(rule.to_string()))),
+            Err(_) => Err((place(), NO_PROCESS.to_owned())),
+        }
     }
 
-    fn nemesis_event(&self, event: BatchedEvent, name: Name, names: &Names, lists: &Lists) -> NemesisEvent {
+    fn nemesis_event(&self, event: &BatchedEvent, name: Name, names: &Names, lists: &Lists) -> NemesisEvent {
         NemesisEvent {
             position: self.history.next_position(),
             time: event.time,
@@ -411,7 +413,7 @@ impl Assembly {
         }
     }
 
-    /// True if the event is a completion and the text has had no invocation so far.
+    /// True if the event is a completion. Call it only until the first invocation.
     fn is_alone(
         &mut self,
         event_type: EventType,
@@ -422,9 +424,6 @@ impl Assembly {
         if event_type == EventType::Invoke {
             self.invoked = true;
             return self.completed_alone.take().map_or(Ok(false), Err);
-        }
-        if self.invoked {
-            return Ok(false);
         }
         let function = self.history.name_of(function);
         let first = self.completed_alone.get_or_insert_with(|| {

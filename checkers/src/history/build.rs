@@ -27,7 +27,7 @@ pub(super) struct ClientEvent {
     pub function: ValueId,
     pub key: Option<ValueId>,
     pub value: ValueId,
-    pub error: Option<Value>,
+    pub error: Option<Box<Value>>,
     /// True if the event has the mark `final?`.
     pub is_final: bool,
 }
@@ -51,8 +51,8 @@ impl HistoryBuilder {
             }
             Process::Client(process) => {
                 let function = self.function(&function);
-                let key = key.map(|key| self.intern(key));
-                let value = self.intern(value);
+                let key = key.map(|key| self.history.values.intern(key));
+                let value = self.history.values.intern(value);
                 self.push_client(ClientEvent {
                     index,
                     time,
@@ -61,7 +61,7 @@ impl HistoryBuilder {
                     function,
                     key,
                     value,
-                    error,
+                    error: error.map(Box::new),
                     is_final: false,
                 })
             }
@@ -89,10 +89,10 @@ impl HistoryBuilder {
         id
     }
 
-    /// Interns a value.
+    /// Interns a value, and may leave nil in its place.
     #[inline(always)]
-    pub(super) fn intern(&mut self, value: Value) -> ValueId {
-        self.history.values.intern(value)
+    pub(super) fn intern(&mut self, value: &mut Value) -> ValueId {
+        self.history.values.intern_from(value)
     }
 
     /// Interns a list or map, given by its packed bytes and their hash.
@@ -220,7 +220,7 @@ impl HistoryBuilder {
         history.completed_at.push(stored_time(event.time));
         history.index.push(event.index.unwrap_or(history.number_of(position)));
         if let Some(error) = event.error {
-            history.errors.push((id, history.values.intern(error)));
+            history.errors.push((id, history.values.intern(*error)));
         }
         if event.is_final {
             history.finals.insert(id);
@@ -322,7 +322,7 @@ impl HistoryBuilder {
             history.finals.insert(id);
         }
         if let Some(error) = event.error {
-            history.errors.push((id, history.values.intern(error)));
+            history.errors.push((id, history.values.intern(*error)));
         }
         Ok(())
     }

@@ -60,7 +60,7 @@ impl Default for Interner {
             sparse_numbers: 0,
             heap: 0,
         };
-        interner.intern(Value::Nil);
+        interner.intern_other(Value::Nil);
         interner
     }
 }
@@ -71,11 +71,17 @@ impl Interner {
     /// # Panics
     /// At more than 2^32 - 2 distinct values.
     #[inline(always)]
-    pub fn intern(&mut self, value: Value) -> ValueId {
-        match value {
-            Value::Nil if !self.values.is_empty() => ValueId::NIL,
+    pub fn intern(&mut self, mut value: Value) -> ValueId {
+        self.intern_from(&mut value)
+    }
+
+    /// Like [`Interner::intern`], but may leave nil in place of the value. Integers then need neither a move nor a drop.
+    #[inline(always)]
+    pub(super) fn intern_from(&mut self, value: &mut Value) -> ValueId {
+        match *value {
+            Value::Nil => ValueId::NIL,
             Value::Int(number) if self.is_dense(number) => self.intern_dense(number as usize),
-            other => self.intern_other(other),
+            _ => self.intern_other(std::mem::take(value)),
         }
     }
 

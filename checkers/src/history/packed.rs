@@ -232,6 +232,7 @@ fn next_item<'a>(bytes: &mut &'a [u8]) -> Item<'a> {
     }
 }
 
+#[inline(always)]
 fn take<const N: usize>(bytes: &mut &[u8]) -> [u8; N] {
     let (head, rest) = bytes.split_first_chunk().expect("packed values are whole");
     *bytes = rest;

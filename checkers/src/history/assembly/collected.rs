@@ -69,7 +69,10 @@ impl CollectedEvents {
                 let error = errors.binary_search_by_key(&OperationId(row as u32), |(id, _)| *id).ok();
                 let error = error.map(|at| history.value(errors[at].1).clone());
                 let completion = event(completed, event_type, history.result[row]);
-                wait(completed, ClientEvent { time: time(history.completed_at[row]), error, ..completion });
+                wait(
+                    completed,
+                    ClientEvent { time: time(history.completed_at[row]), error: error.map(Box::new), ..completion },
+                );
             }
         }
         let nemesis = history.nemesis.iter().cloned();

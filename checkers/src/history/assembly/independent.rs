@@ -18,8 +18,8 @@
 
 use crate::history::BrokenRule;
 use crate::history::build::ClientEvent;
-use crate::history::packed::Item;
-use crate::history::{EventType, History, NO_KEY, Operation, Place, Value};
+use crate::history::packed::{Item, List};
+use crate::history::{EventType, History, NO_KEY, Operation, Place, Value, ValueId};
 
 /// Inspects the events of a history in order to find out if its pairs contain keys.
 #[derive(Default)]
@@ -37,64 +37,59 @@ enum Pairs {
     /// No read so far.
     #[default]
     Unknown,
-    /// Reads of `[key nil]`: pairs contain keys, as long as all operations are [`KEYED`].
+    /// Reads of `[key nil]`: pairs contain keys, as long as each operation is a [`Function`].
     Tuples,
     /// Reads without a key: pairs are values.
     Values,
-    /// An operation is not [`KEYED`], or names its key: pairs are values, whatever the reads look like.
+    /// An operation is no [`Function`], or names its key: pairs are values, whatever the reads look like.
     Other,
 }
 
-const OF_REGISTERS: [&str; 3] = ["read", "write", "cas"];
+/// The properties of an operation on objects that may be independent.
+#[derive(Clone, Copy)]
+struct Function<'a> {
+    name: &'a str,
+    is_of_registers: bool,
+    /// True if it has no argument. In its invocations, only a key can precede nil.
+    takes_nothing: bool,
+    /// True if it concerns an element, and answers whether that was there.
+    is_of_elements: bool,
+}
 
-/// Operations on objects that may be independent.
-const KEYED: [&str; 20] = [
-    "read",
-    "write",
-    "cas",
-    "add",
-    "remove",
-    "contains",
-    "increment",
-    "decrement",
-    "get",
-    "put",
-    "append",
-    "enqueue",
-    "dequeue",
-    "push",
-    "pop",
-    "insert",
-    "delete-min",
-    "delete-max",
-    "acquire",
-    "release",
-];
-
-/// Operations without an argument. In their invocations, only a key can precede nil.
-const TAKE_NOTHING: [&str; 8] = ["read", "get", "dequeue", "pop", "delete-min", "delete-max", "acquire", "release"];
+impl Function<'_> {
+    /// Returns `None` for operations on other objects.
+    #[inline(always)]
+    fn named(name: &str) -> Option<Function<'_>> {
+        let plain = Function { name, is_of_registers: false, takes_nothing: false, is_of_elements: false };
+        Some(match name {
+            "read" => Function { is_of_registers: true, takes_nothing: true, ..plain },
+            "write" | "cas" => Function { is_of_registers: true, ..plain },
+            "add" | "remove" | "contains" => Function { is_of_elements: true, ..plain },
+            "get" | "dequeue" | "pop" | "delete-min" | "delete-max" | "acquire" | "release" => {
+                Function { takes_nothing: true, ..plain }
+            }
+            "increment" | "decrement" | "put" | "append" | "enqueue" | "push" | "insert" => plain,
+            _ => return None,
+        })
+    }
+}
 
 impl Pairs {
     /// The evidence from one client event. `open` is the open operation of its process.
-    fn of(event: &ClientEvent, value: Item<'_>, function: &str, open: Option<Operation<'_>>) -> Pairs {
-        if event.key.is_some() || !KEYED.contains(&function) {
-            return Pairs::Other;
-        }
+    #[inline(always)]
+    fn of(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Option<Operation<'_>>) -> Pairs {
         if event.event_type != EventType::Invoke {
-            let is_keyed = OF_ELEMENTS.contains(&function) && open.is_some_and(|open| is_keyed_truth(value, open));
+            let is_keyed = function.is_of_elements && open.is_some_and(|open| is_keyed_truth(value, open));
             return if is_keyed { Pairs::Tuples } else { Pairs::Unknown };
         }
-        match split(value, function) {
+        match split(value, function.name) {
             Some((_, Rest::Pair(..))) => Pairs::Tuples,
-            Some((_, Rest::One(Item::Nil))) if TAKE_NOTHING.contains(&function) => Pairs::Tuples,
-            None if TAKE_NOTHING.contains(&function) => Pairs::Values,
+            Some((_, Rest::One(Item::Nil))) if function.takes_nothing => Pairs::Tuples,
+            None if function.takes_nothing => Pairs::Values,
             _ => Pairs::Unknown,
         }
     }
 }
-
-/// Operations on an element, which answer whether it was there.
-const OF_ELEMENTS: [&str; 3] = ["add", "remove", "contains"];
 
 /// True for the answer `[7 true]` to a question about `[7 1]`. Without keys, it would be `true` or `[[7 1] true]`.
 fn is_keyed_truth(answer: Item<'_>, open: Operation<'_>) -> bool {
@@ -120,18 +115,21 @@ impl Rest<'_> {
     }
 }
 
+/// The items of a value that has the shape of a key and the rest.
+#[inline(always)]
+fn keyed<'a>(value: Item<'a>, function: &str) -> Option<List<'a>> {
+    match value {
+        Item::List(items) if items.len() == 2 || items.len() == 3 && function == "cas" => Some(items),
+        _ => None,
+    }
+}
+
 /// Splits a value into a key and the rest, if it has the right shape.
 #[inline(always)]
 fn split<'a>(value: Item<'a>, function: &str) -> Option<(Item<'a>, Rest<'a>)> {
-    if let Some((key, value)) = value.as_pair() {
-        return Some((key, Rest::One(value)));
-    }
-    let Item::List(items) = value else { return None };
-    let mut items = items.iter();
-    match (function, items.len()) {
-        ("cas", 3) => Some((items.next()?, Rest::Pair(items.next()?, items.next()?))),
-        _ => None,
-    }
+    let mut items = keyed(value, function)?.iter();
+    let (key, first) = (items.next()?, items.next()?);
+    Some((key, items.next().map_or(Rest::One(first), |second| Rest::Pair(first, second))))
 }
 
 impl IndependentKeys {
@@ -144,6 +142,7 @@ impl IndependentKeys {
     ///
     /// # Errors
     /// If reads with and without keys are mixed.
+    #[inline]
     pub fn record(
         &mut self,
         event: &ClientEvent,
@@ -152,9 +151,16 @@ impl IndependentKeys {
         open: Option<Operation<'_>>,
         place: impl Fn() -> Place,
     ) -> Result<(), (Place, String)> {
-        self.has_other_operations |= !OF_REGISTERS.contains(&function);
-        self.pairs = match (self.pairs, Pairs::of(event, value, function, open)) {
-            (Pairs::Other, _) | (_, Pairs::Other) => Pairs::Other,
+        let Some(function) = Function::named(function).filter(|_| event.key.is_none()) else {
+            self.pairs = Pairs::Other;
+            return Ok(());
+        };
+        self.has_other_operations |= !function.is_of_registers;
+        // Once pairs contain keys, another one says nothing new.
+        let is_usual = self.pairs == Pairs::Tuples && matches!(value, Item::List(items) if items.len() == 2);
+        self.pairs = match (self.pairs, if is_usual { Pairs::Unknown } else { Pairs::of(event, value, function, open) })
+        {
+            (Pairs::Other, _) => Pairs::Other,
             (known, Pairs::Unknown) => known,
             (Pairs::Values, Pairs::Tuples) | (Pairs::Tuples, Pairs::Values) => {
                 let problem = "found reads both with and without a key: \
@@ -186,26 +192,30 @@ impl IndependentKeys {
         let cas = values.find(&Value::text("cas"));
         for (row, key) in key.iter_mut().enumerate() {
             let function = if Some(function[row]) == cas { "cas" } else { "" };
-            for column in [&mut *argument, result] {
-                if let Some((first, second)) = split(values.item(column[row]), function) {
-                    let (first, second) = (first.to_value(), second.to_value());
-                    let id = values.intern(first);
-                    if *key == NO_KEY {
-                        *key = id;
-                    }
-                    column[row] = values.intern(second);
+            let mut without_key = |pair: ValueId| {
+                let Some((first, second)) = split(values.item(pair), function) else { return pair };
+                let (first, second) = (first.to_value(), second.to_value());
+                let id = values.intern(first);
+                if *key == NO_KEY {
+                    *key = id;
                 }
-            }
+                values.intern(second)
+            };
+            let asked = argument[row];
+            argument[row] = without_key(asked);
+            result[row] = if result[row] == asked { argument[row] } else { without_key(result[row]) };
         }
     }
 }
 
 /// The reason why an event contradicts a history with keys in pairs, if it does.
-fn misfit(event: &ClientEvent, value: Item<'_>, function: &str, open: Option<Operation<'_>>) -> Option<String> {
-    let Some((key, _)) = split(value, function) else {
+#[inline(always)]
+fn misfit(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Option<Operation<'_>>) -> Option<String> {
+    let Function { name: function, takes_nothing, .. } = function;
+    let Some(items) = keyed(value, function) else {
         let needs_key = match event.event_type {
             EventType::Invoke => true,
-            EventType::Ok => value != Item::Nil || TAKE_NOTHING.contains(&function),
+            EventType::Ok => value != Item::Nil || takes_nothing,
             EventType::Fail | EventType::Info => false,
         };
         return needs_key.then(|| {
@@ -213,8 +223,9 @@ fn misfit(event: &ClientEvent, value: Item<'_>, function: &str, open: Option<Ope
             format!("found a {function} of {kind} in a history of independent keys: expected `[key value]`")
         });
     };
-    let open = open.filter(|_| event.event_type != EventType::Invoke)?;
-    let (opened_key, _) = split(open.history().item(open.argument_id()), function)?;
+    let open = open.filter(|open| event.event_type != EventType::Invoke && open.argument_id() != event.value)?;
+    let opened = keyed(open.history().item(open.argument_id()), function)?;
+    let (key, opened_key) = (items.iter().next()?, opened.iter().next()?);
     let rule = || BrokenRule::OtherKey {
         process: open.process(),
         function: function.to_owned(),

@@ -172,10 +172,15 @@ pub(crate) struct Names {
 const FEW: usize = 8;
 
 impl Names {
-    #[inline]
+    #[inline(always)]
     pub fn id_of(&mut self, name: &str) -> Name {
-        let few = self.names.iter().take(FEW).position(|known| **known == *name);
-        few.map_or_else(|| self.id_of_rare(name), |at| Name(at as u32))
+        for (at, known) in (0..FEW as u32).zip(&self.names) {
+            // Names are too short for a call of `memcmp`.
+            if known.len() == name.len() && known.bytes().eq(name.bytes()) {
+                return Name(at);
+            }
+        }
+        self.id_of_rare(name)
     }
 
     #[cold]

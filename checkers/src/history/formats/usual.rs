@@ -8,8 +8,8 @@ mod gaps;
 mod integer;
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, Names, ParsedProcess, function_of};
-use crate::history::EventType;
 use crate::history::packed::Item;
+use crate::history::{EventType, Value};
 
 pub use gaps::Gaps;
 pub use integer::integer;
@@ -146,7 +146,7 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
     let at = cursor.at() as u32;
     let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
     let (mut function, mut key, mut value) = (None, None, Parsed::Scalar(Item::Nil));
-    let (mut known, mut position) = (0_u8, 0);
+    let (mut known, mut position) = (0_u32, 0);
     while let Next::Field(field) = gap::<G>(&mut cursor, position, G::gaps(batch))? {
         match field {
             Field::Index => index = Some(G::unsigned(&mut cursor)?),
@@ -157,14 +157,17 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
             Field::Key => key = Some(Parsed::at::<G>(&mut cursor, &mut batch.lists)?),
             Field::Value => value = Parsed::at::<G>(&mut cursor, &mut batch.lists)?,
         }
-        (known, position) = (known | 1 << field as u8, position + 1);
+        (known, position) = (known | 1 << field as u32, position + 1);
     }
     // Rejects an event with a repeated field.
     if known.count_ones() as usize != position {
         return None;
     }
     let Batch { names, lists, .. } = batch;
-    let function = function.or_else(|| function_of(value.item(lists)).map(|name| names.id_of(name)))?;
+    let function = match function {
+        Some(function) => function,
+        None => names.id_of(function_of(value.item(lists))?),
+    };
     let event = BatchedEvent {
         at,
         event_type: event_type?,
@@ -173,7 +176,10 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
         index,
         time,
         in_seconds: false,
-        key: key.map(|key| key.item(lists).to_value()),
+        key: match key {
+            Some(Parsed::Scalar(Item::Int(number))) => Some(Value::Int(number)),
+            key => key.map(|key| key.item(lists).to_value()),
+        },
         value: match value {
             Parsed::Scalar(item) => BatchedValue::Plain(item.to_value()),
             Parsed::List(begin, end) => lists.packed(begin..end),
@@ -186,11 +192,8 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
 
 #[inline(always)]
 fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, gaps: &mut Gaps) -> Option<Next> {
-    // With more spaces than last time, the known gap is only the beginning of this one.
-    if let Some((length, next)) = gaps.find(position, cursor.rest)
-        && (cursor.rest.get(length) != Some(&b' ') || matches!(next, Next::End))
-    {
-        cursor.advance(length);
+    if let Some((rest, next)) = gaps.find(position, cursor.rest) {
+        cursor.rest = rest;
         return Some(next);
     }
     let next;
@@ -206,7 +209,7 @@ fn learn_gap<'a, G: Grammar>(begin: Cursor<'a>, position: usize, gaps: &mut Gaps
     Some((end, next))
 }
 
-/// A key or a value. Unlike a [`Value`](crate::Value), it owns no memory, so that an event needs no clean-up when it is rejected.
+/// A key or a value. Unlike a [`Value`], it owns no memory, so that an event needs no clean-up when it is rejected.
 #[derive(Clone, Copy)]
 enum Parsed<'a> {
     Scalar(Item<'a>),

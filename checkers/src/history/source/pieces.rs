@@ -53,7 +53,10 @@ impl<R: Read> Pieces<R> {
         bytes.clear();
         bytes.append(&mut self.tail);
         let wanted = self.size.saturating_sub(bytes.len()).max(self.size / 2).max(1);
-        bytes.reserve_exact(wanted);
+        // Many texts are much shorter than a piece.
+        if self.number > 0 {
+            bytes.reserve_exact(wanted);
+        }
         let mut following = match self.source.by_ref().take(wanted as u64).read_to_end(bytes) {
             Ok(read) if read < wanted => Following::Nothing,
             Ok(_) => Following::More,

@@ -67,7 +67,13 @@ impl Grammar for Edn {
 
     #[inline(always)]
     fn event_type(cursor: &mut Cursor<'_>) -> Option<EventType> {
-        EventType::from_name(Edn::name(cursor)?)
+        if cursor.skip(":invoke") {
+            ends_token(cursor).then_some(EventType::Invoke)
+        } else if cursor.skip(":ok") {
+            ends_token(cursor).then_some(EventType::Ok)
+        } else {
+            EventType::from_name(Edn::name(cursor)?)
+        }
     }
 
     #[inline(always)]

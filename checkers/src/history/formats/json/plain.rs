@@ -4,7 +4,7 @@
 use super::super::batch::{Batch, BatchedEvent, Lists, Names, ParsedProcess};
 use super::super::usual::{self, Cursor, Field, Gaps, Grammar, Next, integer};
 use crate::history::EventType;
-use crate::history::packed::{Item, OpenList, pack_item};
+use crate::history::packed::{Item, OpenList, pack_int, pack_item, pack_text};
 
 /// Parses the event at this offset and returns the offset of its end. Returns `None` if the event does not have the
 /// usual shape.
@@ -118,23 +118,49 @@ impl Grammar for Json {
     }
 
     fn list<'a>(mut cursor: Cursor<'a>, depth: usize, lists: &mut Lists) -> Option<Cursor<'a>> {
-        cursor.advance(1);
-        let list = OpenList::begin(&mut lists.bytes);
-        let mut items = 0;
-        let mut has_more = !punctuation(&mut cursor, "]");
-        while has_more {
-            skip_spaces(&mut cursor);
-            match cursor.rest.first()? {
-                b'[' if depth > 0 => cursor = Json::list(cursor, depth - 1, lists)?,
-                _ => pack_item(Json::scalar(&mut cursor, lists)?, &mut lists.bytes),
-            }
-            items += 1;
-            has_more = punctuation(&mut cursor, ",");
-            (has_more || cursor.skip("]")).then_some(())?;
-        }
-        list.end(items, &mut lists.bytes);
+        // Two levels, as in a transaction, need no further call.
+        items(&mut cursor, lists, |cursor, lists| {
+            items(cursor, lists, |cursor, lists| {
+                *cursor = Json::list(*cursor, depth.checked_sub(2)?, lists)?;
+                Some(())
+            })
+            .filter(|()| depth > 0)
+        })?;
         Some(cursor)
     }
+}
+
+/// Packs the list at the cursor. `inner` packs each list in it.
+#[inline(always)]
+fn items<'a>(
+    cursor: &mut Cursor<'a>,
+    lists: &mut Lists,
+    inner: impl Fn(&mut Cursor<'a>, &mut Lists) -> Option<()>,
+) -> Option<()> {
+    cursor.advance(1);
+    let list = OpenList::begin(&mut lists.bytes);
+    let mut items = 0;
+    loop {
+        match cursor.rest {
+            [b'0'..=b'9', ..] => pack_int(Json::unsigned(cursor)? as i64, &mut lists.bytes),
+            [b'[', ..] => inner(cursor, lists)?,
+            [b'"', word @ (b'r' | b'w'), b'"', rest @ ..] => {
+                pack_text(if *word == b'r' { "r" } else { "w" }, &mut lists.bytes);
+                cursor.rest = rest;
+            }
+            [b' ', rest @ ..] => {
+                cursor.rest = rest;
+                continue;
+            }
+            [b']', ..] if items == 0 => break,
+            _ => pack_item(Json::scalar(cursor, lists)?, &mut lists.bytes),
+        }
+        items += 1;
+        if cursor.rest.first() == Some(&b']') || !punctuation(cursor, ",") {
+            break;
+        }
+    }
+    cursor.skip("]").then(|| list.end(items, &mut lists.bytes))
 }
 
 #[cfg(test)]

@@ -10,6 +10,9 @@
 
 use super::{FIELDS, Next};
 
+/// The number of bytes that must be left for a prediction: a power of two above the length of any gap.
+const WINDOW: usize = 32;
+
 /// The gaps of the previous event, by position. Each notation needs its own.
 #[derive(Default)]
 pub struct Gaps([Gap; FIELDS + 1]);
@@ -19,7 +22,7 @@ struct Gap {
     bytes: u128,
     /// Selects the first `length` bytes.
     mask: u128,
-    length: usize,
+    length: u8,
     next: Next,
 }
 
@@ -31,11 +34,15 @@ impl Default for Gap {
 }
 
 impl Gaps {
-    /// If the text starts with the gap that is known for this position, returns its length and what follows it.
+    /// If the text starts with the gap that is known for this position, returns the text after it and what that is.
     #[inline(always)]
-    pub fn find(&self, position: usize, text: &[u8]) -> Option<(usize, Next)> {
+    pub fn find<'a>(&self, position: usize, text: &'a [u8]) -> Option<(&'a [u8], Next)> {
         let gap = self.0.get(position)?;
-        (u128::from_le_bytes(*text.first_chunk()?) & gap.mask == gap.bytes).then_some((gap.length, gap.next))
+        // The remainder changes nothing, but shows the compiler that no index needs a check.
+        let (window, length) = (text.first_chunk::<WINDOW>()?, usize::from(gap.length) % WINDOW);
+        let is_known = u128::from_le_bytes(*window.first_chunk()?) & gap.mask == gap.bytes;
+        // With more spaces than last time, the known gap is only the beginning of this one.
+        (is_known && (window[length] != b' ' || matches!(gap.next, Next::End))).then(|| (&text[length..], gap.next))
     }
 
     /// Remembers a gap, unless it is too long.
@@ -44,7 +51,8 @@ impl Gaps {
         if let (Some(gap), 1..=16) = (self.0.get_mut(position), length) {
             bytes[..length].copy_from_slice(text);
             mask[..length].fill(u8::MAX);
-            *gap = Gap { bytes: u128::from_le_bytes(bytes), mask: u128::from_le_bytes(mask), length, next };
+            *gap =
+                Gap { bytes: u128::from_le_bytes(bytes), mask: u128::from_le_bytes(mask), length: length as u8, next };
         }
     }
 }

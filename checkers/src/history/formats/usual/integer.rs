@@ -6,13 +6,16 @@
 pub fn integer(text: &[u8]) -> Option<(u64, usize)> {
     const POWERS: [u64; 9] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
     let (mut number, mut length) = eight_digits(text);
+    if length < 8 {
+        return (length > 0 && (length == 1) | (text[0] != b'0')).then_some((number, length));
+    }
     let mut last = length;
     while last == 8 && length <= 18 {
         let more;
         (more, last) = eight_digits(&text[length..]);
         (number, length) = (number.wrapping_mul(POWERS[last]).wrapping_add(more), length + last);
     }
-    (matches!(length, 1..=18) && (length == 1) | (text[0] != b'0')).then_some((number, length))
+    (length <= 18 && text[0] != b'0').then_some((number, length))
 }
 
 /// Parses up to eight digits at once, as the bytes of one word. A loop over the digits would mispredict the length of
