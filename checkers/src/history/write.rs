@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use super::formats::json::{write_number, write_text, write_value};
+use super::formats::json::{write_item, write_number, write_text, write_value};
 use super::{EventPosition, EventType, History, NEVER, NemesisEvent, Operation, OperationId, Outcome, Value};
 
 /// Writes all events in order, one JSON object per line:
@@ -94,7 +94,7 @@ fn write_invocation(operation: Operation<'_>, index: u64, out: &mut Vec<u8>) -> 
     write_what(EventType::Invoke, operation.function(), out)?;
     write_key(operation.key(), out)?;
     out.extend_from_slice(b",\"value\":");
-    write_value(operation.argument(), out)?;
+    write_item(operation.history().item(operation.argument_id()), out)?;
     out.extend_from_slice(if operation.is_final() { b",\"final?\":true}\n" } else { b"}\n" });
     Ok(())
 }
@@ -110,7 +110,7 @@ fn write_completion(operation: Operation<'_>, index: Option<u64>, out: &mut Vec<
     write_what(event_type, operation.function(), out)?;
     write_key(operation.key(), out)?;
     out.extend_from_slice(b",\"value\":");
-    write_value(operation.result(), out)?;
+    write_item(operation.history().item(operation.result_id()), out)?;
     if let Some(error) = operation.error() {
         out.extend_from_slice(b",\"error\":");
         write_value(error, out)?;

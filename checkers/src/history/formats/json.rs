@@ -24,7 +24,7 @@ pub(crate) use lines::JsonLines;
 pub(crate) use object::event_at;
 #[cfg(feature = "read")]
 pub(crate) use value::{json_of, value_in};
-pub(crate) use value::{write_number, write_text, write_value};
+pub(crate) use value::{write_item, write_number, write_text, write_value};
 
 #[cfg(feature = "read")]
 use problem::problem;

@@ -6,8 +6,8 @@ use std::io;
 
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 
-use crate::history::Value;
 use crate::history::value::{KEY_NESTING, NESTING};
+use crate::history::{Item, Value};
 
 /// Converts the key of a JSON object to a value. A key that is itself JSON, exactly as this crate writes it, represents
 /// that value: `"0"` is the number 0, `"[1,2]"` a list. Any other key is text. `keys` is the remaining nesting of keys.
@@ -145,6 +145,26 @@ impl Visitor<'_> for AKey {
 /// Writes a value as JSON.
 pub(crate) fn write_value(value: &Value, out: &mut Vec<u8>) -> io::Result<()> {
     write_nested(value, KEY_NESTING, out)
+}
+
+/// Like [`write_value`] of [`Item::to_value`], but builds no lists.
+pub(crate) fn write_item(item: Item<'_>, out: &mut Vec<u8>) -> io::Result<()> {
+    match item {
+        Item::Int(number) => write_number(number, out),
+        Item::Text(text) => write_text(text, out),
+        Item::List(items) => {
+            out.push(b'[');
+            for (n, item) in items.iter().enumerate() {
+                if n > 0 {
+                    out.push(b',');
+                }
+                write_item(item, out)?;
+            }
+            out.push(b']');
+            Ok(())
+        }
+        other => write_value(&other.to_value(), out),
+    }
 }
 
 /// Converts a value to JSON, for use in a larger object.
