@@ -359,12 +359,17 @@ fn analysed(
         Err(error) => return Err(error),
     };
     allowance.hold(micro.bytes());
-    // For each micro-operation: its row, its position, and one or two edges.
-    if !allowance.may_begin("the comparison of reads", 64 * micro.kind.len(), ALL) {
+    if !allowance.may_begin("the comparison of reads", bytes_of_reads(&micro), ALL) {
         return Ok(out_of_budget(&allowance, asked));
     }
     let explainer = explain::Explainer { history, micro: &micro, workload };
-    let mut inferred = infer(&explainer, Unknown::CommittedIfRead, options, &allowance);
+    let may_schedule = workload == Workload::RwRegister && *options == Options::default();
+    let threads = if may_schedule && history.len() >= WORTH_THREADS { allowance.threads_within(0) } else { 1 };
+    let (mut inferred, has_strict_schedule) = parallel::both(
+        threads,
+        || infer(&explainer, Unknown::CommittedIfRead, options, &allowance),
+        || may_schedule.then(|| level_results::has_strict_schedule(&explainer, asked, &allowance)).flatten(),
+    );
     allowance.hold(inferred.bytes());
     let mut anomalies = std::mem::take(&mut inferred.anomalies);
     if !inferred.is_whole {
@@ -380,11 +385,8 @@ fn analysed(
         explainer: &explainer,
         named: Vec::new(),
         is_internal: anomalies.iter().any(|anomaly| anomaly.name == "internal"),
-        has_strict_schedule: None,
+        has_strict_schedule: has_strict_schedule.filter(|_| anomalies.is_empty()),
     };
-    if anomalies.is_empty() && *options == Options::default() {
-        evidence.has_strict_schedule = level_results::has_strict_schedule(&evidence, asked, &allowance);
-    }
     // A strict serializable schedule leaves no cycle to look for.
     if evidence.has_strict_schedule != Some(true) {
         find_cycles(&explainer, &inferred, options, &mut anomalies, &mut allowance);
@@ -392,6 +394,11 @@ fn analysed(
     }
     let level_results = level_results::decide(&evidence, asked, &allowance);
     Ok(Analysis::of(anomalies, inferred.dependencies.is_empty(), level_results, asked))
+}
+
+/// The memory that [`infer`] needs. For each micro-operation: its row, its position, and one or two edges.
+fn bytes_of_reads(micro: &micro::MicroOperations<'_>) -> usize {
+    64 * micro.kind.len()
 }
 
 fn infer(

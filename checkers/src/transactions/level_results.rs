@@ -18,12 +18,13 @@ use crate::verdict::{Anomaly, Undecided};
 use super::allowance::{Allowance, Late};
 use super::dependencies::{self, Dependency};
 use super::explain::Explainer;
+use super::list_append::rows_of_writes;
 use super::micro::{self, MicroOperations};
 use super::polygraph::schedule::{self, Kind};
 use super::polygraph::shape::{Overwritten, Shape, Time};
 use super::polygraph::versions::Versions;
 use super::polygraph::{self, Case, Decision};
-use super::{Inferred, Workload, order};
+use super::{Inferred, Unknown, Workload, bytes_of_reads, order, rw_register};
 
 /// The levels that hold if there is no forbidden cycle, given a known version order.
 const BY_CYCLES: [Level; 23] = {
@@ -219,29 +220,31 @@ pub(super) struct Evidence<'a, 'h> {
     pub has_strict_schedule: Option<bool>,
 }
 
-/// Looks for a strict serializable schedule, which proves all levels. Returns `None` if the requested level does not
+/// Looks for a strict serializable schedule, which proves all levels unless the reads have anomalies. Returns `None` if the requested level does not
 /// need one, or if there is none to look for.
 pub(super) fn has_strict_schedule(
-    evidence: &Evidence<'_, '_>,
+    explainer: &Explainer<'_, '_>,
     asked: Option<Level>,
     allowance: &Allowance,
 ) -> Option<bool> {
-    let Evidence { history, micro, workload, inferred, .. } = *evidence;
-    let by_absence = proved_by_absence(evidence, &LevelResults::default(), &[]);
+    let Explainer { history, micro, workload } = *explainer;
+    let by_absence: &[Level] = if micro.repeats() { &BY_GUARANTEES } else { &BY_READS };
     let is_needed = !asked.is_some_and(|asked| by_absence.iter().any(|level| level.implies(asked)));
-    let has_memory = bytes_of_versions(evidence) <= allowance.bytes();
+    // The reads are compared at the same time.
+    let has_memory = bytes_of_versions(explainer) + bytes_of_reads(micro) as u64 <= allowance.bytes();
     if workload != Workload::RwRegister || !history.has_real_time() || !is_needed || !has_memory {
         return None;
     }
-    let versions = Versions::of(history, micro, workload, &inferred.took_effect, &[]);
+    let took_effect = rw_register::effective(history, micro, &rows_of_writes(micro), Unknown::CommittedIfRead);
+    let versions = Versions::of(history, micro, workload, &took_effect, &[]);
     // Cycles need time too, if there is no such schedule.
     let part = allowance.part(PART);
-    schedule::is_found(history, &versions, &inferred.took_effect, (Kind::Serial, Time::Real), &part).ok()
+    schedule::is_found(history, &versions, &took_effect, (Kind::Serial, Time::Real), &part).ok()
 }
 
 /// The memory for versions, readers and nodes.
-fn bytes_of_versions(evidence: &Evidence<'_, '_>) -> u64 {
-    (40 * evidence.micro.kind.len() + 16 * evidence.history.len()) as u64
+fn bytes_of_versions(explainer: &Explainer<'_, '_>) -> u64 {
+    (40 * explainer.micro.kind.len() + 16 * explainer.history.len()) as u64
 }
 
 /// Decides the levels that the anomalies leave open: all of them, or only the requested one.
@@ -271,7 +274,7 @@ pub(super) fn decide(evidence: &Evidence<'_, '_>, asked: Option<Level>, allowanc
     if remaining.is_empty() {
         return decider.level_results;
     }
-    let bytes = bytes_of_versions(evidence);
+    let bytes = bytes_of_versions(evidence.explainer);
     if bytes > allowance.bytes() || allowance.is_late() {
         let reason = format!("ordering the writes needs about {} MB, which exceeds the memory budget", bytes >> 20);
         let reason = if allowance.is_late() { "time ran out; allow more time".to_owned() } else { reason };

@@ -41,13 +41,7 @@ pub(super) fn infer(
     allowance: &Allowance,
 ) -> Inferred {
     let writer = rows_of_writes(micro);
-    let reads = (0..micro.kind.len()).filter(|&at| micro.kind[at] == micro::Kind::Read);
-    let read_writes = reads.flat_map(|at| {
-        let repeated = if micro.repeats() { micro.writers_of_repeated(micro.key[at], micro.value[at]) } else { None };
-        let source = Some(micro.source[at]).filter(|write| *write != NONE);
-        repeated.unwrap_or_default().iter().copied().chain(source)
-    });
-    let took_effect = took_effect(history, unknown, read_writes.map(|write| writer[write as usize]));
+    let took_effect = effective(history, micro, &writer, unknown);
     let nil_is_written = (0..micro.key_bound() as u32).map(|key| micro.writer(key, NIL).is_some()).collect();
     let mut registers = Registers {
         history,
@@ -64,6 +58,17 @@ pub(super) fn infer(
     let is_whole = registers.infer(options, allowance).is_ok();
     let Registers { found, dependencies, took_effect, nodes, .. } = registers;
     Inferred { anomalies: found.0, dependencies, took_effect, nodes, orders: Some(Vec::new()), is_whole }
+}
+
+/// Returns for each row true if the transaction took effect. `writer` has the row of each write.
+pub(super) fn effective(history: &History, micro: &MicroOperations<'_>, writer: &[u32], unknown: Unknown) -> Vec<bool> {
+    let reads = (0..micro.kind.len()).filter(|&at| micro.kind[at] == micro::Kind::Read);
+    let read_writes = reads.flat_map(|at| {
+        let repeated = if micro.repeats() { micro.writers_of_repeated(micro.key[at], micro.value[at]) } else { None };
+        let source = Some(micro.source[at]).filter(|write| *write != NONE);
+        repeated.unwrap_or_default().iter().copied().chain(source)
+    });
+    took_effect(history, unknown, read_writes.map(|write| writer[write as usize]))
 }
 
 /// A value of a key.
