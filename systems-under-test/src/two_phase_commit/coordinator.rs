@@ -52,7 +52,7 @@ pub struct Coordinator {
     settled: Vec<Epoch>,
     /// The number of attempts started in this epoch.
     number: u32,
-    open: BTreeMap<TransactionId, OpenTransaction>,
+    open: BTreeMap<TransactionId, Box<OpenTransaction>>,
     /// By client number.
     sessions: BTreeMap<u64, Session>,
     committed: Commits,
@@ -259,9 +259,10 @@ impl Coordinator {
 
     /// Returns the time by which [`Coordinator::tick`] must be called.
     pub fn deadline(&self) -> Duration {
-        let due =
-            |open: &OpenTransaction| if open.stage == Stage::Idle { open.until } else { open.until.min(open.again) };
-        self.open.values().map(due).min().unwrap_or(Duration::MAX)
+        let due = |open: &OpenTransaction| {
+            if matches!(open.stage, Stage::Idle) { open.until } else { open.until.min(open.again) }
+        };
+        self.open.values().map(|open| due(open)).min().unwrap_or(Duration::MAX)
     }
 
     /// Handles expired timeouts.
@@ -316,8 +317,8 @@ impl Shard {
 }
 
 impl OpenTransaction {
-    fn new(client: (u64, u32), age: Age, snapshot: Timestamp, now: Duration) -> OpenTransaction {
-        OpenTransaction {
+    fn new(client: (u64, u32), age: Age, snapshot: Timestamp, now: Duration) -> Box<OpenTransaction> {
+        Box::new(OpenTransaction {
             client,
             age,
             snapshot,
@@ -329,7 +330,7 @@ impl OpenTransaction {
             stage: Stage::Resting,
             until: now,
             again: now,
-        }
+        })
     }
 
     /// Applies the transaction's own writes that haven't been sent yet to the values it read.

@@ -255,12 +255,12 @@ impl Invariant for LocksKept {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        match (seen.event(), seen.number("key"), seen.number("prepared")) {
-            ("lock-broken", Some(key), Some(prepared)) => Err(Violation(format!(
+        match seen.numbers_of("lock-broken", ["key", "prepared"]) {
+            Some([key, prepared]) => Err(Violation(format!(
                 "{} granted the lock of key {key}, which prepared transaction {prepared} still has to write",
                 seen.node()
             ))),
-            _ => Ok(()),
+            None => Ok(()),
         }
     }
 }

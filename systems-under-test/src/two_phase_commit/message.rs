@@ -64,12 +64,14 @@ impl Horizons {
         let mut is_news = settled > *known;
         *known = settled.max(*known);
         let settled = *known;
+        if is_news {
+            self.numbers.retain(|(node, epoch), _| *node != coordinator || *epoch >= settled);
+        }
         if epoch >= settled {
             let known = self.numbers.entry((coordinator, epoch)).or_default();
             is_news |= number > *known;
             *known = number.max(*known);
         }
-        self.numbers.retain(|(node, epoch), _| *node != coordinator || *epoch >= settled);
         is_news
     }
 
@@ -83,8 +85,26 @@ impl Horizons {
 
     /// Returns true if the coordinator has reported that the transaction ended.
     pub fn cover(&self, id: TransactionId) -> bool {
-        let is_settled = self.settled.get(&id.coordinator).is_some_and(|settled| id.epoch < *settled);
-        is_settled || self.numbers.get(&(id.coordinator, id.epoch)).is_some_and(|number| id.number < *number)
+        u64::from(id.number) < self.bound(id.coordinator, id.epoch)
+    }
+
+    /// Removes the transactions that the horizons cover.
+    pub fn forget<T>(&self, known: &mut BTreeMap<TransactionId, T>) {
+        let mut last = None;
+        known.retain(|id, _| {
+            let process = (id.coordinator, id.epoch);
+            let same = last.filter(|(other, _)| *other == process);
+            let (_, bound) = *last.insert(same.unwrap_or_else(|| (process, self.bound(id.coordinator, id.epoch))));
+            u64::from(id.number) >= bound
+        });
+    }
+
+    /// The first number of a process that they do not cover.
+    fn bound(&self, coordinator: NodeId, epoch: Epoch) -> u64 {
+        match self.settled.get(&coordinator) {
+            Some(settled) if epoch < *settled => u64::MAX,
+            _ => self.numbers.get(&(coordinator, epoch)).copied().unwrap_or(0).into(),
+        }
     }
 }
 

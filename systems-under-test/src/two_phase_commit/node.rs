@@ -66,17 +66,18 @@ impl Driver {
     /// Handles input in batches: reads all waiting datagrams, lets the server process them, makes forced records
     /// durable, and only then sends the messages that rely on them.
     async fn run(mut self) -> Result<(), Failure> {
+        let mut out = Vec::new();
         loop {
             self.server.advance(self.node.clock.monotonic(), self.node.clock.now());
             while let Some((from, bytes)) = self.socket.try_receive() {
                 self.take(from, &bytes);
             }
             loop {
-                let out = self.server.settle();
+                self.server.settle_into(&mut out);
                 if out.is_empty() {
                     break;
                 }
-                self.carry_out(out).await?;
+                self.carry_out(&mut out).await?;
             }
             if self.written > CHECKPOINT && self.journal.is_long() {
                 let checkpoint = self.server.checkpoint();
@@ -105,19 +106,23 @@ impl Driver {
     }
 
     /// Writes the records, forces them if necessary, then sends the messages.
-    async fn carry_out(&mut self, out: Vec<Output>) -> Result<(), Failure> {
+    async fn carry_out(&mut self, out: &mut Vec<Output>) -> Result<(), Failure> {
         let mut records = Vec::new();
         let mut forced = 0;
-        let mut rest = Vec::with_capacity(out.len());
-        for output in out {
+        let goes_first = |output: &mut Output| match output {
+            Output::Write(_) | Output::Force(_) => true,
+            Output::Tell(event) => !event.is_durable(),
+            Output::Send(..) | Output::SendRaft(..) | Output::Reply(..) => false,
+        };
+        for output in out.extract_if(.., goes_first) {
             match output {
                 Output::Write(record) => records.push(record),
                 Output::Force(record) => {
                     forced += 1;
                     records.push(record);
                 }
-                Output::Tell(event) if !event.is_durable() => self.tell(event),
-                other => rest.push(other),
+                Output::Tell(event) => self.tell(event),
+                Output::Send(..) | Output::SendRaft(..) | Output::Reply(..) => {}
             }
         }
         self.written += records.len();
@@ -127,7 +132,7 @@ impl Driver {
             self.journal.sync().await?;
             self.server.synced();
         }
-        for output in rest {
+        for output in out.drain(..) {
             match output {
                 Output::Send(to, message) => {
                     self.counts.messages += u64::from(message.body.is_commitment());

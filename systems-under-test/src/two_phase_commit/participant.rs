@@ -173,7 +173,7 @@ impl Participant {
             }
             Body::Execute { age, round, steps, snapshot, horizon, last, .. } => {
                 if self.horizons.advance(id.coordinator, horizon) {
-                    self.ended.retain(|id, _| !self.horizons.cover(*id));
+                    self.horizons.forget(&mut self.ended);
                 }
                 self.execute(id, round, (age, snapshot, steps, last), context);
             }

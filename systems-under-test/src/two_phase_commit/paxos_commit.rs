@@ -123,7 +123,7 @@ impl Acceptor {
             }
             Paxos::Accept { ballot, votes, horizon } => {
                 if self.horizons.advance(id.coordinator, horizon) {
-                    self.accepted.retain(|id, _| !self.horizons.cover(*id));
+                    self.horizons.forget(&mut self.accepted);
                 }
                 let accepted = self.accepted.entry(id).or_default();
                 if ballot < accepted.promised {

@@ -154,7 +154,7 @@ impl Replicated {
             }
         }
         if self.horizons.advance(id.coordinator, horizon) {
-            self.outcomes.retain(|id, _| !self.horizons.cover(*id));
+            self.horizons.forget(&mut self.outcomes);
         }
     }
 

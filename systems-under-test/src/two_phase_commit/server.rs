@@ -1,6 +1,6 @@
 //! A whole node as a pure state machine: a shard, a coordinator, and a consensus module in the modes that need one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::parts::replicated_log::Kept;
@@ -69,7 +69,7 @@ pub struct Server {
     me: NodeId,
     context: Context,
     /// Messages from this node to itself.
-    own: Vec<Message>,
+    own: VecDeque<Message>,
     participant: Participant,
     coordinator: Coordinator,
     consensus: Consensus,
@@ -91,7 +91,7 @@ impl Server {
                 Protocol::TwoPhase(_) | Protocol::ThreePhase => Consensus::None,
             },
             context,
-            own: Vec::new(),
+            own: VecDeque::new(),
         }
     }
 
@@ -166,17 +166,26 @@ impl Server {
     /// nothing: messages of the node to itself are processed in the next call, when the records that they rely on are
     /// durable.
     pub fn settle(&mut self) -> Vec<Output> {
+        let mut out = Vec::new();
+        self.settle_into(&mut out);
+        out
+    }
+
+    /// Like [`Server::settle`], but exchanges the outputs for an empty list, whose memory is used again.
+    pub fn settle_into(&mut self, out: &mut Vec<Output>) {
         loop {
-            std::mem::take(&mut self.own).into_iter().for_each(|message| self.receive(self.me, message));
+            while let Some(message) = self.own.pop_front() {
+                self.receive(self.me, message);
+            }
             self.step();
             let is_own = |output: &mut Output| matches!(output, Output::Send(to, _) if *to == self.me);
             for output in self.context.out.extract_if(.., is_own) {
                 if let Output::Send(_, message) = output {
-                    self.own.push(message);
+                    self.own.push_back(message);
                 }
             }
             if self.own.is_empty() || !self.context.out.is_empty() {
-                return std::mem::take(&mut self.context.out);
+                return std::mem::swap(&mut self.context.out, out);
             }
         }
     }

@@ -18,7 +18,7 @@ impl Coordinator {
     }
 
     /// Starts an attempt.
-    pub(super) fn take_steps(&mut self, open: OpenTransaction, steps: Vec<Step>, context: &mut Context) {
+    pub(super) fn take_steps(&mut self, open: Box<OpenTransaction>, steps: Vec<Step>, context: &mut Context) {
         let id = self.next_id();
         if let Some(session) = self.sessions.get_mut(&open.client.0) {
             session.id = Some(id);
@@ -29,7 +29,7 @@ impl Coordinator {
     pub(super) fn continue_steps(
         &mut self,
         id: TransactionId,
-        mut open: OpenTransaction,
+        mut open: Box<OpenTransaction>,
         steps: Vec<Step>,
         context: &mut Context,
     ) {
