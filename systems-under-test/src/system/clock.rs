@@ -1,5 +1,6 @@
 //! The clock of a simulated machine, which can jump and drift.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -17,6 +18,8 @@ struct Inner {
     elapsed: fn() -> Duration,
     sleep: Option<fn(Duration) -> Sent<'static, ()>>,
     state: Mutex<State>,
+    /// False while the state is the initial one. Most clocks never change, and are read without the lock.
+    has_changed: AtomicBool,
     changed: Notify,
 }
 
@@ -35,6 +38,9 @@ struct State {
 }
 
 impl State {
+    const CORRECT: State = State { since: Duration::ZERO, monotonic: Duration::ZERO, rate: 1.0, offset: 0 };
+
+    #[inline]
     fn monotonic_at(&self, now: Duration) -> Duration {
         let passed = now.saturating_sub(self.since);
         let advanced = match self.rate {
@@ -57,8 +63,8 @@ impl Clock {
     }
 
     fn create(elapsed: fn() -> Duration, sleep: Option<fn(Duration) -> Sent<'static, ()>>) -> Clock {
-        let state = State { since: Duration::ZERO, monotonic: Duration::ZERO, rate: 1.0, offset: 0 };
-        Clock(Arc::new(Inner { elapsed, sleep, state: Mutex::new(state), changed: Notify::new() }))
+        let (state, has_changed) = (Mutex::new(State::CORRECT), AtomicBool::new(false));
+        Clock(Arc::new(Inner { elapsed, sleep, state, has_changed, changed: Notify::new() }))
     }
 
     /// The wall-clock time, counted from the start of the simulation. It can be set ahead and back, but never reads
@@ -72,23 +78,23 @@ impl Clock {
 
     /// The monotonic time: runs at the clock's rate and cannot be set. Measure timeouts and leases with it.
     pub fn monotonic(&self) -> Duration {
-        self.state().monotonic_at((self.0.elapsed)())
+        let now = (self.0.elapsed)();
+        if self.0.has_changed.load(Ordering::Acquire) { self.state().monotonic_at(now) } else { now }
     }
 
     /// Sleeps until the [monotonic](Clock::monotonic) time has advanced by `duration`. Setting the clock does not
     /// affect the sleep; changing its rate does.
     pub async fn sleep(&self, duration: Duration) {
-        let until = self.monotonic().saturating_add(duration);
+        let (until, mut left) = (self.monotonic().saturating_add(duration), duration);
         loop {
-            let (left, rate) = (until.saturating_sub(self.monotonic()), self.state().rate);
+            tokio::select! {
+                biased;
+                () = self.sleep_truly(true_time(left, self.state().rate)) => return,
+                () = self.0.changed.notified() => left = until.saturating_sub(self.monotonic()),
+            }
             // A sleep of zero awaits the timer too, like `tokio::time::sleep`.
             if left.is_zero() && !duration.is_zero() {
                 return;
-            }
-            tokio::select! {
-                biased;
-                () = self.sleep_truly(true_time(left, rate)) => return,
-                () = self.0.changed.notified() => {}
             }
         }
     }
@@ -123,12 +129,16 @@ impl Clock {
         let mut state = self.0.state.lock().unwrap_or_else(PoisonError::into_inner);
         (state.monotonic, state.since) = (state.monotonic_at(now), now);
         change(&mut state);
+        self.0.has_changed.store(true, Ordering::Release);
         drop(state);
         self.0.changed.notify_waiters();
     }
 
     fn state(&self) -> State {
-        *self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        match self.0.has_changed.load(Ordering::Acquire) {
+            true => *self.0.state.lock().unwrap_or_else(PoisonError::into_inner),
+            false => State::CORRECT,
+        }
     }
 }
 
