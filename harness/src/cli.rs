@@ -72,7 +72,9 @@ enum Format {
     Json,
 }
 
+// Building the arguments of all commands would take a tenth of the time of a small check.
 #[derive(Subcommand)]
+#[command(defer = true)]
 enum Command {
     /// Run a system under faults and judge it; without SYSTEM, run the default suite
     Run(run::RunArguments),
@@ -178,4 +180,19 @@ fn command() -> String {
 /// The error for an unknown name, with the known ones.
 fn unknown(what: &str, name: &str, known: &[&str]) -> CliError {
     CliError(format!("there is no {what} {name:?}; {}", crate::plan::offered(name, known)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// clap adds the arguments of a command late, and then takes the doc comment of their struct for that of the command.
+    #[test]
+    fn arguments_do_not_replace_the_description_of_their_command() {
+        let (lazy, mut built) = (Arguments::command(), Arguments::command());
+        built.build();
+        for (lazy, built) in lazy.get_subcommands().zip(built.get_subcommands()) {
+            assert_eq!((lazy.get_about(), lazy.get_long_about()), (built.get_about(), built.get_long_about()));
+        }
+    }
 }

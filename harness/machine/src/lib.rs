@@ -25,10 +25,12 @@ mod allocator;
 mod files;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod linux;
+mod quick_start;
 mod sockets;
 
 pub use allocator::Unsimulated;
 pub use files::{Access, Change, File, Files, Metadata};
+pub use quick_start::QuickStart;
 pub use sockets::{Network, Socket};
 
 /// True if this platform supports the interception.

@@ -350,16 +350,24 @@ fn keep_interrupted(out: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Hashes the running binary piece by piece. Reading it at once would triple the peak memory of a campaign.
+/// Identifies the running binary. Reading all of it takes as long as a run, so the first piece is enough if the linker has
+/// put a hash of the rest there.
 fn hash_of_program() -> io::Result<u64> {
     let mut program = File::open(std::env::current_exe()?)?;
     let (mut hasher, mut piece) = (Xxh3::new(), vec![0; 128 << 10]);
-    loop {
-        match program.read(&mut piece)? {
-            0 => return Ok(hasher.digest()),
-            length => hasher.update(&piece[..length]),
-        }
+    let mut length = program.read(&mut piece)?;
+    let is_enough = has_build_id(&piece[..length]);
+    while length > 0 {
+        hasher.update(&piece[..length]);
+        length = if is_enough { 0 } else { program.read(&mut piece)? };
     }
+    Ok(hasher.digest())
+}
+
+/// True if this is the beginning of an ELF file with the note `NT_GNU_BUILD_ID` in its first page.
+fn has_build_id(program: &[u8]) -> bool {
+    const TYPE_AND_OWNER: &[u8] = b"\x03\0\0\0GNU\0";
+    program.starts_with(b"\x7fELF") && program.windows(8).take(4096).any(|bytes| bytes == TYPE_AND_OWNER)
 }
 
 /// The description of the campaign for its journal.

@@ -13,7 +13,7 @@ use crate::scenario::{Rollout, Scenario, is_damaging};
 use super::durations::simulated_time;
 use super::{CliError, unknown};
 
-/// The options that describe a run, except for the seeds.
+// The options that describe a run, except for the seeds.
 #[derive(Args)]
 pub(super) struct ScenarioArguments {
     /// The system under test

@@ -23,7 +23,7 @@ use crate::cli::{CliError, unknown};
 /// The time to look for the first violation after one was found.
 const SEARCH_FOR_THE_FIRST: Duration = Duration::from_secs(10);
 
-/// Options of invariants.
+// Options of invariants.
 #[derive(Args)]
 pub(in crate::cli) struct InvariantArguments {
     /// For bank: the total of all accounts [default: the total of most reads]

@@ -21,7 +21,7 @@ use crate::cli::{CliError, Status};
 /// The name of the model.
 pub(super) const MODEL: &str = "requests";
 
-/// Options of `--model requests`.
+// Options of `--model requests`.
 #[derive(Args)]
 pub(in crate::cli) struct RequestArguments {
     /// For requests: when something was wrong, after the first request: 10s..25s; or two dates. The rule `recovers` needs it
