@@ -49,15 +49,25 @@ impl Campaign<'_> {
     /// written. Such an error does not stop the campaign.
     pub fn run(&self, jobs: &[Job<'_>], mut finished: impl FnMut(&JudgedRun, Option<WriteError>)) -> Vec<RunRecord> {
         let mut records = Vec::new();
-        self.for_each(jobs, |judged, unwritten| {
+        self.execute(jobs, None, |judged, unwritten| {
             finished(&judged, unwritten);
             records.push(judged.record);
         });
         records
     }
 
-    /// Like [`Campaign::run`], but holds no records. Use it for long campaigns.
-    pub fn for_each(&self, jobs: &[Job<'_>], mut finished: impl FnMut(JudgedRun, Option<WriteError>)) {
+    /// Like [`Campaign::run`], for long campaigns and long runs. It holds no records, and a long trace is written to a file while it grows: read it with
+    /// [`JudgedRun::trace`].
+    pub fn for_each(&self, jobs: &[Job<'_>], finished: impl FnMut(JudgedRun, Option<WriteError>)) {
+        self.execute(jobs, Some(self.out.unwrap_or(&std::env::temp_dir())), finished);
+    }
+
+    fn execute(
+        &self,
+        jobs: &[Job<'_>],
+        traces: Option<&Path>,
+        mut finished: impl FnMut(JudgedRun, Option<WriteError>),
+    ) {
         let is_interrupted = || self.interrupted.load(Ordering::Relaxed);
         let waiting = jobs.iter().take_while(|_| !is_interrupted());
         let mut causes: BTreeMap<String, usize> = BTreeMap::new();
@@ -65,7 +75,7 @@ impl Campaign<'_> {
         parallel::for_each(
             self.threads,
             waiting,
-            |job| (job, self.one(job)),
+            |job| (job, self.one(job, traces)),
             |(job, mut judged)| {
                 let failed = judged.record.verdict != VerdictWord::Valid;
                 let kept = causes.entry(cause(&judged.record)).or_default();
@@ -82,11 +92,11 @@ impl Campaign<'_> {
         );
     }
 
-    fn one(&self, job: &Job<'_>) -> JudgedRun {
+    fn one(&self, job: &Job<'_>, traces: Option<&Path>) -> JudgedRun {
         let (begun, apart) = (ThreadTime::now(), machine::time_apart());
         // The caller has checked every scenario against its system.
         let plan = job.pairing.draw(job.scenario, job.seed).expect("a plan that is drawn makes sense");
-        let run = |plan: Plan| job.pairing.run(plan).expect("a plan that was drawn makes sense");
+        let run = |plan: Plan| job.pairing.run_drawn(plan, traces).expect("a plan that was drawn makes sense");
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
         judged.record.place = job.scenario.place.clone();
@@ -121,8 +131,7 @@ pub fn cause(record: &RunRecord) -> String {
 }
 
 fn differs(one: &JudgedRun, other: &JudgedRun) -> AnomalyRecord {
-    let traces = one.execution.trace.iter().zip(&other.execution.trace);
-    let first = traces.into_iter().find(|(one, other)| one != other).map(|(one, _)| one.time);
+    let first = one.events().into_iter().zip(other.events()).find(|(one, other)| one != other).map(|(one, _)| one.time);
     let how = Recorded::of(one).differs_from(&Recorded::of(other)).unwrap_or_default();
     AnomalyRecord {
         name: "nondeterminism".to_owned(),

@@ -12,7 +12,7 @@ use shakedown_workloads::{Invoke, Workload};
 
 use crate::judge;
 use crate::plan::{Plan, PlanError, invalid_at};
-use crate::runner::{self, Execution};
+use crate::runner::{self, Execution, Options};
 use crate::scenario::Scenario;
 use crate::simulation::machine::{self, Schedules};
 
@@ -44,6 +44,13 @@ pub trait Pairing: Send + Sync {
     /// # Errors
     /// If the plan is invalid for this system and workload.
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError>;
+    /// Like [`Pairing::run`], for a plan that [`Pairing::draw`] has just returned. With `traces`, the beginning of a long
+    /// trace moves to a file in that directory, and only [`JudgedRun::trace`] has all of it.
+    #[doc(hidden)]
+    fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        _ = traces;
+        self.run(plan)
+    }
     /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
     /// observed.
     ///
@@ -241,17 +248,21 @@ where
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
-        let (mode, workload) = self.settle(&plan)?;
-        let execution = machine::run_apart(plan.seed, self.schedules, || {
-            runner::run(&plan, &workload, self.source.build(&plan.mode, plan.defect.as_deref()))
-        })?;
-        Ok(self.judged(plan, &mode, &workload, execution))
+        let plan_hash = &plan.content_hash();
+        self.run_with(plan, Options { plan_hash, traces: None })
+    }
+
+    fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        debug_assert!(!plan.is_edited());
+        let plan_hash = &plan.hash.clone();
+        self.run_with(plan, Options { plan_hash, traces })
     }
 
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {
         let (mode, workload) = self.settle(&plan)?;
         execution.observe_again(&plan, self.source.build(&plan.mode, plan.defect.as_deref()).invariants());
-        Ok(self.judged(plan, &mode, &workload, execution))
+        let plan_hash = &plan.content_hash();
+        Ok(self.judged(plan, plan_hash, &mode, &workload, execution))
     }
 }
 
@@ -259,9 +270,20 @@ fn needs_open_load(workload: &str) -> String {
     format!("burst has no effect on {workload}, whose clients wait for each answer; use the workload requests")
 }
 
-impl<O: Source, W: Workload> Pair<O, W> {
-    fn judged(&self, plan: Plan, mode: &ModeInfo, workload: &W, execution: Execution) -> JudgedRun {
-        let mut record = judge::judge(&plan, mode, workload, &execution);
+impl<O: Source, W: Workload + Sync> Pair<O, W> {
+    fn run_with(&self, plan: Plan, options: Options<'_>) -> Result<JudgedRun, PlanError>
+    where
+        <O::System as System>::Client: Invoke<W>,
+    {
+        let (mode, workload) = self.settle(&plan)?;
+        let execution = machine::run_apart(plan.seed, self.schedules, || {
+            runner::run_with(&plan, &workload, self.source.build(&plan.mode, plan.defect.as_deref()), options)
+        })?;
+        Ok(self.judged(plan, options.plan_hash, &mode, &workload, execution))
+    }
+
+    fn judged(&self, plan: Plan, plan_hash: &str, mode: &ModeInfo, workload: &W, execution: Execution) -> JudgedRun {
+        let mut record = judge::judge_hashed(&plan, plan_hash.to_owned(), mode, workload, &execution);
         let planted = self.info.defects.iter().find(|known| Some(known.name) == plan.defect.as_deref());
         record.planted_bug =
             planted.map(|defect| PlantedBug { wrong: defect.wrong.to_owned(), source: defect.source.to_owned() });

@@ -10,6 +10,7 @@ use shakedown_checkers::Value;
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
 use shakedown_systems::system::{Client, Command};
 use shakedown_workloads::{Invocation, Look, Outcome};
+use tokio::sync::Notify;
 
 use crate::simulation::host::Host;
 use crate::simulation::host_context;
@@ -49,6 +50,8 @@ pub struct Shared {
     pub last_error: RefCell<Option<String>>,
     /// The history so far.
     pub history: RefCell<HistoryBuilder>,
+    /// Notified by [`Shared::enter`].
+    entered: Notify,
     clients: u32,
     stop_ms: u64,
 }
@@ -66,6 +69,7 @@ impl Shared {
             operated: RefCell::default(),
             last_error: RefCell::default(),
             history: RefCell::new(HistoryBuilder::new()),
+            entered: Notify::new(),
             clients,
             stop_ms,
         }
@@ -78,6 +82,7 @@ impl Shared {
     pub fn enter(&self, phase: Phase) {
         self.phase.set(phase);
         self.done.set(0);
+        self.entered.notify_waiters();
     }
 
     /// Records an action of the nemesis in the history.
@@ -314,7 +319,11 @@ impl ClientRun {
     async fn done_until(&self, phase: Phase) {
         self.shared.done.set(self.shared.done.get() + 1);
         while self.shared.phase.get() < phase {
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            match self.shared.phase.get() {
+                // Polling through the idle phase would take a twentieth of the time of a run.
+                Phase::Quiet => self.shared.entered.notified().await,
+                _ => tokio::time::sleep(Duration::from_millis(1)).await,
+            }
         }
     }
 }

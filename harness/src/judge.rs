@@ -32,14 +32,26 @@ const PRECURSORS: [&str; 6] =
     ["persistent-state", "current-reads", "stable-answers", "cache-coherence", "deletions-kept", "features-known"];
 
 pub fn judge<W: Workload>(plan: &Plan, mode: &ModeInfo, workload: &W, execution: &Execution) -> RunRecord {
+    judge_hashed(plan, plan.content_hash(), mode, workload, execution)
+}
+
+/// Like [`judge`], for a caller that knows [`Plan::content_hash`].
+pub(crate) fn judge_hashed<W: Workload>(
+    plan: &Plan,
+    plan_hash: String,
+    mode: &ModeInfo,
+    workload: &W,
+    execution: &Execution,
+) -> RunRecord {
     let figures = workload.figures(&execution.history);
     let checks = if mode.repeats { workload.checks_with_repeats() } else { workload.checks() };
-    record(plan, mode, Judgement::of(&checks, execution), &figures, execution)
+    record(plan, plan_hash, mode, Judgement::of(&checks, execution), &figures, execution)
 }
 
 /// The part that does not depend on the type of the workload.
 fn record(
     plan: &Plan,
+    plan_hash: String,
     mode: &ModeInfo,
     judged: Judgement,
     figures: &[(&'static str, u64)],
@@ -55,7 +67,7 @@ fn record(
     let stays_overloaded = anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure");
     let reached = |mark: &str| (mark.to_owned(), execution.reach.get(mark).copied().unwrap_or(0));
     let figures = judged.figures.iter().chain(figures).chain(&execution.figures);
-    let (run, plan_hash) = plan.name_and_hash();
+    let run = plan.name_with(&plan_hash);
     RunRecord {
         schema: RUN_SCHEMA.to_owned(),
         replay: format!("shakedown replay {}", quoted(&run)),
@@ -70,7 +82,7 @@ fn record(
         claims,
         fingerprint: judged.fingerprint.strongest().into_iter().map(|level| level.name().to_owned()).collect(),
         ruled_out_by: ruled_out_by(&judged.fingerprint, history),
-        mixed_versions: versions::mixture(&anomalies, &execution.trace, own_nodes),
+        mixed_versions: versions::mixture(&anomalies, execution, own_nodes),
         anomalies,
         operations: Outcomes { ok, fail, info },
         faults: plan.faults.len(),

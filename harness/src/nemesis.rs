@@ -31,6 +31,8 @@ pub struct Nemesis {
     cluster: Cluster,
     kind_of: KindOf,
     faults: Vec<ActiveFault>,
+    /// The positions of those that begin after an event.
+    triggered: Vec<usize>,
     rules: Vec<ActiveRule>,
     /// Number of faults that keep each node down.
     down: Vec<u32>,
@@ -112,6 +114,7 @@ impl Nemesis {
         Nemesis {
             kind_of: Box::new(|_| None),
             faults: faults.iter().map(waiting).collect(),
+            triggered: (0..faults.len()).filter(|at| matches!(faults[*at].begins, Moment::On { .. })).collect(),
             cluster,
             rules: Vec::new(),
             down: vec![0; nodes.len()],
@@ -144,8 +147,9 @@ impl Nemesis {
                 holders.insert(role.to_owned(), (epoch, host));
             }
         }
-        for fault in self.faults.iter_mut().filter(|fault| fault.due.is_none()) {
-            let Moment::On { on, node, nth, plus_ms } = &fault.plan.begins else { continue };
+        for at in &self.triggered {
+            let fault = &mut self.faults[*at];
+            let (Moment::On { on, node, nth, plus_ms }, None) = (&fault.plan.begins, fault.due) else { continue };
             let name = self.cluster.nodes.get(host);
             let has_happened = on == event || event == "role" && role == Some(on);
             if has_happened && (node.is_none() || node.as_ref() == name) {

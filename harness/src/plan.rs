@@ -253,11 +253,11 @@ impl Plan {
     pub fn content_hash(&self) -> String {
         // Releases before 0.2 hashed their version, which was always 0.1.0. Plans of schema 1 have none.
         let version = if self.version.is_empty() { "" } else { "0.1.0" };
-        let text = serde_json::to_string(self).expect("a plan has a JSON form");
+        let mut text = serde_json::to_string(self).expect("a plan has a JSON form");
         let json = |text: &str| serde_json::to_string(text).expect("text has a JSON form");
-        let text = text.replacen(&format!("\"hash\":{},", json(&self.hash)), "", 1);
-        let own = format!("\"version\":{},", json(&self.version));
-        let text = text.replacen(&own, &format!("\"version\":{},", json(version)), 1);
+        let own = format!("\"version\":{},\"hash\":{},", json(&self.version), json(&self.hash));
+        let at = text.find(&own).expect("these fields follow each other");
+        text.replace_range(at..at + own.len(), &format!("\"version\":{},", json(version)));
         format!("{:016x}", xxh3_64(text.as_bytes()))
     }
 
@@ -269,12 +269,17 @@ impl Plan {
     /// The name of the run and the hash of the plan. An edited plan gets a name of its own, so that its run never
     /// replaces the original.
     pub fn name_and_hash(&self) -> (String, String) {
+        let hash = self.content_hash();
+        (self.name_with(&hash), hash)
+    }
+
+    /// The name of the run, given [`Plan::content_hash`].
+    pub(crate) fn name_with(&self, hash: &str) -> String {
         let drawn = match self.name.as_str() {
             "" => format!("{}-{}-{}-{}", self.system, self.mode, self.workload, self.seed),
             name => name.to_owned(),
         };
-        let hash = self.content_hash();
-        (if hash == self.hash { drawn } else { format!("{drawn}-edited-{}", &hash[..8]) }, hash)
+        if hash == self.hash { drawn } else { format!("{drawn}-edited-{}", &hash[..8]) }
     }
 
     /// True if a fault treats the two halves of the clients differently.

@@ -5,10 +5,13 @@ mod execution;
 mod hosts;
 mod observers;
 mod phases;
+mod trace_file;
+mod trace_line;
 mod unanswered;
 
 use std::cell::Cell;
-use std::panic::{self, AssertUnwindSafe};
+use std::future::poll_fn;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -25,7 +28,7 @@ use crate::fs::current::{Mounted, mount};
 use crate::nemesis::{Action, Nemesis};
 use crate::plan::{Plan, PlanError};
 use crate::simulation::disk::{self, SimulatedDisk};
-use crate::simulation::engine::{Engine, SharedHost, Turmoil};
+use crate::simulation::engine::{self, Engine, SharedHost, StepError, Turmoil};
 use crate::simulation::fabric::Fabric;
 pub use crate::simulation::fabric::Passage;
 use crate::simulation::host::{Exit, Host};
@@ -38,8 +41,11 @@ use crate::simulation::spans;
 use crate::simulation::time;
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
+use execution::landmarks;
 use hosts::Machine;
 use observers::Observers;
+use phases::Timetable;
+use trace_file::TraceFile;
 
 pub use execution::{Execution, Finding};
 
@@ -57,6 +63,25 @@ where
     W: Workload,
     S::Client: Invoke<W>,
 {
+    run_with(plan, workload, system, Options { plan_hash: &plan.content_hash(), traces: None })
+}
+
+/// The inputs of a run that do not affect what happens in it.
+#[derive(Clone, Copy)]
+pub(crate) struct Options<'a> {
+    /// [`Plan::content_hash`], which takes a hundredth of the time of a run.
+    pub plan_hash: &'a str,
+    /// The directory to which a long trace is written while it grows. Without one, it stays in memory.
+    pub traces: Option<&'a Path>,
+}
+
+/// Like [`run`], with options.
+pub(crate) fn run_with<S, W>(plan: &Plan, workload: &W, system: S, options: Options<'_>) -> Result<Execution, PlanError>
+where
+    S: System,
+    W: Workload,
+    S::Client: Invoke<W>,
+{
     let planned = plan.operations_of::<W::Planned>()?.into_iter().zip(&plan.clients).map(|(operations, client)| {
         let steps = operations.into_iter().zip(&client.operations).map(|((after_ms, operation), step)| Step {
             after_ms,
@@ -67,8 +92,11 @@ where
     });
     let system = Rc::new(system);
     let begin = untyped::client_factory(Rc::clone(&system), workload.clone());
-    Ok(execute(plan, planned.collect(), !workload.setup().is_empty(), &(system as _), begin))
+    Ok(execute(plan, planned.collect(), !workload.setup().is_empty(), &(system as _), begin, options))
 }
+
+/// Few systems have more events or messages for each operation.
+const ITEMS_PER_OPERATION: usize = 20;
 
 /// The part that does not depend on the types of system and workload.
 fn execute(
@@ -77,13 +105,15 @@ fn execute(
     has_setup: bool,
     cluster: &Rc<dyn Cluster>,
     begin: Begin,
+    options: Options<'_>,
 ) -> Execution {
+    let planned: usize = operations.iter().map(Vec::len).sum();
     let shared = Rc::new(Shared::new(plan.clients.len() as u32, plan.stop_ms));
     let of_clients = if plan.clients_are_apart() { &HALVES[..] } else { &[CLIENTS] };
     let names = plan.nodes.iter().map(String::as_str).chain(of_clients.iter().copied());
     let names: Arc<[Arc<str>]> = names.map(Arc::from).collect();
     let recording = Recording::begin(names.to_vec());
-    spans::begin(&plan.content_hash());
+    spans::begin(options.plan_hash);
     let mailboxes = Arc::new(Mailboxes::new(Arc::clone(&names)));
     let machine = |name: &String| Machine {
         disk: Arc::new(SimulatedDisk::new(plan.sync_ms, Seed(plan.seed).below(&format!("disk/{name}")))),
@@ -97,15 +127,15 @@ fn execute(
     let mounted = mount(disks.clone());
     let mut processes = hosts::nodes(plan, cluster, &mailboxes, &machines);
     processes.extend(hosts::clients(plan, operations, cluster, &begin, &shared, &mailboxes, &names));
-    let engine: Box<dyn Engine> = if cluster.shares_runtime() {
-        let processes = processes.into_iter().map(|(_, process)| process);
-        Box::new(SharedHost::new(plan.seed, processes.collect()))
+    let (engine, driver): (Box<dyn Engine>, _) = if cluster.shares_runtime() {
+        let (engine, driver) = SharedHost::new(plan.seed, processes.into_iter().map(|(_, process)| process).collect());
+        (Box::new(engine), Some(driver))
     } else {
-        Box::new(Turmoil::new(plan.seed, processes))
+        (Box::new(Turmoil::new(plan.seed, processes)), None)
     };
     shared::share(disks, engine.addresses());
     let system = Rc::clone(cluster);
-    let run = Run {
+    let mut run = Box::new(Run {
         recording,
         shared,
         machines,
@@ -122,20 +152,32 @@ fn execute(
             .with_versions(cluster.versions())
             .with_kinds(move |datagram| system.message_kind(datagram)),
         observers: Observers::new(cluster.invariants(), &plan.nodes),
-        nodes: &plan.nodes,
+        nodes: plan.nodes.clone(),
         clients: plan.clients.len(),
         may_block: cluster.may_block(),
         step: 0,
         trace: Vec::new(),
+        trace_file: None,
+        traces: options.traces.map(|directory| (directory.to_owned(), plan.name.clone())),
         findings: Vec::new(),
         reach: FxHashMap::default(),
         digest: Digest::default(),
         broken: false,
+    });
+    // Growing would copy them again and again. Memory that is never used costs nothing.
+    let expected = (ITEMS_PER_OPERATION * planned).min(trace_file::BATCH);
+    run.trace.reserve(expected);
+    run.fabric.passages.reserve(expected);
+    let timetable = Timetable::of(plan, has_setup);
+    let all_phases = async move { (run.through_all_phases(timetable).await, run) };
+    let ((phases, quiet), run) = match driver {
+        Some(driver) => driver.complete(all_phases),
+        None => engine::at_once(all_phases),
     };
-    run.through_all_phases(plan, has_setup)
+    run.finish(phases, quiet)
 }
 
-struct Run<'a> {
+struct Run {
     recording: Recording,
     shared: Rc<Shared>,
     machines: Vec<Machine>,
@@ -144,14 +186,18 @@ struct Run<'a> {
     engine: Box<dyn Engine>,
     fabric: Fabric,
     nemesis: Nemesis,
-    observers: Observers<'a>,
-    nodes: &'a [String],
+    observers: Observers,
+    nodes: Vec<String>,
     clients: usize,
     /// True if the system may stop answering and still be correct.
     may_block: bool,
     /// The current step: simulated milliseconds since the start.
     step: u64,
+    /// The events after those in the file.
     trace: Vec<TraceEvent>,
+    trace_file: Option<TraceFile>,
+    /// The directory of that file and the name of the run, as long as events may be written.
+    traces: Option<(PathBuf, String)>,
     findings: Vec<Finding>,
     reach: FxHashMap<&'static str, u64>,
     digest: Digest,
@@ -159,24 +205,24 @@ struct Run<'a> {
     broken: bool,
 }
 
-impl Run<'_> {
+impl Run {
     /// Simulates one millisecond.
-    fn advance(&mut self) {
+    async fn advance(&mut self) {
         self.recording.set_time(self.step * MILLISECOND);
         if self.shared.phase.get() != Phase::Setup {
             let actions = self.nemesis.advance(self.step);
             self.perform(actions);
         }
-        match panic::catch_unwind(AssertUnwindSafe(|| self.engine.step())) {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => self.fails(&error),
+        match poll_fn(|context| self.engine.poll_step(context)).await {
+            Ok(()) => {}
+            Err(StepError::Failed(error)) => self.fails(&error),
             // A panicking process aborted the step. The panic is recorded, and the other processes continue.
-            Err(_) if self.recording.has_exits() => {
+            Err(StepError::Panicked(_)) if self.recording.has_exits() => {
                 self.recording.sort_since_panic();
                 self.engine.step_aborted(&mut self.fabric, &mut self.nemesis, self.step);
                 self.mailboxes.sort_last_messages();
             }
-            Err(panicked) => self.fails(&host_context::message_of(panicked.as_ref())),
+            Err(StepError::Panicked(panicked)) => self.fails(&host_context::message_of(panicked.as_ref())),
         }
         self.take_events();
         if self.shared.phase.get() != Phase::Setup && !self.broken {
@@ -196,7 +242,25 @@ impl Run<'_> {
             self.mailboxes.carry(&mut self.fabric, &mut self.nemesis, self.step);
         }
         self.collect_events();
+        if self.trace.len() >= trace_file::BATCH {
+            self.write_trace();
+        }
         self.step += 1;
+    }
+
+    /// Moves the events in memory to the file. If that fails, the rest of the trace stays in memory.
+    fn write_trace(&mut self) {
+        let Some((directory, run)) = &self.traces else { return };
+        let written = shakedown_machine::unsimulated(|| {
+            let file = match &mut self.trace_file {
+                Some(file) => file,
+                none => none.insert(TraceFile::create(directory, run)?),
+            };
+            file.append(&mut self.trace, &self.nodes)
+        });
+        if written.is_err() {
+            self.traces = None;
+        }
     }
 
     fn time(&self) -> u64 {
@@ -298,7 +362,7 @@ impl Run<'_> {
     fn collect_events(&mut self) {
         self.take_events();
         for exit in self.recording.take_exits() {
-            let name = host_name(self.nodes, exit.host).to_owned();
+            let name = host_name(&self.nodes, exit.host).to_owned();
             let what = match exit.how {
                 Exit::Panic => "panicked",
                 Exit::Failure => "exited",
@@ -353,6 +417,7 @@ impl Run<'_> {
         Execution {
             history,
             trace: self.trace,
+            trace_file: self.trace_file.map(Arc::new),
             findings: self.findings,
             judged_inside: self.observers.judged(),
             figures: self.observers.figures(),

@@ -88,6 +88,8 @@ const SPANS: &str = "spans.jsonl.gz";
 const PROBE: &str = ".probe";
 const FILE: &str = ".file";
 const PART: &str = ".part";
+/// The end of the name of a file with the trace of a run that has not ended.
+pub const GROWING_TRACE: &str = ".trace.part";
 
 /// Removes temporary files. A run that was moved aside for a replacement is restored if the replacement never arrived.
 fn clear(root: &Path) -> io::Result<()> {
@@ -105,7 +107,10 @@ fn clear(root: &Path) -> io::Result<()> {
             fs::remove_dir_all(&path)?;
         } else if name.starts_with(".run") && name.ends_with(PART) {
             fs::remove_dir_all(&path)?;
-        } else if name.starts_with(PROBE) || name.starts_with(FILE) && name.ends_with(PART) {
+        } else if name.starts_with(PROBE)
+            || name.ends_with(GROWING_TRACE)
+            || name.starts_with(FILE) && name.ends_with(PART)
+        {
             fs::remove_file(&path)?;
         }
     }

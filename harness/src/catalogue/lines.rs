@@ -9,9 +9,8 @@ use shakedown_results::spans::{SpanId, SpanKind, SpanLine};
 use shakedown_results::trace::MessageLine;
 
 use super::JudgedRun;
-use crate::runner::{MILLISECOND, Passage, TraceEvent, host_name};
+use crate::runner::{MILLISECOND, Passage, host_name};
 use crate::simulation::host::Host;
-use crate::simulation::host_context::FieldValue;
 use crate::simulation::spans::Span;
 
 impl JudgedRun {
@@ -70,21 +69,7 @@ impl JudgedRun {
 
     /// The events that nodes and clients reported.
     pub(crate) fn events(&self) -> Vec<TraceLine> {
-        let line = |event: &TraceEvent| {
-            let mut node = self.name(event.host);
-            let mut fields = serde_json::Map::new();
-            for (name, datum) in &event.fields {
-                match datum {
-                    // A client's event that names a node belongs to that node.
-                    FieldValue::Text(text) if *name == "node" => node.clone_from(text),
-                    // The line already has a field `time`.
-                    datum if *name == "time" => _ = fields.insert("time_".to_owned(), datum.into()),
-                    datum => _ = fields.insert((*name).to_owned(), datum.into()),
-                }
-            }
-            TraceLine { time: event.time, node, event: event.event.to_owned(), fields }
-        };
-        self.execution.trace.iter().map(line).collect()
+        self.execution.lines(&self.record.nodes)
     }
 
     /// The spans of the run: messages, disk syncs and spans of the system, in the order of their start.

@@ -2,14 +2,14 @@
 
 use shakedown_results::{AnomalyRecord, MixedVersions};
 
-use crate::runner::TraceEvent;
+use crate::runner::Execution;
 
 /// The mixture in which the first claimed anomaly was complete, or the last one before it.
-pub(super) fn mixture(anomalies: &[AnomalyRecord], trace: &[TraceEvent], nodes: &[String]) -> Option<MixedVersions> {
+pub(super) fn mixture(anomalies: &[AnomalyRecord], execution: &Execution, nodes: &[String]) -> Option<MixedVersions> {
     let at = anomalies.iter().find(|anomaly| anomaly.claimed)?.at.unwrap_or(u64::MAX);
     let mut versions = vec![1; nodes.len()];
     let mut mixed: Option<MixedVersions> = None;
-    for event in trace.iter().filter(|event| event.event == "installed" && event.time <= at) {
+    for event in execution.installations().filter(|event| event.time <= at) {
         let (Some(version), Some(number)) = (versions.get_mut(event.host), event.number("version")) else { continue };
         *version = number as u32;
         if versions.iter().any(|version| *version != versions[0]) {

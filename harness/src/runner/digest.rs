@@ -39,8 +39,8 @@ impl Digest {
 
     /// Adds the history, and the digest of the times at which messages were delivered.
     pub fn finish(mut self, history: &History, deliveries: u64) -> u64 {
-        write_json_lines(history, &mut self.pending).expect("writing to memory cannot fail");
         self.hasher.update(&self.pending);
+        write_json_lines(history, &mut self.hasher).expect("hashing cannot fail");
         self.hasher.update(&deliveries.to_le_bytes());
         self.hasher.digest()
     }

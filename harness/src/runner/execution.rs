@@ -1,13 +1,16 @@
 //! The recording of a run: what its checks, its report and its replay need.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History};
-use shakedown_results::{FaultRecord, Messages, Phases};
+use shakedown_results::{FaultRecord, Messages, Phases, TraceLine};
 use shakedown_systems::system::Invariant;
 
 use super::observers::Observers;
+use super::trace_file::TraceFile;
+use super::trace_line::Line;
 use super::{Passage, TraceEvent};
 use crate::plan::Plan;
 use crate::simulation::spans::Span;
@@ -17,8 +20,9 @@ use crate::simulation::spans::Span;
 pub struct Execution {
     /// The operations of all clients.
     pub history: History,
-    /// The events of nodes and clients, in order.
+    /// The events of nodes and clients, in order. Of a long run of the command line, only those after the ones in its file.
     pub trace: Vec<TraceEvent>,
+    pub(super) trace_file: Option<Arc<TraceFile>>,
     /// Failures inside the system: panics, exits, broken invariants, no recovery.
     pub findings: Vec<Finding>,
     /// The state and the effects of each fault.
@@ -43,7 +47,27 @@ pub struct Execution {
     pub hash: u64,
 }
 
+/// Events in order, among them all with the names `role` and `installed`.
+pub(super) fn landmarks<'a>(
+    file: Option<&'a TraceFile>,
+    rest: &'a [TraceEvent],
+) -> impl DoubleEndedIterator<Item = &'a TraceEvent> {
+    file.into_iter().flat_map(|file| &file.landmarks).chain(rest)
+}
+
 impl Execution {
+    /// The whole trace.
+    pub(crate) fn lines(&self, nodes: &[String]) -> Vec<TraceLine> {
+        let mut lines = self.trace_file.as_deref().map(TraceFile::lines).unwrap_or_default();
+        lines.extend(self.trace.iter().map(|event| TraceLine::from(Line { event, nodes })));
+        lines
+    }
+
+    /// The events in which a node got another version.
+    pub(crate) fn installations(&self) -> impl Iterator<Item = &TraceEvent> {
+        landmarks(self.trace_file.as_deref(), &self.trace).filter(|event| event.event == "installed")
+    }
+
     /// Applies invariants again to the recorded trace, for callers that changed the trace.
     pub fn observe_again(&mut self, plan: &Plan, invariants: Vec<Box<dyn Invariant>>) {
         let mut observers = Observers::new(invariants, &plan.nodes);

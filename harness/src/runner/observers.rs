@@ -6,15 +6,16 @@ use shakedown_systems::system::{Invariant, Observation};
 use super::{Finding, host_name};
 use crate::simulation::host_context::TraceEvent;
 
-pub(super) struct Observers<'a> {
+pub(super) struct Observers {
     /// Each invariant, and true once it is broken. Only its first violation is reported.
     invariants: Vec<(Box<dyn Invariant>, bool)>,
-    nodes: &'a [String],
+    nodes: Vec<String>,
 }
 
-impl<'a> Observers<'a> {
-    pub fn new(invariants: Vec<Box<dyn Invariant>>, nodes: &'a [String]) -> Observers<'a> {
-        Observers { invariants: invariants.into_iter().map(|invariant| (invariant, false)).collect(), nodes }
+impl Observers {
+    pub fn new(invariants: Vec<Box<dyn Invariant>>, nodes: &[String]) -> Observers {
+        let invariants = invariants.into_iter().map(|invariant| (invariant, false)).collect();
+        Observers { invariants, nodes: nodes.to_vec() }
     }
 
     pub fn know(&self, name: &str) -> bool {
@@ -23,7 +24,7 @@ impl<'a> Observers<'a> {
 
     /// Adds the invariants that an event breaks.
     pub fn observe(&mut self, event: &TraceEvent, findings: &mut Vec<Finding>) {
-        let observed = Observed { event, nodes: self.nodes };
+        let observed = Observed { event, nodes: &self.nodes };
         for (invariant, broken) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
             if let Err(violation) = invariant.observe(&observed) {
                 *broken = true;

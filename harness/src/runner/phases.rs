@@ -3,7 +3,7 @@
 use shakedown_checkers::history::EventPosition;
 use shakedown_results::Phases;
 
-use super::{Execution, Run, unanswered};
+use super::{Run, landmarks, unanswered};
 use crate::clients::Phase;
 use crate::plan::Plan;
 use crate::simulation::host::LinkRules;
@@ -11,38 +11,55 @@ use crate::simulation::host::LinkRules;
 /// The final reads end when no client has completed one for this time, in milliseconds.
 const FINAL_READS_MS: u64 = 10_000;
 
-impl Run<'_> {
-    pub(super) fn through_all_phases(mut self, plan: &Plan, has_setup: bool) -> Execution {
-        let Plan { stop_ms, recovery_ms, quiet_ms, healed, .. } = plan;
+/// The part of a plan that decides when each phase ends.
+pub(super) struct Timetable {
+    has_setup: bool,
+    stop_ms: u64,
+    recovery_ms: u64,
+    quiet_ms: u64,
+    healed: Vec<String>,
+}
+
+impl Timetable {
+    pub fn of(plan: &Plan, has_setup: bool) -> Timetable {
+        let Plan { stop_ms, recovery_ms, quiet_ms, .. } = *plan;
+        Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, healed: plan.healed.clone() }
+    }
+}
+
+impl Run {
+    /// Returns the times of the phases, and the position of the first event after the idle phase.
+    pub(super) async fn through_all_phases(&mut self, timetable: Timetable) -> (Phases, Option<EventPosition>) {
+        let Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, ref healed } = timetable;
         if has_setup {
-            self.set_up(*recovery_ms);
+            self.set_up(recovery_ms).await;
         }
         let begun = self.time();
         self.shared.enter(Phase::Faults);
         // Faults end with the clients, because they have no visible effect on an idle cluster.
-        self.advance_until(*stop_ms, Run::all_done);
+        self.advance_until(stop_ms, Run::all_done).await;
         let actions = self.nemesis.heal(healed, self.step);
         self.perform(actions);
         let healed_at = self.time();
-        let recovered = self.recover(healed, *recovery_ms);
-        let rests = (recovered.is_some() || self.may_block) && !self.broken && *quiet_ms > 0;
-        let quiet = rests.then(|| self.rest_and_read(*quiet_ms));
+        let recovered = self.recover(healed, recovery_ms).await;
+        let rests = (recovered.is_some() || self.may_block) && !self.broken && quiet_ms > 0;
+        let quiet = if rests { Some(self.rest_and_read(quiet_ms).await) } else { None };
         let phases = Phases { begun, healed: healed_at, recovered, ended: self.time() };
         if recovered.is_some() && quiet.is_some() && !self.broken && healed.len() == self.nodes.len() {
             self.observers.finish(phases.ended, &mut self.findings);
         }
-        self.finish(phases, quiet)
+        (phases, quiet)
     }
 
     /// Advances to a step, unless the simulation fails or `is_over` becomes true.
-    fn advance_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) {
+    async fn advance_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) {
         while !self.broken && self.step < end && !is_over(self) {
-            self.advance();
+            self.advance().await;
         }
     }
 
-    fn set_up(&mut self, limit_ms: u64) {
-        self.advance_until(limit_ms, Run::all_done);
+    async fn set_up(&mut self, limit_ms: u64) {
+        self.advance_until(limit_ms, Run::all_done).await;
         if !self.broken && !self.all_done() {
             self.find("no-setup", format!("the setup did not complete within {:.1} s", limit_ms as f64 / 1e3));
             self.broken = true;
@@ -50,11 +67,11 @@ impl Run<'_> {
     }
 
     /// Returns the time at which the cluster answered all clients again.
-    fn recover(&mut self, healed: &[String], limit_ms: u64) -> Option<u64> {
+    async fn recover(&mut self, healed: &[String], limit_ms: u64) -> Option<u64> {
         // Operations in progress complete first.
         self.shared.phase.set(Phase::Recovery);
         self.shared.last_error.take();
-        self.advance_until(self.step + limit_ms, |run| run.has_recovered(healed));
+        self.advance_until(self.step + limit_ms, |run| run.has_recovered(healed)).await;
         if self.has_recovered(healed) {
             return Some(self.time());
         }
@@ -69,16 +86,16 @@ impl Run<'_> {
     ///
     /// A fault may have delayed messages by seconds, and replicas may differ until these arrive. The idle phase
     /// therefore lasts until some time after the last of them.
-    fn rest_and_read(&mut self, quiet_ms: u64) -> EventPosition {
+    async fn rest_and_read(&mut self, quiet_ms: u64) -> EventPosition {
         self.shared.enter(Phase::Quiet);
         let last_arrival = self.mailboxes.last_arrival().unwrap_or(0);
-        self.advance_until((self.step + quiet_ms).max(last_arrival + quiet_ms / 2), |_| false);
+        self.advance_until((self.step + quiet_ms).max(last_arrival + quiet_ms / 2), |_| false).await;
         self.shared.note("last-look".to_owned(), "all clients");
         let quiet = self.shared.history.borrow().next_position();
         self.shared.enter(Phase::FinalReads);
         let mut until = self.step + FINAL_READS_MS;
         while !self.broken && self.step < until && !self.all_done() {
-            self.advance();
+            self.advance().await;
             if self.shared.has_seen.take() {
                 until = self.step + FINAL_READS_MS;
             }
@@ -105,7 +122,8 @@ impl Run<'_> {
         let waiting = (2 * self.clients).saturating_sub(self.shared.done.get()).min(self.clients);
         let nodes: Vec<String> = (0..self.nodes.len())
             .map(|host| {
-                let role = self.trace.iter().rev().find(|event| event.host == host && event.event == "role");
+                let role = landmarks(self.trace_file.as_ref(), &self.trace)
+                    .rfind(|event| event.host == host && event.event == "role");
                 let epoch = |word| role.and_then(|event| Some((event.text("role")?, word, event.number(word)?)));
                 let is = match (role.and_then(|event| event.text("role")), epoch("term").or_else(|| epoch("epoch"))) {
                     _ if self.nemesis.is_down(host) => "down".to_owned(),
@@ -122,7 +140,7 @@ impl Run<'_> {
         };
         let (seconds, nodes) = (recovery_ms as f64 / 1000.0, nodes.join(", "));
         let since = self.step.saturating_sub(recovery_ms);
-        let waits = unanswered::describe(&self.fabric.passages, since, self.nodes);
+        let waits = unanswered::describe(&self.fabric.passages, since, &self.nodes);
         let waits = waits.map(|waits| format!("; {waits}")).unwrap_or_default();
         let error = self.shared.last_error.borrow();
         let error = error.as_ref().map(|error| format!("; the last error was: {error}")).unwrap_or_default();

@@ -2,11 +2,15 @@
 
 mod shared_host;
 
+use std::any::Any;
 use std::collections::VecDeque;
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use shakedown_results::spans::SpanId;
@@ -20,16 +24,16 @@ use super::{host_context, spans, streams, time};
 
 pub use shared_host::SharedHost;
 
+/// The resolution of simulated time.
+const STEP: Duration = Duration::from_millis(1);
+
 /// A simulator that runs the hosts.
 pub trait Engine {
     /// The name and the address of each host that can connect to others.
     fn addresses(&self) -> Vec<(Arc<str>, IpAddr)>;
 
     /// Simulates one millisecond on every host.
-    ///
-    /// # Errors
-    /// If the simulation itself fails.
-    fn step(&mut self) -> Result<(), String>;
+    fn poll_step(&mut self, context: &mut Context<'_>) -> Poll<Result<(), StepError>>;
 
     /// Passes the messages sent since the last call to the fabric, and delivers those that are due.
     fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64);
@@ -47,6 +51,22 @@ pub trait Engine {
 
     /// Resets all connections from and to these hosts. Returns their number.
     fn reset(&mut self, hosts: &[Host]) -> u64;
+}
+
+/// The reason for which a step did not complete.
+pub enum StepError {
+    /// A task that a process spawned has panicked, or the simulation itself.
+    Panicked(Box<dyn Any + Send>),
+    /// The simulation cannot continue.
+    Failed(String),
+}
+
+/// Completes a future whose steps never wait, like those of [`Turmoil`].
+pub fn at_once<T>(future: impl Future<Output = T>) -> T {
+    match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(output) => output,
+        Poll::Pending => unreachable!("a step waits only inside a shared host"),
+    }
 }
 
 /// Creates the future of a process. Called again for each restart.
@@ -120,13 +140,9 @@ impl Turmoil {
 
 /// A simulation in steps of a millisecond.
 fn simulation(seed: u64) -> Builder {
-    time::set_stepped(false);
+    time::follow_turmoil(false);
     let mut settings = Builder::new();
-    settings
-        .tick_duration(Duration::from_millis(1))
-        .simulation_duration(Duration::MAX)
-        .epoch(std::time::UNIX_EPOCH)
-        .rng_seed(seed);
+    settings.tick_duration(STEP).simulation_duration(Duration::MAX).epoch(std::time::UNIX_EPOCH).rng_seed(seed);
     settings
 }
 
@@ -135,9 +151,12 @@ impl Engine for Turmoil {
         self.names.iter().cloned().zip(self.addresses.iter().copied()).collect()
     }
 
-    fn step(&mut self) -> Result<(), String> {
-        time::set_stepped(true);
-        self.sim.step().map(|_| ()).map_err(|error| error.to_string())
+    fn poll_step(&mut self, _: &mut Context<'_>) -> Poll<Result<(), StepError>> {
+        time::follow_turmoil(true);
+        Poll::Ready(match catch_unwind(AssertUnwindSafe(|| self.sim.step())) {
+            Ok(stepped) => stepped.map(|_| ()).map_err(|error| StepError::Failed(error.to_string())),
+            Err(panicked) => Err(StepError::Panicked(panicked)),
+        })
     }
 
     fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {

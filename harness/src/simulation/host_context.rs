@@ -15,6 +15,7 @@ use std::pin::Pin;
 use std::sync::{Arc, LazyLock, Once};
 use std::task::{Context, Poll, Waker};
 
+use serde::Serialize;
 use tracing::Dispatch;
 use tracing::subscriber::DefaultGuard;
 
@@ -37,7 +38,8 @@ pub struct TraceEvent {
 }
 
 /// The value of a field.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(untagged)]
 pub enum FieldValue {
     /// An unsigned integer.
     Number(u64),
@@ -247,7 +249,8 @@ pub fn drop_tasks<R>(act: impl FnOnce() -> R) -> R {
     time::stopped(|| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("it opens no files");
         let ended = runtime.handle().clone();
-        drop(runtime);
+        // Unlike `drop`, this is allowed within another runtime.
+        runtime.shutdown_background();
         let _entered = ended.enter();
         act()
     })

@@ -188,11 +188,10 @@ fn sleep(duration: Duration) {
 /// task runs. Beyond the step, the node is busy.
 fn pass(duration: Duration) {
     let reached = time::elapsed().saturating_sub(Duration::from_nanos(host_context::now()));
-    let is_within = !time::is_stopped() && reached + duration <= Duration::from_millis(1);
+    let is_within = time::can_pass() && reached + duration <= Duration::from_millis(1);
     if is_within && tokio::runtime::Handle::try_current().is_ok() {
         // It advances the clock when it is first polled.
         _ = pin!(tokio::time::advance(duration)).poll(&mut Context::from_waker(Waker::noop()));
-        time::clear_cache();
     } else {
         sleep(duration);
     }

@@ -1,14 +1,15 @@
 //! Delivers datagrams: from the sender to the fabric, and when they are due to the port of the receiver.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
 
 use rustc_hash::FxHashMap;
 use shakedown_results::spans::{SpanContext, SpanId};
 use shakedown_systems::system::{Address, Datagrams, Sent, Socket};
-use tokio::sync::Notify;
 
 use super::fabric::{Due, Fabric};
 use super::host::{Host, Instance, LinkRules};
@@ -31,7 +32,7 @@ struct State {
     /// Sent in this step, in order.
     sent: Vec<Datagram>,
     in_flight: InFlight,
-    ports: FxHashMap<(Instance, u16), Arc<Port>>,
+    ports: FxHashMap<(Instance, u16), Arc<Mutex<Port>>>,
     /// The last port assigned on each host. Ports are not reused soon, so that late datagrams for a closed socket reach
     /// no other.
     assigned: BTreeMap<Instance, u16>,
@@ -80,17 +81,27 @@ struct Datagram {
 
 #[derive(Default)]
 struct Port {
-    arrived: Mutex<VecDeque<Datagram>>,
-    ready: Notify,
+    arrived: VecDeque<Datagram>,
+    /// The tasks that wait for a datagram, and those that have given up since the last one.
+    waiting: Vec<Waker>,
 }
 
 impl Port {
-    fn receive(&self, datagram: Datagram) {
-        let mut arrived = lock(&self.arrived);
-        if arrived.len() < CAPACITY {
-            arrived.push_back(datagram);
-            self.ready.notify_one();
+    fn receive(&mut self, datagram: Datagram) {
+        if self.arrived.len() < CAPACITY {
+            self.arrived.push_back(datagram);
+            self.waiting.drain(..).for_each(Waker::wake);
         }
+    }
+
+    fn poll_readable(&mut self, context: &Context<'_>) -> Poll<()> {
+        if !self.arrived.is_empty() {
+            return Poll::Ready(());
+        }
+        if !self.waiting.iter().any(|known| known.will_wake(context.waker())) {
+            self.waiting.push(context.waker().clone());
+        }
+        Poll::Pending
     }
 }
 
@@ -166,10 +177,10 @@ impl Mailboxes {
             };
             let (first, second) = (port(false), port(true));
             if let Some(second) = second {
-                second.receive(datagram.clone());
+                lock(second).receive(datagram.clone());
             }
             if let Some(first) = first {
-                first.receive(datagram);
+                lock(first).receive(datagram);
             }
         });
     }
@@ -187,7 +198,7 @@ struct Exchange {
 struct Bound {
     mailboxes: Arc<Mailboxes>,
     own: (Instance, u16),
-    port: Arc<Port>,
+    port: Arc<Mutex<Port>>,
     exchanges: Mutex<FxHashMap<Client, Exchange>>,
     /// True after a datagram to an unknown host.
     has_warned: AtomicBool,
@@ -205,7 +216,7 @@ impl Bound {
     /// forwarded to it. The latest request that the client itself sent to the replica then belongs to an earlier trace,
     /// in which the replica has already responded.
     fn answers(&self, state: &State, client: Client) -> Option<SpanContext> {
-        let traces = state.traces.get(&client)?;
+        let traces = is_assigned(client.1).then(|| state.traces.get(&client))??;
         let mut exchanges = lock(&self.exchanges);
         let Exchange { question, answered } = exchanges.entry(client).or_default();
         let is_open = |cause: &SpanContext| Some(cause.root) > *answered;
@@ -258,14 +269,12 @@ impl Datagrams for Bound {
             if self.serves() {
                 spans::handle(None);
             }
-            while lock(&self.port.arrived).is_empty() {
-                self.port.ready.notified().await;
-            }
+            poll_fn(|context| lock(&self.port).poll_readable(context)).await;
         })
     }
 
     fn try_receive(&self) -> Option<(Address, Vec<u8>)> {
-        let Datagram { from, bytes, message, cause, .. } = lock(&self.port.arrived).pop_front()?;
+        let Datagram { from, bytes, message, cause, .. } = lock(&self.port).arrived.pop_front()?;
         if let Some(cause) = cause.filter(|_| self.serves()) {
             let received = cause.with(SpanId::message(message));
             spans::handle(Some(received));

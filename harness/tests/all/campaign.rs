@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use shakedown::campaign::{self, Campaign, Job};
-use shakedown::catalogue::{Pairing, pair_of};
+use shakedown::catalogue::{Pairing, pair_of, pairings};
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
 use shakedown_results::{RunRecord, VerdictWord};
@@ -111,4 +111,31 @@ fn a_campaign_stops_after_enough_failures_or_an_interrupt() {
     assert_eq!(stopped.len(), 2);
     let interrupted = AtomicBool::new(true);
     assert!(campaign(None, 2, &interrupted).run(&jobs, |_, _| {}).is_empty());
+}
+
+#[test]
+fn a_long_trace_is_written_while_it_grows_and_gives_the_same_run() {
+    let pairings = pairings();
+    let pairing = pairings.iter().find(|pairing| (&*pairing.system().name, pairing.workload()) == ("raft-kv", "kv"));
+    let faults = Some(Vec::new());
+    let scenario = Scenario { operations: Some(700), stop_ms: 20_000, faults, ..Scenario::new("raft-kv", "log") };
+    let jobs = jobs(&**pairing.expect("it is built in"), &scenario, 1);
+    let whole = jobs[0].pairing.draw(&scenario, 0).and_then(|plan| jobs[0].pairing.run(plan)).expect("it is valid");
+    let out = tempfile::tempdir().expect("files can be written");
+    let files = || std::fs::read_dir(out.path()).expect("it exists").map(|entry| entry.expect("it exists").path());
+    // The last directory cannot be written, so the trace stays in memory.
+    let missing = out.path().join("missing");
+    for (directory, is_written, named) in [(Some(out.path()), true, 1), (None, true, 0), (Some(&missing), false, 0)] {
+        let mut runs = 0;
+        campaign(directory, 1, &NEVER).for_each(&jobs, |judged, _| {
+            runs += 1;
+            let written = whole.execution.trace.len() - judged.execution.trace.len();
+            assert_eq!(written > 0, is_written, "{} events", whole.execution.trace.len());
+            let lines = files().map(|file| std::fs::read_to_string(file).expect("it is text").lines().count());
+            assert_eq!(lines.collect::<Vec<_>>(), vec![written; named]);
+            assert!(judged.trace() == whole.trace());
+            assert_eq!(judged.record.events_hash, whole.record.events_hash);
+        });
+        assert_eq!((runs, files().count()), (1, 0));
+    }
 }

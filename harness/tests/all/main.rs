@@ -29,6 +29,7 @@ mod runs;
 mod scripted;
 mod service_mistakes;
 mod service_tiers;
+mod shared_runtime;
 mod shrink_and_compare;
 mod traces;
 mod two_phase_commit;
