@@ -364,11 +364,13 @@ fn analysed(
     }
     let explainer = explain::Explainer { history, micro: &micro, workload };
     let may_schedule = workload == Workload::RwRegister && *options == Options::default();
-    let threads = if may_schedule && history.len() >= WORTH_THREADS { allowance.threads_within(0) } else { 1 };
-    let (mut inferred, has_strict_schedule) = parallel::both(
+    // The schedule is wasted if the reads have an anomaly. With repeated values, it may need much memory.
+    let is_worth_a_thread = may_schedule && history.len() >= WORTH_THREADS && !micro.repeats();
+    let threads = if is_worth_a_thread { allowance.threads_within(3 * bytes_of_reads(&micro)) } else { 1 };
+    let (mut inferred, early_schedule) = parallel::both(
         threads,
         || infer(&explainer, Unknown::CommittedIfRead, options, &allowance),
-        || may_schedule.then(|| level_results::has_strict_schedule(&explainer, asked, &allowance)).flatten(),
+        || (threads > 1).then(|| level_results::has_strict_schedule(&explainer, asked, &allowance)),
     );
     allowance.hold(inferred.bytes());
     let mut anomalies = std::mem::take(&mut inferred.anomalies);
@@ -385,8 +387,12 @@ fn analysed(
         explainer: &explainer,
         named: Vec::new(),
         is_internal: anomalies.iter().any(|anomaly| anomaly.name == "internal"),
-        has_strict_schedule: has_strict_schedule.filter(|_| anomalies.is_empty()),
+        has_strict_schedule: None,
     };
+    if may_schedule && anomalies.is_empty() {
+        evidence.has_strict_schedule =
+            early_schedule.unwrap_or_else(|| level_results::has_strict_schedule(&explainer, asked, &allowance));
+    }
     // A strict serializable schedule leaves no cycle to look for.
     if evidence.has_strict_schedule != Some(true) {
         find_cycles(&explainer, &inferred, options, &mut anomalies, &mut allowance);

@@ -24,7 +24,7 @@ use super::polygraph::schedule::{self, Kind};
 use super::polygraph::shape::{Overwritten, Shape, Time};
 use super::polygraph::versions::Versions;
 use super::polygraph::{self, Case, Decision};
-use super::{Inferred, Unknown, Workload, bytes_of_reads, order, rw_register};
+use super::{Inferred, Unknown, Workload, order, rw_register};
 
 /// The levels that hold if there is no forbidden cycle, given a known version order.
 const BY_CYCLES: [Level; 23] = {
@@ -220,8 +220,8 @@ pub(super) struct Evidence<'a, 'h> {
     pub has_strict_schedule: Option<bool>,
 }
 
-/// Looks for a strict serializable schedule, which proves all levels unless the reads have anomalies. Returns `None` if the requested level does not
-/// need one, or if there is none to look for.
+/// Looks for a strict serializable schedule, which proves all levels unless the reads have anomalies. Returns `None`
+/// if the requested level does not need one, or if there is none to look for.
 pub(super) fn has_strict_schedule(
     explainer: &Explainer<'_, '_>,
     asked: Option<Level>,
@@ -230,8 +230,7 @@ pub(super) fn has_strict_schedule(
     let Explainer { history, micro, workload } = *explainer;
     let by_absence: &[Level] = if micro.repeats() { &BY_GUARANTEES } else { &BY_READS };
     let is_needed = !asked.is_some_and(|asked| by_absence.iter().any(|level| level.implies(asked)));
-    // The reads are compared at the same time.
-    let has_memory = bytes_of_versions(explainer) + bytes_of_reads(micro) as u64 <= allowance.bytes();
+    let has_memory = bytes_of_versions(explainer) <= allowance.bytes();
     if workload != Workload::RwRegister || !history.has_real_time() || !is_needed || !has_memory {
         return None;
     }

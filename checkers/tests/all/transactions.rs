@@ -464,3 +464,33 @@ fn two_readers_with_opposite_orders_are_a_long_fork() {
     let causal = [r#"ok [["append",0,1]]"#, r#"ok [["r",0,[1]],["append",1,1]]"#, r#"ok [["r",1,[1]],["r",0,[]]]"#];
     assert!(names(Workload::ListAppend, &causal).contains(&"causality-violation"));
 }
+
+/// With two threads, the schedule of a long history is built before it is known whether the reads have anomalies.
+#[test]
+fn long_histories_get_the_same_verdict_with_one_thread_and_with_two() {
+    let transaction = |outcome: &str, value: &str| {
+        let event = |kind| format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"txn\",\"value\":{value}}}\n");
+        event("invoke") + &event(outcome)
+    };
+    let serial: String = (1..12_000).map(|n| transaction("ok", &format!("[[\"w\",{},{n}]]", n % 7))).collect();
+    let ok = |value| transaction("ok", value);
+    for (end, anomaly) in [
+        (ok(r#"[["r",1,11999]]"#), None),
+        (ok(r#"[["r",1,1]]"#), Some("G-single-item-realtime")),
+        (ok(r#"[["r",1,-5]]"#), Some("garbage-read")),
+        (ok(r#"[["r",1,-5],["w",1,-5]]"#), Some("future-read")),
+        (ok(r#"[["w",1,-5],["r",1,11999]]"#), Some("internal")),
+        (transaction("fail", r#"[["w",1,-5]]"#) + &ok(r#"[["r",1,-5]]"#), Some("G1a")),
+        (ok(r#"[["w",1,-5],["w",1,-6]]"#) + &ok(r#"[["r",1,-5]]"#), Some("G1b")),
+    ] {
+        let history = history(&format!("{serial}{end}"));
+        let [one, two] = [1, 2].map(|threads| {
+            let budget = Budget { threads: Some(threads), ..Budget::default() };
+            check(&history, Workload::RwRegister, Level::StrictSerializable, &Options::default(), &budget)
+                .expect("it fits")
+        });
+        assert_eq!(one, two, "{end}");
+        assert_eq!(one.word(), if anomaly.is_some() { "invalid" } else { "valid" }, "{end}");
+        assert_eq!(one.anomalies().first().map(|anomaly| anomaly.name), anomaly, "{end}");
+    }
+}

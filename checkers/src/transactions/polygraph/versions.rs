@@ -90,7 +90,7 @@ impl Key {
 }
 
 impl Versions {
-    /// Collects the versions of a history in which every read from outside returned a committed, final write.
+    /// Collects the versions. They mean something only if every read from outside returned a committed, final write.
     pub fn of(
         history: &History,
         micro: &MicroOperations<'_>,
