@@ -59,13 +59,13 @@ pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failu
             peers.iter().for_each(|peer| socket.send(peer, &values));
         }
         for (client, reply) in replies {
-            socket.send(&client, &packet::encode(&reply));
+            packet::send(&socket, &client, &reply);
         }
         if node.clock.monotonic() >= due {
             due = node.clock.monotonic() + REPEAT;
             round += 1;
             if let Some(peer) = peers.get(round % peers.len().max(1)) {
-                socket.send(peer, &packet::encode(&Packet::Values(store.cells())));
+                packet::send(&socket, peer, &Packet::Values(store.cells()));
             }
         }
         tokio::select! {

@@ -155,7 +155,7 @@ impl Driver {
                 tracing::info!(event = "token-accepted", holder = &*holder, token);
             }
             for (to, packet) in self.answers.drain(..) {
-                self.socket.send(&to, &packet::encode(&packet));
+                packet::send(&self.socket, &to, &packet);
             }
             let due = self.holder.as_ref().map_or(Duration::MAX, Holder::due).min(self.device.due());
             let left = due.saturating_sub(self.node.clock.monotonic());
@@ -262,14 +262,14 @@ impl Driver {
     fn act(&self, output: Output) {
         let send = |node: NodeId, packet: &Packet| {
             let host = Arc::clone(&self.node.cluster[usize::from(node)]);
-            self.socket.send(&Address { host, port: PORT }, &packet::encode(packet));
+            packet::send(&self.socket, &Address { host, port: PORT }, packet);
         };
         match output {
             Output::Claim(voter, round, claim) => send(voter, &Packet::Claim(round, claim)),
             Output::Release(voter, claim) => send(voter, &Packet::Release(claim)),
             Output::Access(access) => send(self.node.cluster.len() as NodeId - 1, &Packet::Access(access)),
             Output::Reply(client, question, reply) => {
-                self.socket.send(&client, &packet::encode(&Packet::Reply(question, reply)));
+                packet::send(&self.socket, &client, &Packet::Reply(question, reply));
             }
             Output::Asked => {
                 tracing::info!(event = "lock-asked");

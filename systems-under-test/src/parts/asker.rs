@@ -53,7 +53,7 @@ impl Asker {
         };
         for (node, question) in questions {
             let host = Arc::clone(&self.context.cluster[*node]);
-            socket.send(&Address { host, port: self.port }, &packet::encode(question));
+            packet::send(socket, &Address { host, port: self.port }, question);
         }
         let answered = async {
             loop {

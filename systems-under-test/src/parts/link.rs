@@ -62,14 +62,15 @@ impl<P: Parted> Link<P> {
 
     /// Sends a packet, in parts if necessary.
     pub fn send(&mut self, to: &Address, packet: &P) {
-        let bytes = packet::encode(packet);
-        if bytes.len() <= MAX_DATAGRAM {
-            return self.socket.send(to, &bytes);
-        }
-        self.last = self.last.wrapping_add(1);
-        for part in split(&bytes, self.last) {
-            self.socket.send(to, &packet::encode(&P::from_part(part)));
-        }
+        packet::with_encoded(packet, |bytes| {
+            if bytes.len() <= MAX_DATAGRAM {
+                return self.socket.send(to, bytes);
+            }
+            self.last = self.last.wrapping_add(1);
+            for part in split(bytes, self.last) {
+                packet::send(&self.socket, to, &P::from_part(part));
+            }
+        });
     }
 
     /// Waits until a datagram can be received.

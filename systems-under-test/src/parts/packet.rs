@@ -2,18 +2,36 @@
 
 use serde::{Serialize, de::DeserializeOwned};
 
+use crate::system::{Address, Socket};
+
 const CHECKSUM: usize = 4;
-/// Most packets have at most this many bytes.
-const USUAL_SIZE: usize = 128;
+/// Packets up to this size, which are most, need no allocation.
+const USUAL_SIZE: usize = 512;
+
+/// Encodes a packet and sends it as one datagram.
+pub fn send(socket: &Socket, to: &Address, packet: &impl Serialize) {
+    with_encoded(packet, |bytes| socket.send(to, bytes));
+}
 
 /// Encodes a packet, preceded by its checksum.
 pub fn encode(packet: &impl Serialize) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(USUAL_SIZE);
-    bytes.extend_from_slice(&[0; CHECKSUM]);
-    let mut bytes = postcard::to_extend(packet, bytes).expect("every packet can be encoded");
+    with_encoded(packet, <[u8]>::to_vec)
+}
+
+/// Like [`encode`], but only lends the bytes.
+pub fn with_encoded<R>(packet: &impl Serialize, take: impl FnOnce(&[u8]) -> R) -> R {
+    let (mut short, mut long) = ([0; USUAL_SIZE], Vec::new());
+    let bytes = match postcard::to_slice(packet, &mut short[CHECKSUM..]).map(|body| body.len()) {
+        Ok(length) => &mut short[..CHECKSUM + length],
+        Err(_) => {
+            long.resize(CHECKSUM, 0);
+            long = postcard::to_extend(packet, long).expect("every packet can be encoded");
+            &mut long
+        }
+    };
     let checksum = crc32fast::hash(&bytes[CHECKSUM..]);
     bytes[..CHECKSUM].copy_from_slice(&checksum.to_le_bytes());
-    bytes
+    take(bytes)
 }
 
 /// Decodes a packet. Returns `None` if the bytes are corrupted or malformed.
@@ -28,6 +46,14 @@ pub fn decode<P: DeserializeOwned>(bytes: &[u8]) -> Option<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn packets_of_every_length_are_decoded() {
+        for length in 0..2 * USUAL_SIZE {
+            let packet = "x".repeat(length);
+            assert_eq!(decode(&encode(&packet)), Some(packet));
+        }
+    }
 
     #[test]
     fn altered_or_truncated_packets_are_rejected() {

@@ -83,7 +83,7 @@ async fn serve_witness(
             tracing::info!(event = "epoch-began", term = grant.epoch);
         }
         for (to, ruling) in rulings {
-            socket.send(&peers[usize::from(to)], &packet::encode(&Packet::Ruling(ruling)));
+            packet::send(socket, &peers[usize::from(to)], &Packet::Ruling(ruling));
         }
         socket.readable().await;
     }
@@ -189,7 +189,7 @@ impl Driver {
     }
 
     fn send(&self, out: Vec<Output>) {
-        let send = |to: &Address, packet: &Packet| self.socket.send(to, &packet::encode(packet));
+        let send = |to: &Address, packet: &Packet| packet::send(&self.socket, to, packet);
         for output in out {
             match output {
                 Output::Send(node, packet) => send(&self.peers[usize::from(node)], &packet),

@@ -136,7 +136,7 @@ impl Driver {
             }
             Some(Packet::Ask(number, ask)) => {
                 let told = self.server.operate(number, &ask, out);
-                self.socket.send(&from, &packet::encode(&Packet::Told(number, told)));
+                packet::send(&self.socket, &from, &Packet::Told(number, told));
             }
             Some(Packet::Reply(_) | Packet::Told(..)) | None => {}
         }
@@ -345,12 +345,13 @@ impl Driver {
 /// Sends a packet, or drops it if it exceeds the maximum size of a UDP datagram. Appends and snapshots are split, so
 /// this affects only very long values.
 fn send_packet(socket: &Socket, to: &Address, packet: &Packet) {
-    let bytes = packet::encode(packet);
-    if bytes.len() <= MAX_DATAGRAM {
-        socket.send(to, &bytes);
-    } else {
-        tracing::warn!(event = "datagram-too-long", bytes = bytes.len());
-    }
+    packet::with_encoded(packet, |bytes| {
+        if bytes.len() <= MAX_DATAGRAM {
+            socket.send(to, bytes);
+        } else {
+            tracing::warn!(event = "datagram-too-long", bytes = bytes.len());
+        }
+    });
 }
 
 fn report(event: RaftKvEvent) {

@@ -111,7 +111,7 @@ impl Driver {
             self.keep(&records).await?;
             of_shard.into_iter().for_each(tell_of_shard);
             of_sagas.into_iter().for_each(tell);
-            answers.iter().for_each(|(to, packet)| self.socket.send(to, &packet::encode(packet)));
+            answers.iter().for_each(|(to, packet)| packet::send(&self.socket, to, packet));
             let left = self.orchestrator.deadline().saturating_sub(self.node.clock.monotonic());
             tokio::select! {
                 biased;

@@ -63,7 +63,7 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
     let below: Vec<Address> = node.cluster[below].iter().map(address).collect();
     if node.start > 1 {
         for caller in &node.cluster[above] {
-            socket.send(&address(caller), &packet::encode(&Packet::Restarted));
+            packet::send(&socket, &address(caller), &Packet::Restarted);
         }
     }
     Driver { node, socket, journal, server, below, serving: Serving::default() }.run().await
@@ -120,24 +120,24 @@ impl Driver {
             (Packet::Runs(version), Some(callee)) => self.server.ready(callee, version, out),
             (Packet::Balance(question, object), _) => {
                 let booked = Packet::Booked(question, self.server.balance(object));
-                self.socket.send(&from, &packet::encode(&booked));
+                packet::send(&self.socket, &from, &booked);
             }
             (Packet::Cache(is_full), _) => {
                 self.server.set_cache(is_full);
-                self.socket.send(&from, &packet::encode(&Packet::Ready));
+                packet::send(&self.socket, &from, &Packet::Ready);
             }
             (Packet::Pool(members), _) => {
                 self.choose_pool(members, out);
-                self.socket.send(&from, &packet::encode(&Packet::Ready));
+                packet::send(&self.socket, &from, &Packet::Ready);
             }
             (Packet::Flag(is_on), _) => {
                 self.server.turn_flag(is_on, out);
-                self.socket.send(&from, &packet::encode(&Packet::Ready));
+                packet::send(&self.socket, &from, &Packet::Ready);
             }
             (Packet::Check, _) => {
                 let version = self.node.version;
                 let answer = if version == 1 { Packet::Ready } else { Packet::Runs(version) };
-                self.socket.send(&from, &packet::encode(&answer));
+                packet::send(&self.socket, &from, &answer);
             }
             _ => {}
         }
@@ -185,7 +185,7 @@ impl Driver {
                         request.deadline = on_wall_clock(&self.node.clock, request.deadline);
                         span = self.serving.of_request(request.id);
                     }
-                    span.in_scope(|| self.socket.send(&self.below[callee], &packet::encode(&packet)));
+                    span.in_scope(|| packet::send(&self.socket, &self.below[callee], &packet));
                 }
                 Output::Answer(origin, reply) => {
                     let answer = packet::encode(&Packet::Answer(origin.attempt, reply));

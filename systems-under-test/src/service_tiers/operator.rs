@@ -41,7 +41,7 @@ pub async fn operate(client: Client, command: Command) -> Result<(), Failure> {
                 return Err(format!("{host} does not respond").into());
             }
             attempts += 1;
-            socket.send(&to, &packet::encode(&packet));
+            packet::send(&socket, &to, &packet);
             let answered = async { while !is_from(&socket.receive().await.0) {} };
             tokio::select! {
                 biased;

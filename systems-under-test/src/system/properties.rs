@@ -75,6 +75,7 @@ pub struct Properties {
     ///
     /// They may then use their [`Node`](super::Node) and [`Client`](super::Client), and of tokio its timers, channels and
     /// macros. Connections fail, and tasks from `tokio::spawn` outlive their node: use `Node::spawn`.
+    /// Invariants and destructors run inside the runtime too, so they must not call `block_on` or `blocking_lock`.
     pub shares_runtime: bool,
 }
 

@@ -1,5 +1,6 @@
 //! The messages between nodes and clients, one packet per datagram.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,7 @@ pub type Timestamp = u64;
 
 /// The unique identifier of one attempt at a transaction. Every message about the attempt carries it, so late and
 /// duplicated messages are recognised.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TransactionId {
     /// The coordinator.
     pub coordinator: NodeId,
@@ -26,6 +27,21 @@ pub struct TransactionId {
     pub epoch: Epoch,
     /// The sequence number within that epoch.
     pub number: u32,
+}
+
+/// The order of the fields, compared at once. Nodes spend a tenth of their time in maps with these keys.
+impl Ord for TransactionId {
+    fn cmp(&self, other: &TransactionId) -> Ordering {
+        let joined =
+            |id: &TransactionId| u128::from(id.coordinator) << 64 | u128::from(id.epoch) << 32 | u128::from(id.number);
+        joined(self).cmp(&joined(other))
+    }
+}
+
+impl PartialOrd for TransactionId {
+    fn partial_cmp(&self, other: &TransactionId) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl TransactionId {

@@ -136,7 +136,7 @@ impl Driver {
             match output {
                 Output::Send(to, message) => {
                     self.counts.messages += u64::from(message.body.is_commitment());
-                    self.socket.send(&self.peers[usize::from(to)], &packet::encode(&Packet::Node(message)));
+                    packet::send(&self.socket, &self.peers[usize::from(to)], &Packet::Node(message));
                 }
                 Output::SendRaft(to, message) => {
                     // An entry costs a message and its answer. Heartbeats aren't counted, since they are sent without
@@ -144,9 +144,9 @@ impl Driver {
                     let has_entries =
                         matches!(&message.body, raft::Body::Append { entries, .. } if !entries.is_empty());
                     self.counts.messages += if has_entries { 2 } else { 0 };
-                    self.socket.send(&self.peers[usize::from(to)], &packet::encode(&Packet::Raft(message)));
+                    packet::send(&self.socket, &self.peers[usize::from(to)], &Packet::Raft(message));
                 }
-                Output::Reply(client, reply) => self.socket.send(&client, &packet::encode(&Packet::Reply(reply))),
+                Output::Reply(client, reply) => packet::send(&self.socket, &client, &Packet::Reply(reply)),
                 Output::Tell(event) => self.tell(event),
                 Output::Write(_) | Output::Force(_) => {}
             }
