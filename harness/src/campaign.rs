@@ -56,8 +56,8 @@ impl Campaign<'_> {
         records
     }
 
-    /// Like [`Campaign::run`], for long campaigns and long runs. It holds no records, and a long trace is written to a file while it grows: read it with
-    /// [`JudgedRun::trace`].
+    /// Like [`Campaign::run`], for long campaigns and long runs. It holds no records, and writes a long trace to a file
+    /// while it grows. Only [`JudgedRun::trace`] has all events then.
     pub fn for_each(&self, jobs: &[Job<'_>], finished: impl FnMut(JudgedRun, Option<WriteError>)) {
         self.execute(jobs, Some(self.out.unwrap_or(&std::env::temp_dir())), finished);
     }

@@ -50,6 +50,8 @@ pub struct Shared {
     pub last_error: RefCell<Option<String>>,
     /// The history so far.
     pub history: RefCell<HistoryBuilder>,
+    /// True in an idle phase for which all clients were waiting. They keep their order without polling.
+    all_rest: Cell<bool>,
     /// Notified by [`Shared::enter`].
     entered: Notify,
     clients: u32,
@@ -69,6 +71,7 @@ impl Shared {
             operated: RefCell::default(),
             last_error: RefCell::default(),
             history: RefCell::new(HistoryBuilder::new()),
+            all_rest: Cell::new(false),
             entered: Notify::new(),
             clients,
             stop_ms,
@@ -81,6 +84,8 @@ impl Shared {
 
     pub fn enter(&self, phase: Phase) {
         self.phase.set(phase);
+        // Each client has finished two phases since the count was reset.
+        self.all_rest.set(phase == Phase::Quiet && self.done.get() >= 2 * self.clients as usize);
         self.done.set(0);
         self.entered.notify_waiters();
     }
@@ -319,10 +324,10 @@ impl ClientRun {
     async fn done_until(&self, phase: Phase) {
         self.shared.done.set(self.shared.done.get() + 1);
         while self.shared.phase.get() < phase {
-            match self.shared.phase.get() {
+            match self.shared.all_rest.get() {
                 // Polling through the idle phase would take a twentieth of the time of a run.
-                Phase::Quiet => self.shared.entered.notified().await,
-                _ => tokio::time::sleep(Duration::from_millis(1)).await,
+                true => self.shared.entered.notified().await,
+                false => tokio::time::sleep(Duration::from_millis(1)).await,
             }
         }
     }

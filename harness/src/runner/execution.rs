@@ -20,7 +20,7 @@ use crate::simulation::spans::Span;
 pub struct Execution {
     /// The operations of all clients.
     pub history: History,
-    /// The events of nodes and clients, in order. Of a long run of the command line, only those after the ones in its file.
+    /// The events of nodes and clients, in order. `shakedown run` moves the beginning of a long trace to a file.
     pub trace: Vec<TraceEvent>,
     pub(super) trace_file: Option<Arc<TraceFile>>,
     /// Failures inside the system: panics, exits, broken invariants, no recovery.
@@ -69,7 +69,11 @@ impl Execution {
     }
 
     /// Applies invariants again to the recorded trace, for callers that changed the trace.
+    ///
+    /// # Panics
+    /// If a part of the trace is in a file.
     pub fn observe_again(&mut self, plan: &Plan, invariants: Vec<Box<dyn Invariant>>) {
+        assert!(self.trace_file.is_none(), "the invariants need the whole trace");
         let mut observers = Observers::new(invariants, &plan.nodes);
         self.findings.retain(|finding| !observers.know(finding.name));
         for event in &self.trace {

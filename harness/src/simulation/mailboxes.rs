@@ -33,6 +33,8 @@ struct State {
     sent: Vec<Datagram>,
     in_flight: InFlight,
     ports: FxHashMap<(Instance, u16), Arc<Mutex<Port>>>,
+    /// True once a second process of a node has bound a port.
+    has_twins: bool,
     /// The last port assigned on each host. Ports are not reused soon, so that late datagrams for a closed socket reach
     /// no other.
     assigned: BTreeMap<Instance, u16>,
@@ -129,6 +131,7 @@ impl Mailboxes {
         if port == 0 {
             state.assigned.insert(process, number);
         }
+        state.has_twins |= process.is_second;
         let own = (process, number);
         let port = Arc::clone(state.ports.entry(own).or_default());
         let (mailboxes, exchanges, has_warned) = (Arc::clone(self), Mutex::default(), AtomicBool::new(false));
@@ -154,7 +157,7 @@ impl Mailboxes {
 
     /// Passes the datagrams sent since the last call to the fabric, and delivers those that arrive in the next step.
     pub fn carry(&self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
-        let State { sent, in_flight, ports, .. } = &mut *lock(&self.state);
+        let State { sent, in_flight, ports, has_twins, .. } = &mut *lock(&self.state);
         for mut datagram in sent.drain(..) {
             let (due, extra) = fabric.take_datagram(rules, datagram.from.0.host, datagram.to.0, &datagram.bytes, step);
             datagram.message = fabric.describe(datagram.bytes.len(), datagram.cause);
@@ -175,7 +178,7 @@ impl Mailboxes {
                 let process = Instance { host, is_second };
                 ports.get(&(process, number)).filter(|_| rules.are_linked(datagram.from.0, process))
             };
-            let (first, second) = (port(false), port(true));
+            let (first, second) = (port(false), if *has_twins { port(true) } else { None });
             if let Some(second) = second {
                 lock(second).receive(datagram.clone());
             }

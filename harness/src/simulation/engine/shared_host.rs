@@ -23,7 +23,7 @@ use crate::simulation::fabric::Fabric;
 use crate::simulation::host::{Host, LinkRules};
 use crate::simulation::host_context;
 
-/// The length of one step of turmoil.
+/// The length of one step of turmoil. Tasks from `tokio::spawn` may outlive the run by this time.
 const TICK: Duration = Duration::from_millis(100);
 
 /// All nodes and clients on one turmoil host. Its steps must be awaited in [`Driver::complete`].
@@ -64,7 +64,9 @@ struct Runner {
 /// Like `swap(false)`, but without its cost: only one thread of a run is active at a time.
 fn take(flag: &AtomicBool) -> bool {
     let is_set = flag.load(Ordering::Relaxed);
-    flag.store(false, Ordering::Relaxed);
+    if is_set {
+        flag.store(false, Ordering::Relaxed);
+    }
     is_set
 }
 
