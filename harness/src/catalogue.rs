@@ -103,7 +103,8 @@ impl JudgedRun {
     pub fn write(&self, out: &Path) -> Result<PathBuf, WriteError> {
         let JudgedRun { plan, record, execution } = self;
         let plan = plan_text(plan);
-        let (trace, messages) = (&self.trace(), &self.messages());
+        let trace = &self.read_trace().map_err(|source| WriteError { path: out.join(&record.run), source })?;
+        let messages = &self.messages();
         let run = Run { record, history: &execution.history, trace, messages, plan: &plan };
         directory::write_with_spans(out, &run, &self.spans())
     }

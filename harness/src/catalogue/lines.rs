@@ -1,6 +1,7 @@
 //! The messages, events and spans of a run, in the formats of its directory.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 
 use shakedown_checkers::Outcome;
 use shakedown_results::TraceLine;
@@ -33,12 +34,18 @@ impl JudgedRun {
     /// The events of nodes and clients. If a user's own system does not report which node answered an operation, it is
     /// derived from the messages.
     pub fn trace(&self) -> Vec<TraceLine> {
-        let mut trace = self.events();
+        // A part of a trace would suggest wrong causes. Saving the run reports the error.
+        self.read_trace().unwrap_or_default()
+    }
+
+    /// Like [`JudgedRun::trace`], but fails if the file of a long trace is damaged.
+    pub(super) fn read_trace(&self) -> io::Result<Vec<TraceLine>> {
+        let mut trace = self.execution.lines(&self.record.nodes)?;
         if self.record.mode == ONLY_MODE && trace.iter().all(|line| line.event != "answered") {
             trace.extend(self.answers());
             trace.sort_by_key(|line| line.time);
         }
-        trace
+        Ok(trace)
     }
 
     /// The nodes that answered. If several nodes sent messages to the client, or if it worked on after the last one,
@@ -69,7 +76,7 @@ impl JudgedRun {
 
     /// The events that nodes and clients reported.
     pub(crate) fn events(&self) -> Vec<TraceLine> {
-        self.execution.lines(&self.record.nodes)
+        self.execution.lines(&self.record.nodes).unwrap_or_default()
     }
 
     /// The spans of the run: messages, disk syncs and spans of the system, in the order of their start.

@@ -17,9 +17,11 @@ pub(super) fn on_interrupt(handle: impl Fn() + Send + Sync + 'static) {
 
 #[cfg(unix)]
 fn on_termination(handle: impl Fn() + Send + 'static) {
-    use signal_hook::consts::{SIGHUP, SIGTERM};
+    use signal_hook::consts::{SIGHUP, SIGTERM, SIGXFSZ};
     use signal_hook::iterator::Signals;
 
+    // With a handler, a write beyond `ulimit -f` fails like one to a full disk, and does not end the process.
+    _ = signal_hook::flag::register(SIGXFSZ, Arc::default());
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let signals = if ignores(&status, SIGHUP) { vec![SIGTERM] } else { vec![SIGTERM, SIGHUP] };
     if let Ok(mut signals) = Signals::new(signals) {

@@ -1,6 +1,7 @@
 //! The recording of a run: what its checks, its report and its replay need.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
@@ -57,10 +58,10 @@ pub(super) fn landmarks<'a>(
 
 impl Execution {
     /// The whole trace.
-    pub(crate) fn lines(&self, nodes: &[String]) -> Vec<TraceLine> {
-        let mut lines = self.trace_file.as_deref().map(TraceFile::lines).unwrap_or_default();
+    pub(crate) fn lines(&self, nodes: &[String]) -> io::Result<Vec<TraceLine>> {
+        let mut lines = self.trace_file.as_deref().map_or(Ok(Vec::new()), TraceFile::lines)?;
         lines.extend(self.trace.iter().map(|event| TraceLine::from(Line { event, nodes })));
-        lines
+        Ok(lines)
     }
 
     /// The events in which a node got another version.

@@ -1,6 +1,6 @@
 //! Writes the trace of a long run while it grows, so that only its newest events are in memory.
 //!
-//! The file has the lines of `trace.jsonl`. It is deleted with the run, and stays if the process is killed.
+//! The file has the lines of `trace.jsonl`. It is deleted with the run, and stays if the process ends early.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Seek, Write};
@@ -68,9 +68,9 @@ impl TraceFile {
 
     /// Reads the events back.
     ///
-    /// # Panics
+    /// # Errors
     /// If the disk fails, or somebody has changed the file.
-    pub fn lines(&self) -> Vec<TraceLine> {
+    pub fn lines(&self) -> io::Result<Vec<TraceLine>> {
         let read = || {
             let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
             file.rewind()?;
@@ -78,7 +78,9 @@ impl TraceFile {
             let mut next = || Ok(serde_json::from_str(&lines.next().ok_or(ErrorKind::UnexpectedEof)??)?);
             (0..self.events).map(|_| next()).collect::<io::Result<_>>()
         };
-        read().unwrap_or_else(|error| panic!("cannot read the trace of the run back from its file: {error}"))
+        read().map_err(|error| {
+            io::Error::other(format!("its trace cannot be read back from the temporary file: {error}"))
+        })
     }
 }
 
@@ -115,7 +117,10 @@ mod tests {
         }
         let both = [events(), events()].concat();
         let expected: Vec<TraceLine> = both.iter().map(|event| Line { event, nodes: &nodes }.into()).collect();
-        assert_eq!((file.lines(), file.lines(), twin.lines()), (expected.clone(), expected, Vec::new()));
+        assert_eq!(
+            (file.lines().unwrap(), file.lines().unwrap(), twin.lines().unwrap()),
+            (expected.clone(), expected, Vec::new())
+        );
         assert_eq!(file.landmarks, [both[0].clone(), both[3].clone()]);
         drop((file, twin));
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
@@ -129,6 +134,6 @@ mod tests {
         file.file = Mutex::new(File::open(file.path.as_ref().unwrap()).unwrap());
         let mut batch = events();
         assert!(file.append(&mut batch, &[]).is_err());
-        assert_eq!((batch, file.lines().len()), (events(), 3));
+        assert_eq!((batch, file.lines().unwrap().len()), (events(), 3));
     }
 }

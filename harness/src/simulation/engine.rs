@@ -22,7 +22,7 @@ use super::host::{Exit, Host, Instance, LinkRules, ProcessExit};
 use super::mailboxes::Mailboxes;
 use super::{host_context, spans, streams, time};
 
-pub use shared_host::SharedHost;
+pub use shared_host::{Driver, SharedHost};
 
 /// The resolution of simulated time.
 const STEP: Duration = Duration::from_millis(1);

@@ -138,4 +138,9 @@ fn a_long_trace_is_written_while_it_grows_and_gives_the_same_run() {
         });
         assert_eq!((runs, files().count()), (1, 0));
     }
+    campaign(Some(out.path()), 1, &NEVER).for_each(&jobs, |judged, _| {
+        files().for_each(|file| std::fs::write(file, "").expect("it can be emptied"));
+        let error = judged.write(out.path()).expect_err("a run without its trace is not saved").to_string();
+        assert!(error.contains("its trace cannot be read back"), "{error}");
+    });
 }
