@@ -31,8 +31,6 @@
 //! *Cost:* linear in the micro-operations and in the elements of the lists that were read, independent of the number of
 //! clients. The search for short cycles is limited to the components, and bounded.
 
-use thiserror::Error;
-
 use crate::History;
 use crate::history::{OperationId, Outcome, Value};
 use crate::levels::{self, Level};
@@ -50,6 +48,7 @@ mod explain;
 mod fans;
 mod found;
 mod guaranteed;
+mod input;
 mod level_results;
 mod list_append;
 mod micro;
@@ -62,129 +61,12 @@ mod shapes;
 mod writes;
 
 pub(crate) use commits::check_by_commits;
+pub use input::{Options, TransactionMismatch, Workload};
 
 use allowance::Allowance;
 use found::Found;
 use level_results::LevelResults;
 use polygraph::versions::KnownOrder;
-
-/// The kind of objects that the transactions use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Workload {
-    /// Lists, to which transactions append: `["append", key, value]`, `["r", key, [values]]`.
-    ListAppend,
-    /// Registers, which transactions write: `["w", key, value]`, `["r", key, value]`.
-    RwRegister,
-}
-
-impl Workload {
-    /// All workloads.
-    pub const ALL: [Workload; 2] = [Workload::ListAppend, Workload::RwRegister];
-
-    /// The name on the command line.
-    pub fn name(self) -> &'static str {
-        match self {
-            Workload::ListAppend => "list-append",
-            Workload::RwRegister => "rw-register",
-        }
-    }
-
-    /// A one-line description.
-    pub fn summary(self) -> &'static str {
-        match self {
-            Workload::ListAppend => {
-                "transactions over lists: txn [[r k nil] [append k v]], returning [[r k [v ...]] [append k v]]"
-            }
-            Workload::RwRegister => "transactions over registers: txn [[r k nil] [w k v]], returning [[r k v] [w k v]]",
-        }
-    }
-
-    /// Returns the workload with this name.
-    pub fn from_name(name: &str) -> Option<Workload> {
-        Workload::ALL.into_iter().find(|workload| workload.name() == name)
-    }
-
-    /// Guesses the workload from the first micro-operation that is specific to one. Returns `None` if there is none.
-    pub fn guess(history: &History) -> Option<Workload> {
-        let transactions = || history.operations().filter(|operation| operation.function() == "txn");
-        let of = |value: &Value, guess: fn(&str, Option<&Value>) -> Option<Workload>| {
-            let Value::List(items) = value else { return None };
-            items.iter().find_map(|item| match item {
-                Value::List(parts) => match parts.first() {
-                    Some(Value::Text(word)) => guess(word, parts.get(2)),
-                    _ => None,
-                },
-                _ => None,
-            })
-        };
-        let by_writes = |word: &str, _: Option<&Value>| match word {
-            "append" => Some(Workload::ListAppend),
-            "w" => Some(Workload::RwRegister),
-            _ => None,
-        };
-        // Without writes, the values that were read may decide.
-        let by_reads = |word: &str, value: Option<&Value>| match value {
-            Some(Value::List(_)) if word == "r" => Some(Workload::ListAppend),
-            Some(value) if word == "r" && *value != Value::Nil => Some(Workload::RwRegister),
-            _ => None,
-        };
-        let by_writes = transactions().find_map(|operation| of(operation.argument(), by_writes));
-        by_writes.or_else(|| transactions().find_map(|operation| of(operation.result(), by_reads)))
-    }
-}
-
-/// Additional sources for the version order of a register: guarantees of the system that the history alone does not
-/// reveal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Options {
-    /// Each key by itself is linearizable: if a transaction ended before another began, its accesses to a key come
-    /// first.
-    pub linearizable_keys: bool,
-    /// Each key by itself is sequentially consistent: the accesses of a session to a key take effect in its order.
-    pub sequential_keys: bool,
-    /// In each transaction, the version that was read from a key directly precedes the version that was written to it.
-    pub wfr_keys: bool,
-}
-
-/// A history that does not consist of such transactions.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum TransactionMismatch {
-    /// An operation other than `txn`.
-    #[error("operation {index} has the function {function:?}: expected only `txn`")]
-    OtherFunction {
-        /// Its index in the file.
-        index: u64,
-        /// The function that was found.
-        function: String,
-    },
-    /// A value that is not a list of micro-operations.
-    #[error("operation {index} contains {found}: expected {expected}")]
-    Malformed {
-        /// Its index in the file.
-        index: u64,
-        /// The value that was found.
-        found: String,
-        /// The expected form.
-        expected: &'static str,
-    },
-    /// A value that was written twice, so that the source of its reads is ambiguous.
-    #[error(
-        "operations {first} and {second} both write {value} to key {key}: expected each value to be written to a key once"
-    )]
-    Repeated {
-        /// The key.
-        key: Value,
-        /// The value.
-        value: Value,
-        /// The index of one of them.
-        first: u64,
-        /// The index of the other one.
-        second: u64,
-    },
-    /// A level for single operations.
-    #[error("{} is a level for single operations: expected one for transactions, such as serializable", .0.name())]
-    OtherLevel(Level),
-}
 
 #[doc(hidden)]
 pub use self::TransactionMismatch as DoesNotFit;
