@@ -72,7 +72,7 @@ enum Format {
     Json,
 }
 
-// Building the arguments of all commands would take a tenth of the time of a small check.
+// `defer` builds only the arguments of the command that runs, which shortens the start.
 #[derive(Subcommand)]
 #[command(defer = true)]
 enum Command {
@@ -186,7 +186,7 @@ fn unknown(what: &str, name: &str, known: &[&str]) -> CliError {
 mod tests {
     use super::*;
 
-    /// clap adds the arguments of a command late, and then takes the doc comment of their struct for that of the command.
+    /// With `defer`, a doc comment on a struct of arguments would replace the help text of its command.
     #[test]
     fn arguments_do_not_replace_the_description_of_their_command() {
         let (lazy, mut built) = (Arguments::command(), Arguments::command());

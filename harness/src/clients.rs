@@ -50,7 +50,8 @@ pub struct Shared {
     pub last_error: RefCell<Option<String>>,
     /// The history so far.
     pub history: RefCell<HistoryBuilder>,
-    /// True in an idle phase for which all clients were waiting. They keep their order without polling.
+    /// True during the idle phase, if no client was still busy when it began. Clients then wait for `entered` and do not
+    /// poll. A client that joined later would wake up in another order than with polling.
     all_rest: Cell<bool>,
     /// Notified by [`Shared::enter`].
     entered: Notify,

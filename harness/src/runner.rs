@@ -95,7 +95,7 @@ where
     Ok(execute(plan, planned.collect(), !workload.setup().is_empty(), &(system as _), begin, options))
 }
 
-/// Few systems have more events or messages for each operation.
+/// A generous guess at the number of events, and of messages, for each planned operation.
 const ITEMS_PER_OPERATION: usize = 20;
 
 /// The part that does not depend on the types of system and workload.
@@ -164,7 +164,7 @@ fn execute(
         digest: Digest::default(),
         broken: false,
     });
-    // Growing would copy them again and again. Memory that is never used costs nothing.
+    // Reserving avoids copying both lists each time they double.
     let expected = (ITEMS_PER_OPERATION * planned).min(trace_file::BATCH);
     run.trace.reserve(expected);
     run.fabric.passages.reserve(expected);
@@ -193,10 +193,10 @@ struct Run {
     may_block: bool,
     /// The current step: simulated milliseconds since the start.
     step: u64,
-    /// The events after those in the file.
+    /// The events that have not been moved to `trace_file`.
     trace: Vec<TraceEvent>,
     trace_file: Option<TraceFile>,
-    /// The directory of that file and the name of the run, as long as events may be written.
+    /// The directory for `trace_file` and the name of the run. `None` if the trace stays in memory.
     traces: Option<(PathBuf, String)>,
     findings: Vec<Finding>,
     reach: FxHashMap<&'static str, u64>,

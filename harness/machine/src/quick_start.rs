@@ -1,4 +1,4 @@
-//! Spares a short process the start of a memory allocator.
+//! Serves the first allocations from static memory, so that a short process starts faster.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::UnsafeCell;
@@ -10,7 +10,7 @@ const SIZE: usize = 1 << 20;
 
 /// A global allocator that takes its first megabyte from static memory, and never reuses it. `A` serves the rest.
 ///
-/// For its first blocks, mimalloc has the kernel clear several huge pages. That is a quarter of the time of a small check.
+/// For its first blocks, mimalloc has the kernel clear several huge pages. That was a sixth of the time of a small check.
 pub struct QuickStart<A> {
     memory: UnsafeCell<MaybeUninit<[u8; SIZE]>>,
     /// The bytes of `memory` that were given out. It stays at [`SIZE`] once a block did not fit.

@@ -48,7 +48,7 @@ pub struct Execution {
     pub hash: u64,
 }
 
-/// Events in order, among them all with the names `role` and `installed`.
+/// The events that are still in memory, in order. They include all `role` and `installed` events of the run.
 pub(super) fn landmarks<'a>(
     file: Option<&'a TraceFile>,
     rest: &'a [TraceEvent],

@@ -13,7 +13,7 @@ use shakedown_results::directory::GROWING_TRACE;
 use super::TraceEvent;
 use super::trace_line::Line;
 
-/// The number of events that are written at once, some 10 MB of memory. Runs of the usual length have fewer.
+/// Events are moved to the file once this many are in memory.
 pub(super) const BATCH: usize = 1 << 16;
 
 /// The beginning of a trace.
@@ -25,7 +25,7 @@ pub struct TraceFile {
     file: Mutex<File>,
     /// The number of events in the file. After an error, a part of a batch may follow them.
     events: usize,
-    /// The events `role` and `installed` among them, which the verdict needs.
+    /// Copies of the `role` and `installed` events in the file. The verdict needs them without reading it.
     pub(super) landmarks: Vec<TraceEvent>,
 }
 
@@ -39,7 +39,7 @@ impl TraceFile {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
                 file => {
                     let file = Mutex::new(file?);
-                    // The next campaign clears its own directory, but nobody would clear this one.
+                    // Nothing would delete a leftover in the temporary directory, so the open file is unlinked at once.
                     let is_removed = directory == std::env::temp_dir() && fs::remove_file(&path).is_ok();
                     return Ok(TraceFile {
                         file,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::host_context;
 
 thread_local! {
-    /// True if the current host's clock in turmoil tells the time, otherwise the step of the run does.
+    /// True if the time is read from turmoil's clock of the current host. Otherwise it is the time of the run's step.
     static FOLLOWS_TURMOIL: Cell<bool> = const { Cell::new(false) };
     /// Set while the tasks of a process are dropped. turmoil would otherwise read the clock of the runtime that
     /// `drop_tasks` enters.

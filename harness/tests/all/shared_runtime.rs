@@ -1,4 +1,4 @@
-//! Tests systems whose nodes share a runtime with the runner, and do there what the built-in ones don't.
+//! Tests timers and panics in a user's system with `shares_runtime`.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -8,14 +8,14 @@ use shakedown::prelude::*;
 use shakedown::system::Properties;
 use shakedown::{Invariant, Observation, Violation};
 
-/// What a node does after each sleep of 250 ms.
+/// A system whose node sleeps for 250 ms at a time. The variant is its action after each sleep.
 #[derive(Clone, Copy, PartialEq)]
 enum Sleeper {
     Reports,
     Panics,
     SpawnsAPanic,
-    /// It reports, and an invariant panics over that.
-    UpsetsTheInvariant,
+    /// The node emits an event, on which the invariant panics.
+    PanicsInInvariant,
 }
 
 impl System for Sleeper {
@@ -31,7 +31,7 @@ impl System for Sleeper {
                 match sleeper {
                     Sleeper::Panics => panic!("the node gives up"),
                     Sleeper::SpawnsAPanic => drop(tokio::spawn(async { panic!("the task gives up") })),
-                    Sleeper::Reports | Sleeper::UpsetsTheInvariant => {}
+                    Sleeper::Reports | Sleeper::PanicsInInvariant => {}
                 }
                 let (of_tokio, of_node) = (begun.elapsed().as_nanos() as u64, node.clock.monotonic().as_nanos() as u64);
                 tracing::info!(event = "woke", of_tokio, of_node);
@@ -58,7 +58,7 @@ impl Invariant for Sleeper {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        assert!(*self != Sleeper::UpsetsTheInvariant || seen.event() != "woke", "the invariant gives up");
+        assert!(*self != Sleeper::PanicsInInvariant || seen.event() != "woke", "the invariant gives up");
         Ok(())
     }
 }
@@ -110,5 +110,5 @@ fn a_panic_that_ends_the_runtime_ends_the_run() {
 #[test]
 #[should_panic(expected = "the invariant gives up")]
 fn a_panic_of_an_invariant_reaches_the_caller() {
-    run(Sleeper::UpsetsTheInvariant);
+    run(Sleeper::PanicsInInvariant);
 }

@@ -29,7 +29,7 @@ pub struct TransactionId {
     pub number: u32,
 }
 
-/// The order of the fields, compared at once. Nodes spend a tenth of their time in maps with these keys.
+/// The same order as a derived one, in a single comparison. Most maps of a node have these keys.
 impl Ord for TransactionId {
     fn cmp(&self, other: &TransactionId) -> Ordering {
         let joined =
@@ -115,7 +115,7 @@ impl Horizons {
         });
     }
 
-    /// The first number of a process that they do not cover.
+    /// The lowest transaction number of this coordinator and epoch that the horizons do not cover.
     fn bound(&self, coordinator: NodeId, epoch: Epoch) -> u64 {
         match self.settled.get(&coordinator) {
             Some(settled) if epoch < *settled => u64::MAX,

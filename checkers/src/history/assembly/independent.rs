@@ -156,7 +156,7 @@ impl IndependentKeys {
             return Ok(());
         };
         self.has_other_operations |= !function.is_of_registers;
-        // Once pairs contain keys, another one says nothing new.
+        // Once pairs are known to contain keys, a further pair cannot change that.
         let is_usual = self.pairs == Pairs::Tuples && matches!(value, Item::List(items) if items.len() == 2);
         self.pairs = match (self.pairs, if is_usual { Pairs::Unknown } else { Pairs::of(event, value, function, open) })
         {

@@ -175,7 +175,7 @@ impl Names {
     #[inline(always)]
     pub fn id_of(&mut self, name: &str) -> Name {
         for (at, known) in (0..FEW as u32).zip(&self.names) {
-            // Names are too short for a call of `memcmp`.
+            // For names this short, a loop is faster than a call of `memcmp`.
             if known.len() == name.len() && known.bytes().eq(name.bytes()) {
                 return Name(at);
             }

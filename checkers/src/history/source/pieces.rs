@@ -53,7 +53,7 @@ impl<R: Read> Pieces<R> {
         bytes.clear();
         bytes.append(&mut self.tail);
         let wanted = self.size.saturating_sub(bytes.len()).max(self.size / 2).max(1);
-        // Many texts are much shorter than a piece.
+        // The first piece grows as needed, because many files are much shorter than a piece.
         if self.number > 0 {
             bytes.reserve_exact(wanted);
         }

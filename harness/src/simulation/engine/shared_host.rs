@@ -2,7 +2,7 @@
 //!
 //! In each step, turmoil runs one tokio runtime for its network and one for each host, busy or not. That would take more
 //! than half of the time of a run. Here the runner itself is the task of the only host: it polls the nodes that have
-//! something to do, and sleeps until the next millisecond. One step of turmoil then covers many of the run.
+//! something to do, and sleeps until the next millisecond. One step of turmoil then covers 100 steps of the run.
 
 use std::cell::{OnceCell, RefCell};
 use std::future::{Future, poll_fn};
@@ -43,7 +43,7 @@ type Failure = Rc<OnceCell<String>>;
 struct Tasks {
     running: LocalSet,
     signal: Arc<Signal>,
-    /// Sets the signal.
+    /// Waking it marks these tasks as ready.
     waker: Waker,
 }
 
@@ -171,7 +171,7 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Returns the output of the future. If turmoil fails, the future completes without it, and all its steps fail.
+    /// Returns the output of the future. If turmoil fails, the future is completed outside of it, and its next step fails.
     pub fn complete<T: 'static>(self, future: impl Future<Output = T> + 'static) -> T {
         let (future, output) = (Rc::new(RefCell::new(Box::pin(future))), Rc::new(RefCell::new(None)));
         let (inner_future, inner_output) = (Rc::clone(&future), Rc::clone(&output));

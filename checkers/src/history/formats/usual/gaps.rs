@@ -34,11 +34,11 @@ impl Default for Gap {
 }
 
 impl Gaps {
-    /// If the text starts with the gap that is known for this position, returns the text after it and what that is.
+    /// If the text starts with the gap that is known for this position, returns the rest and the field that starts there.
     #[inline(always)]
     pub fn find<'a>(&self, position: usize, text: &'a [u8]) -> Option<(&'a [u8], Next)> {
         let gap = self.0.get(position)?;
-        // The remainder changes nothing, but shows the compiler that no index needs a check.
+        // `% WINDOW` never changes the length. It lets the compiler omit the bounds checks.
         let (window, length) = (text.first_chunk::<WINDOW>()?, usize::from(gap.length) % WINDOW);
         let is_known = u128::from_le_bytes(*window.first_chunk()?) & gap.mask == gap.bytes;
         // With more spaces than last time, the known gap is only the beginning of this one.
