@@ -14,13 +14,14 @@
 //! reasons combine into a new conflict among the earlier choices (dynamic backtracking, Ginsberg 1993). When a conflict
 //! has no choices left, no assignment satisfies the level, and the recorded conflicts are the proof.
 //!
-//! *Cost:* one check of the history for each conflict. The number of conflicts is exponential in the worst case, as the
-//! problem is NP-complete (Gibbons & Korach 1997); each check counts as many configurations as it has operations.
+//! *Cost:* for each conflict, one check of the operations near the previous one, or else of the whole history. The number
+//! of conflicts is exponential in the worst case, as the problem is NP-complete (Gibbons & Korach 1997). Each counts as
+//! many configurations as the history has operations.
 
 use rustc_hash::FxHashMap;
 
 use super::compile::Compiled;
-use super::execution::Execution;
+use super::execution::{Execution, NEIGHBOURS, Part};
 use super::explain::Explainer;
 use super::limits::{Exhausted, Limits, Progress};
 use super::sessions::{NONE, Sessions};
@@ -119,11 +120,14 @@ impl ChoiceSearch<'_> {
         let mut known: Vec<Conflict> = Vec::new();
         let mut progress = limits.start_phase("matching reads of repeated values with writes", choices);
         let mut configurations = 0;
+        // The rows of the last conflict, and the writers that were chosen to resolve it.
+        let mut recent: Vec<u32> = Vec::new();
+        let part = only.map_or(Part::Whole, Part::Only);
         loop {
             let applies = |conflict: &&Conflict| conflict.decisions.iter().all(|&(choice, by)| chosen[choice] == by);
             let (conflict, judged) = match known.iter().find(applies) {
                 Some(known) => (known.clone(), 1),
-                None => match self.judge(&chosen, only, limits, refutations)? {
+                None => match self.next_conflict(&chosen, part, &recent, limits, refutations)? {
                     (None, _) => return Ok(None),
                     (Some(conflict), judged) => {
                         known.push(conflict.clone());
@@ -134,9 +138,12 @@ impl ChoiceSearch<'_> {
             configurations += judged as u64 + known.len() as u64;
             progress.check_configurations(configurations)?;
             progress.pause()?;
+            let decisions = conflict.decisions.clone();
+            recent.clone_from(&conflict.rows);
             if let Some(rows) = self.revise(conflict, &mut chosen, &mut ruled_out, &mut progress) {
                 return Ok(Some(rows));
             }
+            recent.extend(decisions.iter().map(|&(choice, _)| chosen[choice]).filter(|&by| by != NONE));
         }
     }
 
@@ -187,15 +194,34 @@ impl ChoiceSearch<'_> {
         None
     }
 
+    /// Like [`ChoiceSearch::judge`]. In a long history, it first looks near the `recent` rows, where most conflicts are.
+    fn next_conflict(
+        &self,
+        chosen: &[u32],
+        part: Part<'_>,
+        recent: &[u32],
+        limits: &Limits,
+        refutations: &mut Vec<Refutation>,
+    ) -> Result<(Option<Conflict>, usize), Exhausted> {
+        if matches!(part, Part::Whole)
+            && !recent.is_empty()
+            && self.history.len() > 8 * NEIGHBOURS
+            && let Ok((near @ Some(_), _)) = self.judge(chosen, Part::Near(recent), self.small, refutations)
+        {
+            return Ok((near, self.compiled.reads_from.execution.sessions.len() + 1));
+        }
+        self.judge(chosen, part, limits, refutations)
+    }
+
     /// Checks one assignment. Returns its conflict, if any, and the number of operations checked.
     fn judge(
         &self,
         chosen: &[u32],
-        only: Option<&[u32]>,
+        part: Part<'_>,
         limits: &Limits,
         refutations: &mut Vec<Refutation>,
     ) -> Result<(Option<Conflict>, usize), Exhausted> {
-        let execution = self.compiled.reads_from.with(self.history, chosen, only);
+        let execution = self.compiled.reads_from.with(self.history, chosen, part);
         let judged = execution.sessions.len() + 1;
         let Some(found) = (self.find)(&execution.sessions, limits)? else { return Ok((None, judged)) };
         let again = |sessions: &Sessions| (self.find)(sessions, self.small);
@@ -208,6 +234,7 @@ impl ChoiceSearch<'_> {
         };
         let reduction = explainer.reduced(found);
         let rows = reduction.kept.iter().map(|&node| execution.sessions.operation[node as usize].0).collect();
+        let only = if let Part::Only(only) = part { Some(only) } else { None };
         let conflict = self.conflict(rows, chosen, only, &execution);
         if refutations.len() < MOST_LISTED {
             let mut anomaly = explainer.describe(reduction);

@@ -65,6 +65,35 @@ pub(super) struct ReadsFrom {
     accesses: Option<Accesses>,
 }
 
+/// A part of a history. A violation in it is one of the whole history, too.
+#[derive(Clone, Copy)]
+pub(super) enum Part<'a> {
+    Whole,
+    /// These rows, sorted. A read that may have seen another row is ignored, so the part is a history of its own.
+    Only(&'a [u32]),
+    /// These rows and their neighbours. A read is ignored if its chosen source is another row.
+    Near(&'a [u32]),
+}
+
+/// The number of rows on each side that are neighbours of a row.
+pub(super) const NEIGHBOURS: usize = 32;
+
+impl Part<'_> {
+    /// For each row, true if it is in the part. `None` for all rows.
+    fn members(self, length: usize) -> Option<Vec<bool>> {
+        let (rows, reach) = match self {
+            Part::Whole => return None,
+            Part::Only(rows) => (rows, 0),
+            Part::Near(rows) => (rows, NEIGHBOURS),
+        };
+        let mut members = vec![false; length];
+        for row in rows.iter().map(|row| *row as usize) {
+            members[row.saturating_sub(reach)..length.min(row + reach + 1)].fill(true);
+        }
+        Some(members)
+    }
+}
+
 /// The operations that happened, and the evidence for those of unknown outcome.
 pub(super) struct Execution {
     pub sessions: Sessions,
@@ -117,12 +146,12 @@ impl ReadsFrom {
         self.reads.starts[row as usize]..self.reads.starts[row as usize + 1]
     }
 
-    /// Rebuilds the sessions for the given choices. `only` restricts them to these rows; a read that may have seen a
-    /// row outside is then ignored.
-    pub fn with(&self, history: &History, chosen: &[u32], only: Option<&[u32]>) -> Execution {
+    /// Rebuilds the sessions of a part of the history for the given choices.
+    pub fn with(&self, history: &History, chosen: &[u32], part: Part<'_>) -> Execution {
         let accesses = self.accesses.as_ref().expect("there are choices");
         let mut reads = Reads::default();
-        let inside = |row: u32| only.is_none_or(|only| row == NONE || only.binary_search(&row).is_ok());
+        let members = part.members(history.len());
+        let inside = |row: u32| row == NONE || members.as_ref().is_none_or(|members| members[row as usize]);
         reads.starts.push(0);
         let mut choices = self.reads.choices.iter().zip(chosen).peekable();
         let mut places: Vec<u32> = Vec::new();
@@ -132,7 +161,8 @@ impl ReadsFrom {
                 let mut is_judged = inside(row) && inside(read.source);
                 if let Some((choice, &writer)) = choices.next_if(|(choice, _)| choice.read == place) {
                     read.source = writer;
-                    is_judged = inside(row) && (only.is_none() || choice.candidates(&self.reads.lists).all(inside));
+                    let is_open = || matches!(part, Part::Only(_)) && !choice.candidates(&self.reads.lists).all(inside);
+                    is_judged = inside(row) && inside(writer) && !is_open();
                 }
                 if is_judged {
                     reads.all.push(read);
@@ -141,7 +171,7 @@ impl ReadsFrom {
             }
             reads.starts.push(reads.all.len() as u32);
         }
-        let mut execution = sessions(history, accesses, &mut reads, only);
+        let mut execution = sessions(history, accesses, &mut reads, members.as_deref());
         execution.evidence.values_mut().for_each(|(read, _)| *read = places[*read as usize]);
         execution
     }
@@ -149,7 +179,7 @@ impl ReadsFrom {
 
 /// Assigns a node to each row that happened, session by session, and turns the sources of the reads from rows into
 /// nodes.
-fn sessions(history: &History, accesses: &Accesses, reads: &mut Reads, only: Option<&[u32]>) -> Execution {
+fn sessions(history: &History, accesses: &Accesses, reads: &mut Reads, only: Option<&[bool]>) -> Execution {
     let (took_effect, evidence) = took_effect(history, reads, only);
     let (rows, forks) = rows_by_session(history, &took_effect);
     let mut node_of = vec![NONE; history.len()];
@@ -183,8 +213,8 @@ fn of_row(starts: &[u32], row: u32) -> Range<usize> {
 
 /// Returns for each row whether it took effect. For a row of unknown outcome, also returns the read that proves it, and
 /// the row of that read.
-fn took_effect(history: &History, reads: &Reads, only: Option<&[u32]>) -> (Vec<bool>, FxHashMap<u32, (u32, u32)>) {
-    let is_in = |row: u32| only.is_none_or(|only| only.binary_search(&row).is_ok());
+fn took_effect(history: &History, reads: &Reads, only: Option<&[bool]>) -> (Vec<bool>, FxHashMap<u32, (u32, u32)>) {
+    let is_in = |row: u32| only.is_none_or(|only| only[row as usize]);
     let certain = |operation: Operation<'_>| operation.outcome() == Outcome::Ok && is_in(operation.id().0);
     let mut took_effect: Vec<bool> = history.operations().map(certain).collect();
     let mut evidence: FxHashMap<u32, (u32, u32)> = FxHashMap::default();

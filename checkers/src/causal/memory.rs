@@ -90,8 +90,11 @@ impl Pasts {
             rows.extend_from_slice(&sessions.starts[..width]);
             let (done, clock) = rows.split_at_mut(start);
             for (before, _) in relation.edges_into(node) {
-                let row = slot[before as usize] as usize * width;
-                join(clock, &done[row..row + width]);
+                // The clock already contains the past of each node that it contains.
+                if clock[sessions.session(before)] <= before {
+                    let row = slot[before as usize] as usize * width;
+                    join(clock, &done[row..row + width]);
+                }
             }
             clock[sessions.session(node)] = node + 1;
             slot[node as usize] = (start / width) as u32;

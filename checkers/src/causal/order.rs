@@ -2,7 +2,7 @@
 //! them.
 
 use super::limits::Exhausted;
-use super::sessions::{NONE, Node, Sessions};
+use super::sessions::{NONE, Node, Read, Sessions};
 use super::stopped::Stopped;
 
 /// The kind of an edge.
@@ -68,23 +68,41 @@ impl<'a> Relation<'a> {
         Relation { inferred: Some(inferred), ..self }
     }
 
-    /// Returns the n-th edge into a node, or `None` after the last one. Callers must skip edges from [`NONE`].
-    pub fn edge_into(&self, node: Node, nth: usize) -> Option<(Node, EdgeKind)> {
-        let Some(mut nth) = nth.checked_sub(1) else {
-            return Some((if self.process { self.sessions.before(node) } else { NONE }, EdgeKind::Process));
-        };
-        if self.reader.is_none_or(|reader| self.sessions.is_in_view(node, reader)) {
-            let reads = self.sessions.reads(node);
-            if let Some(read) = reads.get(nth) {
-                return Some((read.source, EdgeKind::Reads));
+    /// Returns the next wanted source of an edge into a node. `passed` counts the edges that were looked at, from 0.
+    #[inline]
+    fn next_source(&self, node: Node, passed: &mut usize, is_wanted: impl Fn(Node) -> bool) -> Option<Node> {
+        let (reads, inferred) = (self.reads(node), self.inferred(node));
+        loop {
+            let from = match passed.checked_sub(1) {
+                None if self.process => self.sessions.before(node),
+                None => NONE,
+                Some(nth) if nth < reads.len() => reads[nth].source,
+                Some(nth) => *inferred.get(nth - reads.len())?,
+            };
+            *passed += 1;
+            if from != NONE && is_wanted(from) {
+                return Some(from);
             }
-            nth -= reads.len();
         }
-        self.inferred?.before(node).get(nth).map(|&from| (from, EdgeKind::Inferred))
     }
 
     pub fn edges_into(&self, node: Node) -> impl Iterator<Item = (Node, EdgeKind)> {
-        (0..).map_while(move |nth| self.edge_into(node, nth)).filter(|(from, _)| *from != NONE)
+        let before = self.process.then(|| (self.sessions.before(node), EdgeKind::Process));
+        let reads = self.reads(node).iter().map(|read| (read.source, EdgeKind::Reads));
+        let inferred = self.inferred(node).iter().map(|from| (*from, EdgeKind::Inferred));
+        before.into_iter().chain(reads).chain(inferred).filter(|(from, _)| *from != NONE)
+    }
+
+    /// The reads of a node that the relation includes.
+    #[inline]
+    fn reads(&self, node: Node) -> &'a [Read] {
+        let is_included = self.reader.is_none_or(|reader| self.sessions.is_in_view(node, reader));
+        if is_included { self.sessions.reads(node) } else { &[] }
+    }
+
+    #[inline]
+    fn inferred(&self, node: Node) -> &'a [Node] {
+        self.inferred.map_or(&[], |edges| edges.before(node))
     }
 
     /// Visits `roots` and all their predecessors in topological order.
@@ -109,28 +127,18 @@ impl<'a> Relation<'a> {
             }
             while let Some((node, nth)) = open.last_mut() {
                 let node = *node;
-                let Some((from, _)) = self.edge_into(node, *nth) else {
+                let Some(from) = self.next_source(node, nth, |from| state[from as usize] != DONE) else {
                     state[node as usize] = DONE;
                     visit(node)?;
                     open.pop();
                     continue;
                 };
-                *nth += 1;
-                if from == NONE {
-                    continue;
+                if state[from as usize] == OPEN {
+                    let begin = open.iter().rposition(|(node, _)| *node == from).expect("an open node is on the stack");
+                    return Err(Stopped::Cycle(open[begin..].iter().rev().map(|(node, _)| *node).collect()));
                 }
-                match state[from as usize] {
-                    NEW => {
-                        state[from as usize] = OPEN;
-                        open.push((from, 0));
-                    }
-                    OPEN => {
-                        let begin =
-                            open.iter().rposition(|(node, _)| *node == from).expect("an open node is on the stack");
-                        return Err(Stopped::Cycle(open[begin..].iter().rev().map(|(node, _)| *node).collect()));
-                    }
-                    _ => {}
-                }
+                state[from as usize] = OPEN;
+                open.push((from, 0));
             }
         }
         Ok(())
@@ -156,11 +164,7 @@ impl<'a> Relation<'a> {
                     time += 1;
                     waiting.push(*node);
                 }
-                if let Some((from, _)) = self.edge_into(*node, *nth) {
-                    *nth += 1;
-                    if from == NONE || component[from as usize] != NONE {
-                        continue;
-                    }
+                if let Some(from) = self.next_source(*node, nth, |from| component[from as usize] == NONE) {
                     match met[from as usize] {
                         NONE => open.push((from, 0)),
                         earlier => low[at] = low[at].min(earlier),

@@ -359,3 +359,24 @@ fn a_proof_alone_violates_the_level() {
         }
     }
 }
+
+/// In a long history, the search first looks near its last conflict. Failed writes make a history long without changing
+/// its verdict, and move some operations out of each other's neighbourhood.
+#[test]
+fn long_histories_match_the_definitions() {
+    let failed = Op { process: 3, outcome: EventType::Fail, key: 2, reads: None, writes: Some(9) };
+    for seed in 0..histories() / 4 {
+        let ops = generate(seed);
+        let mut chance = Xoshiro256PlusPlus::seed_from_u64(!seed);
+        let mut long = vec![failed; 260];
+        for op in &ops {
+            long.push(*op);
+            long.extend(vec![failed; [0, 0, 20, 70][chance.next_u64() as usize % 4]]);
+        }
+        let long = history(&long);
+        for level in causal::DECIDED {
+            let word = if expected(&ops, level) { "valid" } else { "invalid" };
+            assert_eq!(verdict(&long, level).word(), word, "{} of seed {seed}: {ops:#?}", level.name());
+        }
+    }
+}
