@@ -8,6 +8,8 @@
 //!
 //! *Cost:* linear in the number of accesses, also within large transactions.
 
+use rustc_hash::FxHashMap;
+
 use super::limits::{Exhausted, Limits};
 use super::lists::Elements;
 use super::sessions::NONE;
@@ -143,6 +145,7 @@ impl Accesses {
     fn of_lists(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
         let mut elements = Elements::of(history)?;
         let mut interner = Interner::default();
+        let mut ids: FxHashMap<u32, u32> = FxHashMap::default();
         let (mut starts, mut all) = (vec![0_u32], Vec::<Access>::new());
         let mut progress = limits.start_phase("reading the elements of all lists", history.len());
         let mut last = Last::default();
@@ -152,7 +155,11 @@ impl Accesses {
                 return Ok(Err(over));
             }
             for (writes, key, value) in elements.accesses(operation)? {
-                let value = interner.intern(value.clone()).0;
+                // A register holds nil or its element, so each element is interned only once.
+                let value = match value {
+                    Value::Nil => ValueId::NIL.0,
+                    value => *ids.entry(key).or_insert_with(|| interner.intern(value.clone()).0),
+                };
                 let (kind, over) = last.access(operation.id().0, all.len(), key, value, writes);
                 if let Some(over) = over {
                     all[over].kind = Kind::Momentary;

@@ -19,18 +19,23 @@ pub(super) fn near(level: Level) -> Level {
     if level == Level::CausalConvergence { Level::CausalCerone } else { Level::StrongSessionSerializable }
 }
 
-pub(super) fn judge(
-    history: &History,
+/// Decides one level. `elements` keeps the compiled history for the next level.
+pub(super) fn judge<'h>(
+    history: &'h History,
     level: Level,
     analysis: &Analysis,
     budget: &Budget,
+    elements: &mut Option<causal::Case<'h>>,
 ) -> Result<Verdict, model::ModelMismatch> {
     let by_dependencies = analysis.verdict(level);
     if !matches!(by_dependencies, Verdict::Unknown(_)) || matches!(level, Level::CausalConvergence | Level::Sequential)
     {
         return Ok(by_dependencies);
     }
-    let by_elements = causal::check(history, level, None, *budget)?;
+    let by_elements = match elements {
+        Some(case) => case.check(level),
+        None => elements.insert(causal::Case::of(history, None, *budget)?).check(level),
+    };
     if by_elements != Verdict::Valid || level == Level::ReadYourWrites {
         return Ok(by_elements);
     }
