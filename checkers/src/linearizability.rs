@@ -55,8 +55,8 @@ mod zones;
 use crate::History;
 use crate::history::{EventPosition, Value};
 use crate::model::{
-    Counter, Etcd, FifoQueue, Model, ModelMismatch, ModelName, MultiRegister, OwnedMutex, PriorityQueue, Semaphore,
-    Set, Stack, StartingAt, UnorderedQueue, without_unrecorded,
+    Counter, Etcd, FifoQueue, Model, ModelMismatch, ModelName, MultiRegister, NumberedSet, OwnedMutex, PriorityQueue,
+    Semaphore, Stack, StartingAt, UnorderedQueue, without_unrecorded,
 };
 use crate::parallel;
 use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
@@ -106,7 +106,7 @@ pub fn check(
         ModelName::Stack => check_containers(history, model, &Stack, budget),
         ModelName::PriorityQueue => check_containers(history, model, &PriorityQueue, budget),
         ModelName::Semaphore => check_keys_with(history, &Semaphore::of(initial), budget),
-        ModelName::Set => check_containers(history, model, &Set, budget),
+        ModelName::Set => check_containers(history, model, &NumberedSet::of(history), budget),
         ModelName::Counter => {
             let state = if let Some(Value::Int(initial)) = initial { *initial } else { Counter.initial() };
             check_keys_with(history, &StartingAt { model: Counter, state }, budget)

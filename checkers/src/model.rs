@@ -14,6 +14,8 @@ mod fit;
 mod multi_register;
 mod mutex;
 mod name;
+
+mod numbered_set;
 mod owned_mutex;
 mod priority_queue;
 mod semaphore;
@@ -39,6 +41,7 @@ pub use multi_register::MultiRegister;
 pub(crate) use multi_register::without_unrecorded;
 pub use mutex::Mutex;
 pub use name::ModelName;
+pub(crate) use numbered_set::NumberedSet;
 pub use owned_mutex::OwnedMutex;
 pub use priority_queue::PriorityQueue;
 pub use semaphore::Semaphore;
