@@ -74,7 +74,10 @@ pub(super) struct Solver {
     edges_before: Vec<u32>,
     levels: Vec<usize>,
     next: usize,
+    /// The free variables that a conflict has involved, and outdated entries.
     heap: BinaryHeap<Candidate>,
+    /// No free variable without activity is below this one. They are most variables, and need no heap.
+    first_inactive: u32,
     increment: f64,
     is_broken: bool,
     conflicts: u64,
@@ -126,6 +129,7 @@ impl Solver {
             levels: Vec::new(),
             next: 0,
             heap: BinaryHeap::new(),
+            first_inactive: 0,
             increment: 1.0,
             is_broken: false,
             conflicts: 0,
@@ -147,7 +151,6 @@ impl Solver {
         self.edges.extend([Vec::new(), Vec::new()]);
         self.watching.extend([Vec::new(), Vec::new()]);
         self.blamed.push(false);
-        self.heap.push(Candidate { activity: 0.0, variable });
         variable
     }
 
@@ -283,7 +286,17 @@ impl Solver {
                 return Some(variable);
             }
         }
-        None
+        let free = (self.first_inactive..self.variables()).find(|&variable| self.value[variable as usize].is_none());
+        self.first_inactive = free.unwrap_or(self.variables());
+        free
+    }
+
+    /// Makes a variable available for the next decisions.
+    fn offer(&mut self, variable: u32) {
+        match self.activity[variable as usize] {
+            0.0 => self.first_inactive = self.first_inactive.min(variable),
+            activity => self.heap.push(Candidate { activity, variable }),
+        }
     }
 
     fn preferred(&self, variable: u32) -> Literal {
@@ -381,11 +394,12 @@ impl Solver {
             self.edges_before.truncate(length);
             self.next = length;
         }
-        for literal in self.trail.drain(length..) {
-            let variable = literal.variable();
+        for at in length..self.trail.len() {
+            let variable = self.trail[at].variable();
             self.value[variable as usize] = None;
-            self.heap.push(Candidate { activity: self.activity[variable as usize], variable });
+            self.offer(variable);
         }
+        self.trail.truncate(length);
     }
 
     /// Learns a clause from a false one, and backtracks to the level at which it implies something. Returns false if
@@ -454,9 +468,8 @@ impl Solver {
         if self.activity[variable as usize] > 1e100 {
             self.activity.iter_mut().for_each(|activity| *activity *= 1e-100);
             self.increment *= 1e-100;
-            let free = (0..self.value.len() as u32).filter(|&variable| self.value[variable as usize].is_none());
-            self.heap =
-                free.map(|variable| Candidate { activity: self.activity[variable as usize], variable }).collect();
+            self.heap.clear();
+            (0..self.variables()).for_each(|variable| self.offer(variable));
         }
         if self.value[variable as usize].is_none() {
             self.heap.push(Candidate { activity: self.activity[variable as usize], variable });
