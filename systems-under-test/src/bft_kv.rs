@@ -31,7 +31,7 @@ use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::system::{
-    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, defects,
+    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed, defects,
 };
 
 use client::EqualAnswers;
@@ -120,7 +120,7 @@ impl System for BftKv {
     type Client = StoreClient<Packet, EqualAnswers>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.bug)
+        boxed(node::serve(node, self.bug))
     }
 
     fn client(&self, client: Client) -> StoreClient<Packet, EqualAnswers> {

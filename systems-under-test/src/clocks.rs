@@ -23,7 +23,7 @@ use strum::VariantNames;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    self, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, System, defects,
+    self, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, System, boxed, defects,
 };
 
 use client::Client;
@@ -100,7 +100,7 @@ impl System for Clocks {
     type Client = Client;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.kind, self.bug)
+        boxed(node::serve(node, self.kind, self.bug))
     }
 
     fn client(&self, client: system::Client) -> Client {

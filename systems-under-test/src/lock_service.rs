@@ -35,7 +35,7 @@ use crate::parts::process::MOST_NODES;
 use crate::raft::DRIFT_BOUND;
 use crate::system::{
     Address, Client, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery,
-    System, defects,
+    System, boxed, defects,
 };
 
 use client::LockClient;
@@ -172,7 +172,7 @@ impl System for LockService {
     type Client = LockClient;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.policy, self.bug)
+        boxed(node::serve(node, self.policy, self.bug))
     }
 
     fn client(&self, client: Client) -> LockClient {

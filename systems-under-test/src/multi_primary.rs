@@ -32,7 +32,7 @@ use crate::parts::process::MOST_NODES;
 use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
 use crate::system::{
-    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, defects,
+    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed, defects,
 };
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
@@ -119,7 +119,7 @@ impl System for MultiPrimary {
     type Client = CellClient<Packet>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.policy, self.bug)
+        boxed(node::serve(node, self.policy, self.bug))
     }
 
     fn client(&self, client: Client) -> CellClient<Packet> {

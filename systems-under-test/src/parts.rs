@@ -1,11 +1,14 @@
 //! Building blocks shared by several systems.
 
+pub(crate) mod alarm;
 pub mod asker;
 pub(crate) mod by_node;
+mod bytewise;
 pub mod cells;
 pub mod epoch;
 pub mod journal;
 pub mod link;
+pub(crate) mod node_set;
 pub mod packet;
 pub mod process;
 pub mod read_ages;

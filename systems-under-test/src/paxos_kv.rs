@@ -28,7 +28,8 @@ use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, defects,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
+    defects,
 };
 
 use invariants::Agreement;
@@ -117,7 +118,7 @@ impl System for PaxosKv {
     type Client = StoreClient<Packet>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.candidates, self.bug)
+        boxed(node::serve(node, self.candidates, self.bug))
     }
 
     fn client(&self, client: Client) -> StoreClient<Packet> {

@@ -34,7 +34,7 @@ use crate::raft_kv::invariants::{
 };
 use crate::system::{
     Client, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
-    defects,
+    boxed, defects,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};
@@ -143,7 +143,7 @@ impl System for PrimaryReplica {
     type Client = StoreClient<Packet>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.policy, self.bug)
+        boxed(node::serve(node, self.policy, self.bug))
     }
 
     fn client(&self, client: Client) -> StoreClient<Packet> {

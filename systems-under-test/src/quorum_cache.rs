@@ -44,7 +44,7 @@ use strum::VariantNames;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -238,7 +238,7 @@ impl System for QuorumCache {
     type Client = CellClient<Packet>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.settings, self.bug)
+        boxed(node::serve(node, self.settings, self.bug))
     }
 
     fn client(&self, client: Client) -> CellClient<Packet> {

@@ -28,7 +28,7 @@ use strum::VariantNames;
 
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
 };
 
 use crate::parts::packet;
@@ -193,7 +193,7 @@ impl System for RaftKv {
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
         let settings = Settings { version: node.version, ..self.settings };
-        node::serve(node, settings, self.bug)
+        boxed(node::serve(node, settings, self.bug))
     }
 
     fn client(&self, client: Client) -> RaftKvClient {

@@ -28,7 +28,7 @@ use strum::VariantNames;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, defects,
+    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed, defects,
 };
 
 use client::SagaClient;
@@ -104,7 +104,7 @@ impl System for Sagas {
     type Client = SagaClient;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.course, self.bug)
+        boxed(node::serve(node, self.course, self.bug))
     }
 
     fn client(&self, client: Client) -> SagaClient {

@@ -36,7 +36,8 @@ use strum::VariantNames;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, defects,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
+    defects,
 };
 
 use client::User;
@@ -177,7 +178,7 @@ impl System for ServiceTiers {
     type Client = User;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.policy, self.bug)
+        boxed(node::serve(node, self.policy, self.bug))
     }
 
     fn client(&self, client: Client) -> User {

@@ -47,7 +47,9 @@ use strum::VariantNames;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft;
-use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
+use crate::system::{
+    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
+};
 
 use client::TwoPhaseCommitClient;
 use defects::Bug;
@@ -87,7 +89,7 @@ impl System for TwoPhaseCommit {
     type Client = TwoPhaseCommitClient;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        node::serve(node, self.settings, self.bug)
+        boxed(node::serve(node, self.settings, self.bug))
     }
 
     fn client(&self, client: Client) -> TwoPhaseCommitClient {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{self, Corruption, Journal, Opened};
 use crate::parts::link::Link;
 use crate::parts::process::NodeId;
@@ -64,6 +65,7 @@ impl Driver {
     /// Repeats one cycle: handle all pending datagrams, make the records durable, and only then send.
     async fn run(mut self) -> Result<(), Failure> {
         let mut out = Vec::new();
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             while let Some((from, packet)) = self.link.try_receive() {
                 self.handle(&from, packet, &mut out);
@@ -75,11 +77,7 @@ impl Driver {
             self.replica.propose(time, &mut out);
             self.carry_out(std::mem::take(&mut out)).await?;
             let rest = self.replica.deadline().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.link.readable() => {}
-                () = self.node.clock.sleep(rest) => {}
-            }
+            alarm.wait(self.link.readable(), rest).await;
         }
     }
 

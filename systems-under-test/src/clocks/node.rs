@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::packet;
 use crate::system::{Address, Failure, Node};
@@ -31,6 +32,7 @@ pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failu
     let address = |host: &Arc<str>| Address { host: Arc::clone(host), port: PORT };
     let peers: Vec<Address> = node.peers().map(address).collect();
     let (mut round, mut due) = (0, Duration::ZERO);
+    let mut alarm = Alarm::new(&node.clock);
     loop {
         let now = node.clock.now().as_millis() as u64;
         let (mut written, mut replies) = (Vec::new(), Vec::new());
@@ -68,11 +70,7 @@ pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failu
                 packet::send(&socket, peer, &Packet::Values(store.cells()));
             }
         }
-        tokio::select! {
-            biased;
-            () = socket.readable() => {}
-            () = node.clock.sleep(due.saturating_sub(node.clock.monotonic())) => {}
-        }
+        alarm.wait(socket.readable(), due.saturating_sub(node.clock.monotonic())).await;
     }
 }
 

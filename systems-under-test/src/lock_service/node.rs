@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::packet;
 use crate::system::{Address, Failure, Node, Socket};
@@ -130,6 +131,7 @@ struct Driver {
 impl Driver {
     async fn run(mut self) -> Result<(), Failure> {
         let mut out = Vec::new();
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             let now = self.node.clock.monotonic();
             while let Some((from, bytes)) = self.socket.try_receive() {
@@ -159,11 +161,7 @@ impl Driver {
             }
             let due = self.holder.as_ref().map_or(Duration::MAX, Holder::due).min(self.device.due());
             let left = due.saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.socket.readable() => {}
-                () = self.node.clock.sleep(left) => {}
-            }
+            alarm.wait(self.socket.readable(), left).await;
         }
     }
 

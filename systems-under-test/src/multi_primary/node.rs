@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::cells::client::PORT;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::link::Link;
@@ -62,6 +63,7 @@ struct Driver<P: Primary> {
 
 impl<P: Primary> Driver<P> {
     async fn run(mut self, mut out: Vec<Output<P::Record>>) -> Result<(), Failure> {
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             while let Some((from, packet)) = self.link.try_receive() {
                 self.handle(from, packet, &mut out);
@@ -74,11 +76,7 @@ impl<P: Primary> Driver<P> {
                 self.carry_out(&mut out).await?;
             }
             let left = self.primary.deadline().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.link.readable() => {}
-                () = self.node.clock.sleep(left.max(Duration::from_millis(1))) => {}
-            }
+            alarm.wait(self.link.readable(), left.max(Duration::from_millis(1))).await;
         }
     }
 

@@ -85,6 +85,8 @@ pub struct Journal<R> {
     length: u64,
     dirty: bool,
     has_given_up: bool,
+    /// The bytes of the last write, kept for their memory.
+    encoded: Vec<u8>,
     records: PhantomData<fn(R)>,
 }
 
@@ -120,6 +122,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
             length: 0,
             dirty: false,
             has_given_up,
+            encoded: Vec::new(),
             records: PhantomData,
         };
         let (mut segments, mut last_bytes) = (Vec::new(), Vec::new());
@@ -219,12 +222,21 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     /// # Errors
     /// If the disk fails or is full.
     pub fn write(&mut self, records: &[R]) -> io::Result<()> {
-        if records.is_empty() {
+        self.write_each(records.iter())
+    }
+
+    /// Like [`Journal::write`], for records that are not in one list.
+    pub(crate) fn write_each<'a>(&mut self, records: impl Iterator<Item = &'a R>) -> io::Result<()>
+    where
+        R: 'a,
+    {
+        self.encoded.clear();
+        records.for_each(|record| frame::put(record, &mut self.encoded));
+        if self.encoded.is_empty() {
             return Ok(());
         }
-        let bytes = frame::encode(records);
-        self.disk.append(&self.names.segment, &bytes)?;
-        self.length += bytes.len() as u64;
+        self.disk.append(&self.names.segment, &self.encoded)?;
+        self.length += self.encoded.len() as u64;
         self.dirty = true;
         Ok(())
     }
@@ -311,7 +323,9 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     /// torn write from corruption.
     fn record_synced_length(&self) -> io::Result<()> {
         let length = self.length.to_le_bytes();
-        let note = [&length[..], &crc32fast::hash(&length).to_le_bytes()].concat();
+        let mut note = [0; 12];
+        note[..8].copy_from_slice(&length);
+        note[8..].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
         self.disk.append(&self.names.notes, &note)
     }
 

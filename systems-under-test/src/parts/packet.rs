@@ -1,8 +1,11 @@
 //! Datagrams with a checksum. A corrupted datagram is dropped, like a lost one.
 
+use postcard::ser_flavors::{ExtendFlavor, Slice};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::system::{Address, Socket};
+
+use super::bytewise;
 
 const CHECKSUM: usize = 4;
 /// Packets up to this size, which are most, need no allocation.
@@ -21,11 +24,11 @@ pub fn encode(packet: &impl Serialize) -> Vec<u8> {
 /// Like [`encode`], but only lends the bytes.
 pub fn with_encoded<R>(packet: &impl Serialize, take: impl FnOnce(&[u8]) -> R) -> R {
     let (mut short, mut long) = ([0; USUAL_SIZE], Vec::new());
-    let bytes = match postcard::to_slice(packet, &mut short[CHECKSUM..]).map(|body| body.len()) {
+    let bytes = match bytewise::encode(packet, Slice::new(&mut short[CHECKSUM..])).map(|body| body.len()) {
         Ok(length) => &mut short[..CHECKSUM + length],
         Err(_) => {
             long.resize(CHECKSUM, 0);
-            long = postcard::to_extend(packet, long).expect("every packet can be encoded");
+            long = bytewise::encode(packet, ExtendFlavor::new(long)).expect("every packet can be encoded");
             &mut long
         }
     };

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::link::Link;
 use crate::parts::store::message::Command;
@@ -63,6 +64,7 @@ impl Driver {
     /// Repeats one cycle: read all pending packets, let the server process them, make its records durable, and only then
     /// send messages that depend on them (PMS §2.5).
     async fn run(mut self, mut out: Vec<Output>) -> Result<(), Failure> {
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             while let Some((from, packet)) = self.link.try_receive() {
                 self.handle(from, packet, &mut out);
@@ -82,11 +84,7 @@ impl Driver {
                 self.journal.sync().await?;
             }
             let rest = self.server.paxos().deadline().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.link.readable() => {}
-                () = self.node.clock.sleep(rest) => {}
-            }
+            alarm.wait(self.link.readable(), rest).await;
         }
     }
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::packet;
 use crate::parts::store::storage::{Record, Storage};
@@ -105,6 +106,7 @@ struct Driver {
 impl Driver {
     async fn run(mut self) -> Result<(), Failure> {
         let mut out = Vec::new();
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             while let Some((from, bytes)) = self.socket.try_receive() {
                 if let Some(packet) = packet::decode(&bytes) {
@@ -126,11 +128,7 @@ impl Driver {
                 self.storage.sync().await?;
             }
             let rest = self.replica.deadline().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.socket.readable() => {}
-                () = self.node.clock.sleep(rest) => {}
-            }
+            alarm.wait(self.socket.readable(), rest).await;
         }
     }
 

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::Corruption;
 use crate::parts::{journal, packet};
 use crate::raft::{self, Body, HardState, Index, Life, Message, NodeId, Term, Time};
@@ -97,6 +98,7 @@ impl Driver {
     /// then send messages that depend on them (thesis §3.8). Datagrams that arrive meanwhile are handled in the next
     /// cycle.
     async fn run(mut self, mut out: Vec<Output>) -> Result<(), Failure> {
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             while let Some((from, bytes)) = self.socket.try_receive() {
                 self.handle_packet(from, &bytes, &mut out);
@@ -112,7 +114,7 @@ impl Driver {
                     self.server.synced(index, time_of(&self.node), &mut out);
                 }
             }
-            self.wait().await?;
+            self.wait(&mut alarm).await?;
         }
     }
 
@@ -241,18 +243,14 @@ impl Driver {
     }
 
     /// Waits for a datagram or the next deadline, and performs a deferred sync that is due.
-    async fn wait(&mut self) -> Result<(), Failure> {
+    async fn wait(&mut self, alarm: &mut Alarm) -> Result<(), Failure> {
         let now = self.node.clock.monotonic();
         if self.lazy_sync.is_some_and(|due| now >= due) {
             self.lazy_sync = None;
             self.storage.sync().await?;
         }
         let deadline = self.lazy_sync.unwrap_or(Duration::MAX).min(self.server.raft().deadline());
-        tokio::select! {
-            biased;
-            () = self.socket.readable() => {}
-            () = self.node.clock.sleep(deadline.saturating_sub(now)) => {}
-        }
+        alarm.wait(self.socket.readable(), deadline.saturating_sub(now)).await;
         Ok(())
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use shakedown_workloads::saga::Step;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::{epoch, packet};
 use crate::system::{Address, Failure, Node, Socket};
@@ -66,6 +67,7 @@ struct Driver {
 impl Driver {
     /// Handles input in batches: processes all waiting datagrams, makes the changes durable, and only then answers.
     async fn run(mut self, mut out: Vec<Output>) -> Result<(), Failure> {
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             let mut answers = Vec::new();
             // Events are reported once the changes behind them are durable.
@@ -113,11 +115,7 @@ impl Driver {
             of_sagas.into_iter().for_each(tell);
             answers.iter().for_each(|(to, packet)| packet::send(&self.socket, to, packet));
             let left = self.orchestrator.deadline().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.socket.readable() => {}
-                () = self.node.clock.sleep(left) => {}
-            }
+            alarm.wait(self.socket.readable(), left).await;
         }
     }
 

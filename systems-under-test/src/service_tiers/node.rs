@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tracing::Span;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::packet;
 use crate::system::{Address, Clock, Failure, Node, Socket};
@@ -84,6 +85,7 @@ struct Driver {
 impl Driver {
     async fn run(mut self) -> Result<(), Failure> {
         let mut out = Vec::new();
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             let now = self.node.clock.monotonic();
             while let Some((from, bytes)) = self.socket.try_receive() {
@@ -96,11 +98,7 @@ impl Driver {
             }
             self.act(&mut out).await?;
             let left = self.server.due().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.socket.readable() => {}
-                () = self.node.clock.sleep(left) => {}
-            }
+            alarm.wait(self.socket.readable(), left).await;
         }
     }
 

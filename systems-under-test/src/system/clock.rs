@@ -20,7 +20,7 @@ struct Inner {
     state: Mutex<State>,
     /// False while the state is the initial one. Most clocks never change, and are read without the lock.
     has_changed: AtomicBool,
-    changed: Notify,
+    changed: Arc<Notify>,
 }
 
 /// The state of the clock at its last change.
@@ -64,7 +64,7 @@ impl Clock {
 
     fn create(elapsed: fn() -> Duration, sleep: Option<fn(Duration) -> Sent<'static, ()>>) -> Clock {
         let (state, has_changed) = (Mutex::new(State::CORRECT), AtomicBool::new(false));
-        Clock(Arc::new(Inner { elapsed, sleep, state, has_changed, changed: Notify::new() }))
+        Clock(Arc::new(Inner { elapsed, sleep, state, has_changed, changed: Arc::default() }))
     }
 
     /// The wall-clock time, counted from the start of the simulation. It can be set ahead and back, but never reads
@@ -89,7 +89,7 @@ impl Clock {
         loop {
             tokio::select! {
                 biased;
-                () = self.sleep_truly(true_time(left, self.state().rate)) => return,
+                () = self.sleep_truly(self.true_time(left)) => return,
                 () = self.0.changed.notified() => left = until.saturating_sub(self.monotonic()),
             }
             // A sleep of zero awaits the timer too, like `tokio::time::sleep`.
@@ -97,6 +97,17 @@ impl Clock {
                 return;
             }
         }
+    }
+
+    /// Converts a duration on this clock to true time.
+    pub(crate) fn true_time(&self, duration: Duration) -> Duration {
+        true_time(duration, self.state().rate)
+    }
+
+    /// Completes when the clock is next set or changes its rate. `None` if its sleeps are not those of tokio.
+    #[cfg(feature = "built-in")]
+    pub(crate) fn next_change(&self) -> Option<tokio::sync::futures::OwnedNotified> {
+        self.0.sleep.is_none().then(|| Arc::clone(&self.0.changed).notified_owned())
     }
 
     async fn sleep_truly(&self, duration: Duration) {

@@ -8,7 +8,10 @@
 //! A write interrupted by a power failure leaves a prefix followed by nothing or by zeros. Any other damage happened to
 //! a complete record.
 
+use postcard::ser_flavors::ExtendFlavor;
 use serde::{Serialize, de::DeserializeOwned};
+
+use crate::parts::bytewise;
 
 /// The size in bytes of the header: length, inverted length and checksum.
 const HEADER: usize = 12;
@@ -21,7 +24,7 @@ const USUAL_SIZE: usize = 64;
 pub fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
     let begin = bytes.len();
     bytes.extend_from_slice(&[0; HEADER]);
-    *bytes = postcard::to_extend(value, std::mem::take(bytes)).expect("every record can be encoded");
+    *bytes = bytewise::encode(value, ExtendFlavor::new(std::mem::take(bytes))).expect("every record can be encoded");
     let (header, body) = bytes[begin..].split_at_mut(HEADER);
     let length = body.len() as u32;
     header.copy_from_slice([length, !length, crc32fast::hash(body)].map(u32::to_le_bytes).as_flattened());
