@@ -134,6 +134,41 @@ impl Doubt {
 
 /// Checks a trace against the rules, transaction by transaction.
 pub fn check(trace: &[Entry]) -> Commitments {
+    let (transactions, failures) = by_transaction(trace);
+    let end = trace.last().map_or(0, |entry| entry.at);
+    let mut commitments = Commitments::default();
+    for (name, transaction) in &transactions {
+        let breaches = transaction.wrong_decisions(&failures).chain(transaction.missing_decision(&failures));
+        commitments.breaches.extend(breaches.map(|breach| named(*name, breach)));
+        if let Some(first) = transaction.decisions.first() {
+            commitments.decided[usize::from(!first.commit)] += 1;
+        }
+        let decided = transaction.first_decisions();
+        for (&participant, votes) in &transaction.votes {
+            // A participant that votes no may abort on its own, so it is never in doubt.
+            let [None, Some(voted)] = *votes else { continue };
+            let known = decided.get(&participant);
+            let to = known.map_or(end, |place| trace[*place].at);
+            let doubt = Doubt { transaction: *name, participant, from: trace[voted].at, to, open: known.is_none() };
+            commitments.doubts.push(doubt);
+        }
+    }
+    commitments
+}
+
+/// Returns the first violation of AC1 to AC4, for a trace that still grows. Only its end can show a violation of AC5.
+pub fn first_breach_so_far(trace: &[Entry]) -> Option<Breach> {
+    let (transactions, failures) = by_transaction(trace);
+    transactions
+        .iter()
+        .find_map(|(name, transaction)| Some(named(*name, transaction.wrong_decisions(&failures).next()?)))
+}
+
+fn named(transaction: u64, breach: Breach) -> Breach {
+    Breach { sentence: format!("transaction {transaction}: {}", breach.sentence), ..breach }
+}
+
+fn by_transaction(trace: &[Entry]) -> (BTreeMap<u64, Transaction>, Failures) {
     let mut transactions: BTreeMap<u64, Transaction> = BTreeMap::new();
     let mut failures = Failures::default();
     for (place, entry) in trace.iter().enumerate() {
@@ -161,32 +196,7 @@ pub fn check(trace: &[Entry]) -> Commitments {
             CommitmentEvent::Healed => failures.end(place),
         }
     }
-    let end = trace.last().map_or(0, |entry| entry.at);
-    let mut commitments = Commitments::default();
-    for (name, transaction) in &transactions {
-        let breaches = [
-            transaction.conflicting_decisions(),
-            transaction.reversed_decision(),
-            transaction.unjustified_commit(),
-            transaction.unjustified_abort(&failures),
-            transaction.missing_decision(&failures),
-        ];
-        let named = |breach: Breach| Breach { sentence: format!("transaction {name}: {}", breach.sentence), ..breach };
-        commitments.breaches.extend(breaches.into_iter().flatten().map(named));
-        if let Some(first) = transaction.decisions.first() {
-            commitments.decided[usize::from(!first.commit)] += 1;
-        }
-        let decided = transaction.first_decisions();
-        for (&participant, votes) in &transaction.votes {
-            // A participant that votes no may abort on its own, so it is never in doubt.
-            let [None, Some(voted)] = *votes else { continue };
-            let known = decided.get(&participant);
-            let to = known.map_or(end, |place| trace[*place].at);
-            let doubt = Doubt { transaction: *name, participant, from: trace[voted].at, to, open: known.is_none() };
-            commitments.doubts.push(doubt);
-        }
-    }
-    commitments
+    (transactions, failures)
 }
 
 /// The periods with failures, each from the first failure until all are repaired.
@@ -255,6 +265,18 @@ impl Transaction {
             first.entry(decision.who).or_insert(decision.place);
         }
         first
+    }
+
+    /// The violations of AC1 to AC4.
+    fn wrong_decisions(&self, failures: &Failures) -> impl Iterator<Item = Breach> {
+        [
+            self.conflicting_decisions(),
+            self.reversed_decision(),
+            self.unjustified_commit(),
+            self.unjustified_abort(failures),
+        ]
+        .into_iter()
+        .flatten()
     }
 
     fn conflicting_decisions(&self) -> Option<Breach> {

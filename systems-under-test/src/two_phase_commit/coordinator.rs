@@ -14,7 +14,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use litemap::LiteMap;
 use shakedown_workloads::txn::{Found, Step};
+use smallvec::SmallVec;
+
+use crate::parts::node_set::NodeSet;
 
 use super::defects::Bug;
 use super::message::{Age, Body, Epoch, Horizon, NodeId, Reason, Timestamp, TransactionId, Vote};
@@ -52,7 +56,7 @@ pub struct Coordinator {
     settled: Vec<Epoch>,
     /// The number of attempts started in this epoch.
     number: u32,
-    open: BTreeMap<TransactionId, Box<OpenTransaction>>,
+    open: LiteMap<TransactionId, Box<OpenTransaction>>,
     /// By client number.
     sessions: BTreeMap<u64, Session>,
     committed: Commits,
@@ -84,7 +88,7 @@ struct OpenTransaction {
     answered: usize,
     /// Writes that are only sent with the request to vote.
     deferred: Vec<Step>,
-    shards: BTreeMap<NodeId, Shard>,
+    shards: LiteMap<NodeId, Shard>,
     stage: Stage,
     /// The deadline of the current stage.
     until: Duration,
@@ -103,13 +107,16 @@ struct Shard {
     /// It knows that all voted yes (Skeen 1981).
     has_pre_committed: bool,
     /// The acceptors that have accepted its vote (Gray & Lamport 2006).
-    accepted_by: BTreeSet<NodeId>,
+    accepted_by: NodeSet,
 }
+
+/// Indices into the steps of a transaction.
+type Places = SmallVec<[usize; 4]>;
 
 #[derive(Clone, Debug, PartialEq, Hash)]
 enum Stage {
-    /// Shards that haven't finished their steps, given as indices into `steps`.
-    Executing(BTreeMap<NodeId, Vec<usize>>),
+    /// Shards that haven't finished their steps.
+    Executing(LiteMap<NodeId, Places>),
     /// Lost a conflict, and will start over after a pause.
     Resting,
     /// Waiting for the client's next request.
@@ -117,7 +124,7 @@ enum Stage {
     /// The only participant is committing in one phase.
     Alone(NodeId),
     /// Waiting for the votes of these shards.
-    Voting(BTreeSet<NodeId>),
+    Voting(NodeSet),
     /// Waiting for these shards to confirm that they know all voted yes (Skeen 1981).
     PreCommitting(BTreeSet<NodeId>, Timestamp),
     /// Waiting for consensus on this proposal.
@@ -146,7 +153,7 @@ impl Coordinator {
             epochs: vec![0; usize::from(nodes)],
             settled: vec![0; usize::from(nodes)],
             number: 0,
-            open: BTreeMap::new(),
+            open: LiteMap::new(),
             sessions: BTreeMap::new(),
             committed: state.committed,
             wishes: Vec::new(),
@@ -202,10 +209,10 @@ impl Coordinator {
         self.open.get(&id).is_some_and(|open| matches!(open.stage, Stage::Consulting(_)))
     }
 
-    /// True while this node waits for consensus on a transaction that it coordinates.
+    /// Returns the transactions of this coordinator that have ended everywhere.
     pub fn horizon(&self) -> Horizon {
         let first = TransactionId { coordinator: self.me, epoch: self.epoch, number: 0 };
-        let number = self.open.range(first..).next().map_or(self.number + 1, |(id, _)| id.number);
+        let number = self.open.keys().find(|id| **id >= first).map_or(self.number + 1, |id| id.number);
         let settled = self.settled.iter().copied().min().unwrap_or_default();
         Horizon { epoch: self.epoch, number, settled }
     }
@@ -277,7 +284,7 @@ impl Coordinator {
                 None => {}
             }
         }
-        let again: Vec<TransactionId> =
+        let again: SmallVec<[TransactionId; 4]> =
             self.open.iter().filter(|(_, open)| now >= open.again).map(|(id, _)| *id).collect();
         for id in again {
             self.say_again(id, context);
@@ -312,7 +319,7 @@ fn release(id: TransactionId, open: &OpenTransaction, context: &mut Context) {
 
 impl Shard {
     fn new(epoch: Epoch) -> Shard {
-        Shard { epoch, rounds: 0, vote: None, has_pre_committed: false, accepted_by: BTreeSet::new() }
+        Shard { epoch, rounds: 0, vote: None, has_pre_committed: false, accepted_by: NodeSet::default() }
     }
 }
 
@@ -326,7 +333,7 @@ impl OpenTransaction {
             found: Vec::new(),
             answered: 0,
             deferred: Vec::new(),
-            shards: BTreeMap::new(),
+            shards: LiteMap::new(),
             stage: Stage::Resting,
             until: now,
             again: now,

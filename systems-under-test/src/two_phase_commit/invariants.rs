@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
 use shakedown_checkers::Claim;
 use shakedown_checkers::invariants::atomic_commitment::{self, CommitmentEvent, Entry};
 use shakedown_checkers::invariants::staleness::Distribution;
@@ -45,7 +46,7 @@ struct Transaction {
     entries: Vec<Entry>,
     participants: BTreeSet<u32>,
     /// Participants that voted yes and don't know the decision.
-    in_doubt: BTreeMap<u32, Doubt>,
+    in_doubt: LiteMap<u32, Doubt>,
     /// The first decision; true for a commit.
     first: Option<bool>,
     /// The coordinator, from the time when all had voted yes until it decides.
@@ -73,8 +74,11 @@ const COORDINATOR: u32 = 1_000;
 
 impl AtomicCommitment {
     fn node(&mut self, name: &str) -> u32 {
-        let next = self.nodes.len() as u32;
-        *self.nodes.entry(name.to_owned()).or_insert(next)
+        self.nodes.get(name).copied().unwrap_or_else(|| {
+            let next = self.nodes.len() as u32;
+            self.nodes.insert(name.to_owned(), next);
+            next
+        })
     }
 
     /// Records a decision, and checks the rules if it is the transaction's first one or differs from the first.
@@ -91,9 +95,7 @@ impl AtomicCommitment {
             self.ended[usize::from(!commit)] += 1;
         }
         transaction.first = Some(commit);
-        let commitments = atomic_commitment::check(&transaction.entries);
-        // AC5 requires that every participant decides eventually, which only the end of a run can show.
-        match commitments.breaches.into_iter().find(|breach| breach.rule != "AC5") {
+        match atomic_commitment::first_breach_so_far(&transaction.entries) {
             Some(breach) => Err(Violation(format!("{}: {}", breach.rule, self.with_names(breach.sentence)))),
             None => Ok(()),
         }

@@ -5,9 +5,11 @@
 //! older transaction waits for younger ones, a younger one aborts at once. Since every wait leads from an older to a
 //! younger transaction, on all shards, there can be no cycle.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 use super::message::{Age, TransactionId};
 
@@ -37,14 +39,23 @@ pub enum LockAnswer {
 /// The locks of a shard.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Locks {
-    keys: BTreeMap<u32, Lock>,
+    keys: LiteMap<u32, Lock>,
     /// The keys that a transaction has locked or waits for.
-    of: BTreeMap<TransactionId, BTreeSet<u32>>,
+    of: LiteMap<TransactionId, Keys>,
+}
+
+/// Sorted keys.
+type Keys = SmallVec<[u32; 4]>;
+
+fn insert(keys: &mut Keys, key: u32) {
+    if let Err(place) = keys.binary_search(&key) {
+        keys.insert(place, key);
+    }
 }
 
 #[derive(Clone, Debug, Default, Hash)]
 struct Lock {
-    holders: Vec<(Owner, Mode)>,
+    holders: SmallVec<[(Owner, Mode); 1]>,
     queue: VecDeque<(Owner, Mode)>,
 }
 
@@ -98,7 +109,7 @@ impl Locks {
             }
             is_free = false;
         }
-        self.of.entry(owner.1).or_default().insert(key);
+        insert(self.of.entry(owner.1).or_default(), key);
         if is_free {
             lock.hold(owner, mode);
             return LockAnswer::Granted;
@@ -112,7 +123,7 @@ impl Locks {
 
     /// Takes a lock that was held before a restart, without checking for conflicts.
     pub fn restore(&mut self, owner: Owner, key: u32, mode: Mode) {
-        self.of.entry(owner.1).or_default().insert(key);
+        insert(self.of.entry(owner.1).or_default(), key);
         self.keys.entry(key).or_default().hold(owner, mode);
     }
 

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 use shakedown_workloads::txn::{Found, Step};
 use strum::{IntoStaticStr, VariantNames};
@@ -67,9 +68,9 @@ pub struct Horizon {
 /// not start them again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Horizons {
-    settled: BTreeMap<NodeId, Epoch>,
+    settled: LiteMap<NodeId, Epoch>,
     /// For epochs that aren't settled yet.
-    numbers: BTreeMap<(NodeId, Epoch), u32>,
+    numbers: LiteMap<(NodeId, Epoch), u32>,
 }
 
 impl Horizons {
@@ -94,7 +95,7 @@ impl Horizons {
     /// Returns a coordinator's horizon in its newest known epoch.
     pub fn of(&self, coordinator: NodeId) -> Horizon {
         let settled = self.settled.get(&coordinator).copied().unwrap_or_default();
-        let newest = self.numbers.range((coordinator, 0)..=(coordinator, Epoch::MAX)).next_back();
+        let newest = self.numbers.iter().rfind(|((node, _), _)| *node == coordinator);
         let (epoch, number) = newest.map_or((0, 0), |((_, epoch), number)| (*epoch, *number));
         Horizon { epoch, number, settled }
     }
@@ -106,13 +107,19 @@ impl Horizons {
 
     /// Removes the transactions that the horizons cover.
     pub fn forget<T>(&self, known: &mut BTreeMap<TransactionId, T>) {
+        let mut keeps = self.keeps();
+        known.retain(|id, _| keeps(id));
+    }
+
+    /// The opposite of [`Horizons::cover`], for the entries of a map in order.
+    pub(super) fn keeps(&self) -> impl FnMut(&TransactionId) -> bool {
         let mut last = None;
-        known.retain(|id, _| {
+        move |id| {
             let process = (id.coordinator, id.epoch);
             let same = last.filter(|(other, _)| *other == process);
             let (_, bound) = *last.insert(same.unwrap_or_else(|| (process, self.bound(id.coordinator, id.epoch))));
             u64::from(id.number) >= bound
-        });
+        }
     }
 
     /// The lowest transaction number of this coordinator and epoch that the horizons do not cover.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::{epoch, packet};
 use crate::raft;
@@ -67,6 +68,7 @@ impl Driver {
     /// durable, and only then sends the messages that rely on them.
     async fn run(mut self) -> Result<(), Failure> {
         let mut out = Vec::new();
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
             self.server.advance(self.node.clock.monotonic(), self.node.clock.now());
             while let Some((from, bytes)) = self.socket.try_receive() {
@@ -87,11 +89,7 @@ impl Driver {
             }
             self.count();
             let left = self.server.deadline().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.socket.readable() => {}
-                () = self.node.clock.sleep(left) => {}
-            }
+            alarm.wait(self.socket.readable(), left).await;
         }
     }
 
@@ -107,27 +105,16 @@ impl Driver {
 
     /// Writes the records, forces them if necessary, then sends the messages.
     async fn carry_out(&mut self, out: &mut Vec<Output>) -> Result<(), Failure> {
-        let mut records = Vec::new();
         let mut forced = 0;
-        let goes_first = |output: &mut Output| match output {
-            Output::Write(_) | Output::Force(_) => true,
-            Output::Tell(event) => !event.is_durable(),
-            Output::Send(..) | Output::SendRaft(..) | Output::Reply(..) => false,
-        };
-        for output in out.extract_if(.., goes_first) {
+        for output in &*out {
             match output {
-                Output::Write(record) => records.push(record),
-                Output::Force(record) => {
-                    forced += 1;
-                    records.push(record);
-                }
-                Output::Tell(event) => self.tell(event),
-                Output::Send(..) | Output::SendRaft(..) | Output::Reply(..) => {}
+                Output::Force(_) => forced += 1,
+                Output::Tell(event) if !event.is_durable() => self.tell(event),
+                _ => {}
             }
         }
-        self.written += records.len();
         self.counts.forced += forced;
-        self.journal.write(&records)?;
+        self.journal.write_each(out.iter().filter_map(Output::record).inspect(|_| self.written += 1))?;
         if forced > 0 {
             self.journal.sync().await?;
             self.server.synced();
@@ -147,8 +134,8 @@ impl Driver {
                     packet::send(&self.socket, &self.peers[usize::from(to)], &Packet::Raft(message));
                 }
                 Output::Reply(client, reply) => packet::send(&self.socket, &client, &Packet::Reply(reply)),
-                Output::Tell(event) => self.tell(event),
-                Output::Write(_) | Output::Force(_) => {}
+                Output::Tell(event) if event.is_durable() => self.tell(&event),
+                Output::Tell(_) | Output::Write(_) | Output::Force(_) => {}
             }
         }
         Ok(())
@@ -164,11 +151,11 @@ impl Driver {
         }
     }
 
-    fn tell(&self, event: TransactionEvent) {
+    fn tell(&self, event: &TransactionEvent) {
         let code = TransactionId::code;
         let outcome = |commit| if commit { "commit" } else { "abort" };
-        match event {
-            TransactionEvent::Collects(id, participants) => {
+        match *event {
+            TransactionEvent::Collects(id, ref participants) => {
                 let names: Vec<&str> =
                     participants.iter().map(|node| &*self.node.cluster[usize::from(*node)]).collect();
                 tracing::info!(event = "collects", transaction = code(id), participants = names.join(" "));

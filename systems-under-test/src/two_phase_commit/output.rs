@@ -33,6 +33,12 @@ pub enum Output {
     Tell(TransactionEvent),
 }
 
+impl Output {
+    pub(super) fn record(&self) -> Option<&Record> {
+        if let Output::Write(record) | Output::Force(record) = self { Some(record) } else { None }
+    }
+}
+
 /// A prepared transaction, with everything that the shard needs to commit or abort it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Prepared {

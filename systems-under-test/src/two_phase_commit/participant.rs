@@ -8,9 +8,10 @@
 //!
 //! After Bernstein, Hadzilacos & Goodman 1987, §7.3 and §7.4, and Mohan, Lindsay & Obermarck 1986.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use litemap::LiteMap;
 use shakedown_workloads::txn::{Found, Step};
 
 use super::defects::Bug;
@@ -40,9 +41,9 @@ pub struct Participant {
     bug: Option<Bug>,
     store: Store,
     locks: Locks,
-    open: BTreeMap<TransactionId, Open>,
+    open: LiteMap<TransactionId, Open>,
     /// The outcomes that other nodes may still ask for.
-    ended: BTreeMap<TransactionId, Ending>,
+    ended: LiteMap<TransactionId, Ending>,
     horizons: Horizons,
     /// Transactions that may have been granted the lock they waited for.
     ready: VecDeque<TransactionId>,
@@ -101,8 +102,8 @@ impl Participant {
             bug,
             store: state.store,
             locks: Locks::default(),
-            open: BTreeMap::new(),
-            ended: state.ended,
+            open: LiteMap::new(),
+            ended: state.ended.into_iter().collect(),
             horizons: state.horizons,
             ready: VecDeque::new(),
             unresolved: Vec::new(),
@@ -145,7 +146,8 @@ impl Participant {
             context.tell(TransactionEvent::DefectBit);
             prepared.push(committed);
         }
-        ShardState { store: self.store.clone(), prepared, ended: self.ended.clone(), horizons: self.horizons.clone() }
+        let ended = self.ended.iter().map(|(id, ending)| (*id, *ending)).collect();
+        ShardState { store: self.store.clone(), prepared, ended, horizons: self.horizons.clone() }
     }
 
     fn prepared(&self, id: TransactionId, open: &Open, doubt: &Doubt) -> Prepared {
@@ -173,7 +175,8 @@ impl Participant {
             }
             Body::Execute { age, round, steps, snapshot, horizon, last, .. } => {
                 if self.horizons.advance(id.coordinator, horizon) {
-                    self.horizons.forget(&mut self.ended);
+                    let mut keeps = self.horizons.keeps();
+                    self.ended.retain(|id, _| keeps(id));
                 }
                 self.execute(id, round, (age, snapshot, steps, last), context);
             }

@@ -12,6 +12,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use litemap::LiteMap;
+
 use super::message::{Ballot, Body, Horizon, Horizons, NodeId, Paxos, Timestamp, TransactionId, Vote};
 use super::output::{Accepted, Context, Record, TransactionEvent};
 
@@ -26,7 +28,7 @@ const ROUND: Duration = Duration::from_millis(80);
 pub struct Acceptor {
     me: NodeId,
     nodes: NodeId,
-    accepted: BTreeMap<TransactionId, Accepted>,
+    accepted: LiteMap<TransactionId, Accepted>,
     horizons: Horizons,
     rounds: BTreeMap<TransactionId, Round>,
 }
@@ -51,7 +53,7 @@ impl Acceptor {
         accepted: BTreeMap<TransactionId, Accepted>,
         horizons: Horizons,
     ) -> Acceptor {
-        Acceptor { me, nodes, accepted, horizons, rounds: BTreeMap::new() }
+        Acceptor { me, nodes, accepted: accepted.into_iter().collect(), horizons, rounds: BTreeMap::new() }
     }
 
     /// Returns the records for a checkpoint.
@@ -123,16 +125,18 @@ impl Acceptor {
             }
             Paxos::Accept { ballot, votes, horizon } => {
                 if self.horizons.advance(id.coordinator, horizon) {
-                    self.horizons.forget(&mut self.accepted);
+                    let mut keeps = self.horizons.keeps();
+                    self.accepted.retain(|id, _| keeps(id));
                 }
                 let accepted = self.accepted.entry(id).or_default();
                 if ballot < accepted.promised {
                     return None;
                 }
-                let before = accepted.clone();
-                accepted.promised = ballot;
-                accepted.votes.extend(votes.iter().map(|(participant, vote)| (*participant, (ballot, *vote))));
-                if before != *accepted {
+                let mut is_new = std::mem::replace(&mut accepted.promised, ballot) != ballot;
+                for (participant, vote) in &votes {
+                    is_new |= accepted.votes.insert(*participant, (ballot, *vote)) != Some((ballot, *vote));
+                }
+                if is_new {
                     context.write(Record::Accepted(id, accepted.clone()), true);
                 }
                 let leader = if ballot == FIRST { id.coordinator } else { ballot.1 };

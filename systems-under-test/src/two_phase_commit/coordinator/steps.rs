@@ -1,15 +1,15 @@
 //! Execution before the commit: distributing a client's steps to the shards and collecting the results.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use shakedown_workloads::txn::{Found, Step};
 
 use super::super::defects::Bug;
 use super::super::message::{Body, Epoch, NodeId, Reason, Refusal, TransactionAnswer, TransactionId, Vote, fits};
 use super::super::output::{Context, TransactionEvent};
 use super::super::shard_of;
-use super::{AGAIN, Coordinator, IDLE, OpenTransaction, Shard, Stage, release};
+use super::{AGAIN, Coordinator, IDLE, OpenTransaction, Places, Shard, Stage, release};
 
 impl Coordinator {
     pub(super) fn next_id(&mut self) -> TransactionId {
@@ -34,9 +34,13 @@ impl Coordinator {
         context: &mut Context,
     ) {
         let first = open.steps.len();
-        open.steps.extend(steps);
+        if first == 0 {
+            open.steps = steps;
+        } else {
+            open.steps.extend(steps);
+        }
         open.found.resize(open.steps.len(), None);
-        let mut places: BTreeMap<NodeId, Vec<usize>> = BTreeMap::new();
+        let mut places: LiteMap<NodeId, Places> = LiteMap::new();
         for place in first..open.steps.len() {
             let step = open.steps[place];
             if self.settings.has_late_locks && !step.is_read() {

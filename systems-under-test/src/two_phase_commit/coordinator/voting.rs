@@ -79,7 +79,7 @@ impl Coordinator {
         }
         match &open.stage {
             Stage::Voting(missing) => {
-                for (shard, known) in open.shards.iter().filter(|(shard, _)| missing.contains(shard)) {
+                for (shard, known) in open.shards.iter().filter(|(shard, _)| missing.contains(**shard)) {
                     let (epoch, participants) = (known.epoch, open.shards.keys().copied().collect());
                     let body = match deferred.remove(shard) {
                         None => Body::Prepare { epoch, participants },
@@ -112,7 +112,7 @@ impl Coordinator {
         let Some(open) = self.open.get_mut(&id) else { return };
         let (Stage::Voting(missing), Some(shard)) = (&mut open.stage, open.shards.get_mut(&from)) else { return };
         shard.vote = Some(vote);
-        missing.remove(&from);
+        missing.remove(from);
         let all_voted = missing.is_empty();
         match vote {
             Vote::No => self.decide(id, Err(Reason::VotedNo), context),

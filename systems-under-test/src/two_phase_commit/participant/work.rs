@@ -68,9 +68,8 @@ impl Participant {
     /// Sends the results of a round to the coordinator.
     fn answer(&self, id: TransactionId, round: u8, found: Result<Vec<Found>, Refusal>, context: &mut Context) {
         // The coordinator's oldest transaction that is still open here determines which epochs are settled.
-        let first = TransactionId { epoch: 0, number: 0, ..id };
-        let oldest = self.open.range(first..).next().filter(|(open, _)| open.coordinator == id.coordinator);
-        let settled = oldest.map_or(id.epoch, |(open, _)| open.epoch.min(id.epoch));
+        let oldest = self.open.keys().find(|open| open.coordinator == id.coordinator);
+        let settled = oldest.map_or(id.epoch, |open| open.epoch.min(id.epoch));
         context.send(id.coordinator, id, Body::Executed { epoch: self.epoch, round, found, settled });
     }
 
