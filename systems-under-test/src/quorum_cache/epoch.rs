@@ -18,8 +18,7 @@
 //! write later, its acknowledgement carries the new epoch of `n3`, and the coordinator discards the earlier
 //! acknowledgement of `n3`.
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 
 use super::ring::NodeId;
@@ -50,7 +49,7 @@ impl Epoch {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Epochs {
     /// The latest epoch of each node, except those still in their first.
-    latest: BTreeMap<NodeId, Epoch>,
+    latest: LiteMap<NodeId, Epoch>,
     /// The time of the latest stamp among collected tombstones. New writes need a later stamp, since some replicas may
     /// still hold the tombstone.
     collected: u64,

@@ -5,9 +5,10 @@
 //! would restore the deleted value. Hints therefore expire before tombstones are collected.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::time::Duration;
 
-use super::cell::{Cell, join};
+use super::cell::Cell;
 use super::ring::NodeId;
 use super::version::Stamp;
 
@@ -43,15 +44,20 @@ impl Hints {
 
     /// Merges a cell into the hint for a node and key. Returns the complete hint.
     pub fn keep(&mut self, home: NodeId, key: u32, cell: Cell, since: Duration) -> &Cell {
-        let hint = match self.kept.remove(&(home, key)) {
-            None => Hint { cell, since, offered: 0 },
-            Some(hint) => {
-                let mut held = Some(hint.cell);
-                join(&mut held, cell.clone(), None);
-                Hint { cell: held.unwrap_or(cell), since: hint.since.min(since), offered: 0 }
+        match self.kept.entry((home, key)) {
+            Entry::Vacant(entry) => &entry.insert(Hint { cell, since, offered: 0 }).cell,
+            Entry::Occupied(entry) => {
+                let hint = entry.into_mut();
+                hint.cell.join(cell, None);
+                (hint.since, hint.offered) = (hint.since.min(since), 0);
+                &hint.cell
             }
-        };
-        &self.kept.entry((home, key)).or_insert(hint).cell
+        }
+    }
+
+    /// Returns true if there is a hint for this node and key.
+    pub(super) fn has(&self, home: NodeId, key: u32) -> bool {
+        self.kept.contains_key(&(home, key))
     }
 
     /// Removes the hint for a node and key.

@@ -86,6 +86,9 @@ impl Mint {
     /// Returns the counters that changed since the last call. They must be durable before any message with the new
     /// identifiers is sent.
     pub fn take_unsaved(&mut self) -> Vec<(u32, Given)> {
+        if self.unsaved.is_empty() {
+            return Vec::new();
+        }
         std::mem::take(&mut self.unsaved).into_iter().map(|key| (key, self.given[&key])).collect()
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::alarm::Alarm;
 use crate::parts::journal::{self, Corruption, Journal, Opened};
 use crate::system::{Address, Failure, Node};
 
@@ -55,7 +56,7 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
     }
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
     let mut driver = Driver { node, link, journal, server, peers, records: 0 };
-    driver.carry_out(out).await?;
+    driver.carry_out(&mut out).await?;
     driver.run().await
 }
 
@@ -78,26 +79,22 @@ impl Driver {
     /// then send messages that depend on them.
     async fn run(mut self) -> Result<(), Failure> {
         let mut out = Vec::new();
+        let mut alarm = Alarm::new(&self.node.clock);
         loop {
-            while let Some((from, packet)) = self.link.try_receive() {
-                self.handle_packet(from, packet, &mut out);
-            }
             let time = time_of(&self.node);
+            while let Some((from, packet)) = self.link.try_receive() {
+                self.handle_packet(from, packet, time, &mut out);
+            }
             if time.now >= self.server.deadline() {
                 self.server.tick(time, &mut out);
             }
-            self.carry_out(std::mem::take(&mut out)).await?;
+            self.carry_out(&mut out).await?;
             let left = self.server.deadline().saturating_sub(self.node.clock.monotonic());
-            tokio::select! {
-                biased;
-                () = self.link.readable() => {}
-                () = self.node.clock.sleep(left.max(Duration::from_millis(1))) => {}
-            }
+            alarm.wait(self.link.readable(), left.max(Duration::from_millis(1))).await;
         }
     }
 
-    fn handle_packet(&mut self, from: Address, packet: Packet, out: &mut Vec<Output>) {
-        let time = time_of(&self.node);
+    fn handle_packet(&mut self, from: Address, packet: Packet, time: Time, out: &mut Vec<Output>) {
         match packet {
             Packet::Node(envelope) => {
                 let Some(peer) = self.peers.iter().position(|peer| peer.host == from.host) else { return };
@@ -112,25 +109,25 @@ impl Driver {
         }
     }
 
-    async fn carry_out(&mut self, out: Vec<Output>) -> Result<(), Failure> {
-        let mut records = Vec::new();
-        let mut packets = Vec::new();
-        for output in out {
+    async fn carry_out(&mut self, out: &mut Vec<Output>) -> Result<(), Failure> {
+        for output in &*out {
             match output {
-                Output::Write(record) => records.push(record),
-                Output::Send(to, envelope) => packets.push((self.peers[to as usize].clone(), Packet::Node(envelope))),
-                Output::Reply(client, reply) => packets.push((client, Packet::Reply(reply))),
-                Output::Told(operator, number, view, is_ready) => {
-                    packets.push((operator, Packet::Told(number, view, is_ready)));
-                }
-                Output::Tell(event) => self.report(event),
+                Output::Write(_) => self.records += 1,
+                Output::Tell(event) => self.report(*event),
+                Output::Send(..) | Output::Reply(..) | Output::Told(..) => {}
             }
         }
-        self.records += records.len();
-        self.journal.write(&records)?;
+        self.journal.write_each(out.iter().filter_map(Output::record))?;
         self.journal.sync().await?;
-        for (to, packet) in packets {
-            self.link.send(&to, &packet);
+        for output in out.drain(..) {
+            match output {
+                Output::Send(to, envelope) => self.link.send(&self.peers[to as usize], &Packet::Node(envelope)),
+                Output::Reply(client, reply) => self.link.send(&client, &Packet::Reply(reply)),
+                Output::Told(operator, number, view, is_ready) => {
+                    self.link.send(&operator, &Packet::Told(number, view, is_ready));
+                }
+                Output::Write(_) | Output::Tell(_) => {}
+            }
         }
         if self.journal.is_long() && self.records >= COMPACT_AFTER {
             self.records = 0;

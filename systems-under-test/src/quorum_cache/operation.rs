@@ -13,8 +13,10 @@
 
 mod reading;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+use crate::parts::node_set::NodeSet;
 
 use super::call;
 use super::cell::{Cell, Value};
@@ -80,7 +82,7 @@ enum Phase {
     Store {
         cell: Cell,
         by: By,
-        holders: BTreeSet<NodeId>,
+        holders: NodeSet,
         /// The replica that each fallback node represents. A node represents only one, since otherwise a single copy
         /// would count as two.
         stand_ins: BTreeMap<NodeId, NodeId>,
@@ -167,7 +169,7 @@ impl CoordinatedOperation {
         match &self.phase {
             Phase::Look(responses) => {
                 let is_again = self.asked > self.began;
-                for node in self.replicas.all().into_iter().filter(|node| !responses.has_value_of(*node)) {
+                for node in self.replicas.nodes().iter().filter(|node| !responses.has_value_of(*node)) {
                     // At first one replica is asked for its value; a retry asks all of them.
                     let needs_value = how == How::Digest && (is_again || node == self.replicas.nearest);
                     let how = if needs_value { How::Cell } else { how };
@@ -175,9 +177,9 @@ impl CoordinatedOperation {
                 }
             }
             Phase::Store { cell, by, holders, .. } => {
-                for node in self.replicas.all().difference(holders) {
+                for node in self.replicas.nodes().without(*holders).iter() {
                     let store = Message::Store { id, key, cell: cell.clone(), home: None, by: *by };
-                    out.push(Step::Send(*node, store));
+                    out.push(Step::Send(node, store));
                 }
             }
         }
@@ -219,7 +221,7 @@ impl CoordinatedOperation {
             Change::Count(by) => Cell::Counter([cx.mint.count(key, by)].into()),
         };
         let done = CellAnswer::Done(cell.stamp());
-        self.store(cell, By::Write, BTreeSet::new(), done, cx, out);
+        self.store(cell, By::Write, NodeSet::default(), done, cx, out);
     }
 
     /// Creates a register with a stamp later than those that it must supersede.
@@ -245,7 +247,7 @@ impl CoordinatedOperation {
         &mut self,
         cell: Cell,
         by: By,
-        holders: BTreeSet<NodeId>,
+        holders: NodeSet,
         answer: CellAnswer,
         cx: &mut OperationContext<'_>,
         out: &mut Vec<Step>,
@@ -266,13 +268,13 @@ impl CoordinatedOperation {
     pub fn lost(&mut self, node: NodeId) {
         match &mut self.phase {
             Phase::Look(responses) => {
-                responses.asked_for_value.remove(&node);
+                responses.asked_for_value.remove(node);
                 responses.answers.remove(&node);
             }
             Phase::Store { holders, stand_ins, .. } => {
-                holders.remove(&node);
+                holders.remove(node);
                 if let Some(home) = stand_ins.get(&node) {
-                    holders.remove(home);
+                    holders.remove(*home);
                 }
             }
         }
@@ -285,7 +287,7 @@ impl CoordinatedOperation {
             By::Write => self.settings.writes,
             _ => (self.replicas.groups[0].len() / 2 + 1) as u8,
         };
-        if !self.is_answered && self.replicas.have_quorum(need, |node| holders.contains(&node)) {
+        if !self.is_answered && self.replicas.have_quorum(need, |node| holders.contains(node)) {
             self.answer(answer.clone(), out);
         }
     }
@@ -309,7 +311,7 @@ impl CoordinatedOperation {
     pub fn acknowledged(&self) -> Option<Stamp> {
         match &self.phase {
             Phase::Store { cell, by: By::Write, holders, .. } => {
-                let is_stored = self.replicas.have_quorum(self.settings.writes, |node| holders.contains(&node));
+                let is_stored = self.replicas.have_quorum(self.settings.writes, |node| holders.contains(node));
                 cell.stamp().filter(|_| self.is_answered && is_stored)
             }
             _ => None,
@@ -358,7 +360,7 @@ impl CoordinatedOperation {
     fn use_fallbacks(&mut self, out: &mut Vec<Step>) {
         if let Phase::Store { holders, by: By::Write, .. } = &self.phase
             && self.is_answered
-            && !self.replicas.all().is_subset(holders)
+            && !self.replicas.nodes().without(*holders).is_empty()
         {
             out.push(Step::Missed);
         }
@@ -370,22 +372,22 @@ impl CoordinatedOperation {
                 out.extend(looks.map(|(node, look)| Step::Send(node, look)));
             }
             (Phase::Store { cell, holders, stand_ins, by: By::Write, .. }, Hints::Count) => {
-                let missing: BTreeSet<NodeId> = self.replicas.all().difference(holders).copied().collect();
+                let missing = self.replicas.nodes().without(*holders);
                 let unrepresented: Vec<NodeId> =
-                    missing.iter().copied().filter(|home| stand_ins.values().all(|of| of != home)).collect();
+                    missing.iter().filter(|home| stand_ins.values().all(|of| of != home)).collect();
                 let free: Vec<NodeId> =
                     self.replicas.others.iter().copied().filter(|node| !stand_ins.contains_key(node)).collect();
                 stand_ins.extend(free.into_iter().zip(unrepresented));
-                for (node, home) in stand_ins.iter().filter(|(_, home)| missing.contains(home)) {
+                for (node, home) in stand_ins.iter().filter(|(_, home)| missing.contains(**home)) {
                     let store = Message::Store { id, key, cell: cell.clone(), home: Some(*home), by: By::Write };
                     out.push(Step::Send(*node, store));
                 }
             }
             (Phase::Store { cell, holders, by: By::Write, .. }, Hints::Extra) if !self.has_used_fallbacks => {
-                for home in self.replicas.all().difference(&holders.clone()) {
-                    out.push(Step::Hint(*home, cell.clone()));
+                for home in self.replicas.nodes().without(*holders).iter() {
+                    out.push(Step::Hint(home, cell.clone()));
                     if self.bug == Some(Bug::HintsCountInStrict) && !self.is_answered {
-                        holders.insert(*home);
+                        holders.insert(home);
                         out.push(Step::DefectBit);
                     }
                 }

@@ -10,6 +10,8 @@
 //! A comparison has no state: each message is answered from the node's data at that time.
 
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+use std::sync::OnceLock;
 
 use super::cell::{Cell, Digest};
 use super::defects::Bug;
@@ -25,16 +27,35 @@ pub struct Replica {
     bug: Option<Bug>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 struct Held {
     cell: Cell,
-    /// The cached digest of the cell. Trees are compared far more often than cells change.
-    digest: Digest,
+    /// The digest of the cell, computed when it is first needed. Most cells are compared far more often than they change,
+    /// but a large set may change many times in between.
+    digest: OnceLock<Digest>,
 }
 
 impl Held {
     fn new(cell: Cell) -> Held {
-        Held { digest: cell.digest(), cell }
+        Held { cell, digest: OnceLock::new() }
+    }
+
+    fn digest(&self) -> Digest {
+        *self.digest.get_or_init(|| self.cell.digest())
+    }
+}
+
+impl PartialEq for Held {
+    fn eq(&self, other: &Held) -> bool {
+        self.cell == other.cell
+    }
+}
+
+impl Eq for Held {}
+
+impl Hash for Held {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.cell.hash(state);
     }
 }
 
@@ -51,7 +72,7 @@ impl Replica {
 
     /// The digest of a key's cell; 0 if there is none.
     pub fn digest(&self, key: u32) -> Digest {
-        self.cells.get(&key).map_or(0, |held| held.digest)
+        self.cells.get(&key).map_or(0, Held::digest)
     }
 
     /// All cells.
@@ -60,28 +81,23 @@ impl Replica {
     }
 
     /// Merges a cell into the value of a key.
-    pub fn join(&mut self, key: u32, mut cell: Cell, is_repair: bool) -> Joined {
-        let mut held = self.cells.remove(&key);
-        let mut joined = Joined { changed: true, defect_bit: false };
-        if let (Some(Bug::LateTombstoneWins), true, Cell::Register(stamp, None), Some(Cell::Register(own, Some(_)))) =
-            (self.bug, is_repair, &cell, held.as_ref().map(|held| &held.cell))
+    pub fn join(&mut self, key: u32, cell: Cell, is_repair: bool) -> Joined {
+        let Some(held) = self.cells.get_mut(&key) else {
+            self.cells.insert(key, Held::new(cell));
+            return Joined { changed: true, defect_bit: false };
+        };
+        if let (Some(Bug::LateTombstoneWins), true, Cell::Register(stamp, None), Cell::Register(own, Some(_))) =
+            (self.bug, is_repair, &cell, &held.cell)
             && stamp < own
         {
             // Planted defect: a tombstone wins even if it is older.
-            cell = Cell::Register(*own, None);
-            joined.defect_bit = true;
-            held = None;
+            *held = Held::new(Cell::Register(*own, None));
+            return Joined { changed: true, defect_bit: true };
         }
-        match &mut held {
-            Some(held) => {
-                joined = held.cell.join(cell, self.bug.and_then(Bug::flaw));
-                if joined.changed {
-                    held.digest = held.cell.digest();
-                }
-            }
-            None => held = Some(Held::new(cell)),
+        let joined = held.cell.join(cell, self.bug.and_then(Bug::flaw));
+        if joined.changed {
+            held.digest.take();
         }
-        self.cells.extend(held.map(|held| (key, held)));
         joined
     }
 
@@ -92,7 +108,7 @@ impl Replica {
 
     fn digest_in_tree(&self, held: &Held) -> Digest {
         // Planted defect: a node that still holds the deleted value appears to hold the same data.
-        if self.bug == Some(Bug::TreeBlindToDeletes) && held.cell.is_tombstone() { 0 } else { held.digest }
+        if self.bug == Some(Bug::TreeBlindToDeletes) && held.cell.is_tombstone() { 0 } else { held.digest() }
     }
 
     /// The keys in these ranges that this node shares with another one, and their digests.

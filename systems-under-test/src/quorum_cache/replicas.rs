@@ -1,6 +1,11 @@
 //! The replicas of a key, and what they have answered.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use litemap::LiteMap;
+use smallvec::SmallVec;
+
+use crate::parts::node_set::NodeSet;
 
 use super::cell::{Cell, Digest, join};
 use super::message::Seen;
@@ -24,6 +29,11 @@ impl Replicas {
         self.groups.iter().flatten().copied().collect()
     }
 
+    /// Like [`Replicas::all`], without allocating.
+    pub(super) fn nodes(&self) -> NodeSet {
+        self.groups.iter().flatten().copied().collect()
+    }
+
     /// Returns true if at least `need` replicas of each group satisfy the predicate, or all of a smaller group.
     pub(super) fn have_quorum(&self, need: u8, has: impl Fn(NodeId) -> bool) -> bool {
         let enough =
@@ -40,11 +50,11 @@ pub(super) struct Responses {
     /// The first value received.
     pub first: Option<Cell>,
     /// The digest of each replica's copy.
-    pub answers: BTreeMap<NodeId, Digest>,
-    /// The digests of the values received. A replica with one of these digests has nothing new.
-    pub known: BTreeSet<Digest>,
+    pub answers: LiteMap<NodeId, Digest>,
+    /// The digests of the values received, sorted. A replica with one of these digests has nothing new.
+    pub known: SmallVec<[Digest; 2]>,
     /// The replicas that were asked for their value because their digest differs.
-    pub asked_for_value: BTreeSet<NodeId>,
+    pub asked_for_value: NodeSet,
     /// The greatest stamp received, if only stamps were requested.
     pub stamp: Option<Stamp>,
 }
@@ -55,7 +65,7 @@ impl Responses {
             Seen::Cell(cell) => {
                 let digest = cell.as_ref().map_or(0, Cell::digest);
                 self.answers.insert(from, digest);
-                self.known.insert(digest);
+                self.know(digest);
                 if let Some(cell) = cell {
                     self.first.get_or_insert_with(|| cell.clone());
                     join(&mut self.newest, cell, None);
@@ -65,8 +75,14 @@ impl Responses {
             Seen::Stamp(stamp) => {
                 self.stamp = self.stamp.max(stamp);
                 self.answers.insert(from, 0);
-                self.known.insert(0);
+                self.know(0);
             }
+        }
+    }
+
+    fn know(&mut self, digest: Digest) {
+        if let Err(place) = self.known.binary_search(&digest) {
+            self.known.insert(place, digest);
         }
     }
 

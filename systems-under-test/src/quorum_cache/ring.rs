@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::parts::node_set::NodeSet;
 pub use crate::parts::process::NodeId;
 
 /// The number of positions of each machine on the ring.
@@ -57,9 +58,9 @@ impl Ring {
     pub(super) fn clockwise(&self, key: u32) -> impl Iterator<Item = NodeId> {
         let token = token(key);
         let (before, after) = self.places.split_at(self.places.partition_point(|(place, _)| *place < token));
-        let mut is_listed = [false; 1 << NodeId::BITS];
+        let mut listed = NodeSet::default();
         let nodes = after.iter().chain(before).map(|(_, node)| *node);
-        nodes.filter(move |node| !std::mem::replace(&mut is_listed[usize::from(*node)], true)).take(self.machines.len())
+        nodes.filter(move |node| listed.insert(*node)).take(self.machines.len())
     }
 
     /// The number of machines.

@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use litemap::LiteMap;
+
 use crate::system::Address;
 
 use super::cache::{Fill, NearCache, TTL};
@@ -82,8 +84,8 @@ pub struct Server {
     /// The number of the last invalidation.
     invalidations: u64,
     mint: Mint,
-    /// The operations by id, each with the client's address and the request's number.
-    operations: BTreeMap<u64, (CoordinatedOperation, Address, u64)>,
+    /// The operations that the node coordinates, by id.
+    operations: LiteMap<u64, Box<Open>>,
     /// The number of the last change requested by each client.
     changes: BTreeMap<u32, u64>,
     /// The id of the last operation.
@@ -94,6 +96,14 @@ pub struct Server {
     /// The node with which this one last compared its data.
     compared: NodeId,
     offer_at: Duration,
+}
+
+/// An operation, and the request that it answers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Open {
+    operation: CoordinatedOperation,
+    client: Address,
+    number: u64,
 }
 
 impl Server {
@@ -136,7 +146,7 @@ impl Server {
             changed: Vec::new(),
             invalidations: 0,
             mint,
-            operations: BTreeMap::new(),
+            operations: LiteMap::new(),
             changes: BTreeMap::new(),
             last,
             own: VecDeque::new(),
@@ -158,7 +168,7 @@ impl Server {
         self.replica = Replica::new(BTreeMap::new(), self.bug);
         self.hints.clear();
         self.handover.clear();
-        self.operations.values_mut().for_each(|(operation, ..)| operation.lost(self.me));
+        self.operations.iter_mut().for_each(|(_, open)| open.operation.lost(self.me));
         let others = self.view.all().into_iter().filter(|node| *node != self.me);
         self.lacking = others.flat_map(|node| Range::ALL.parts().into_iter().map(move |part| (node, part))).collect();
         self.epochs.replace_disk(self.me, self.life);
@@ -191,7 +201,7 @@ impl Server {
 
     /// The keys and versions of the acknowledged writes that this node still coordinates.
     pub fn acknowledged(&self) -> impl Iterator<Item = (u32, Stamp)> {
-        self.operations.values().filter_map(|(operation, ..)| Some((operation.key(), operation.acknowledged()?)))
+        self.operations.values().filter_map(|open| Some((open.operation.key(), open.operation.acknowledged()?)))
     }
 
     /// Returns true if the node has this version of a key, or will get it back because it is restoring a lost disk.
@@ -201,7 +211,7 @@ impl Server {
 
     /// The latest time at which [`Server::tick`] must be called next.
     pub fn deadline(&self) -> Duration {
-        let operations = self.operations.values().map(|(operation, ..)| operation.due()).min();
+        let operations = self.operations.values().map(|open| open.operation.due()).min();
         operations.unwrap_or(Duration::MAX).min(self.compare_at).min(self.offer_at)
     }
 
@@ -243,7 +253,7 @@ impl Server {
         }
         let mut replicas = self.replicas(key);
         let mut settings = self.settings;
-        if local && replicas.all().contains(&self.me) {
+        if local && replicas.nodes().contains(self.me) {
             replicas = Replicas { groups: vec![vec![self.me]], others: Vec::new(), nearest: self.me };
             settings = Settings { reads: 1, repair: Repair::None, hints: Hinting::None, ..settings };
         }
@@ -251,7 +261,7 @@ impl Server {
         let context = OperationContext::new(time, self.epochs.collected(), &mut self.mint);
         let operation =
             CoordinatedOperation::begin((id, key, replicas), (change, seen), (settings, self.bug), context, &mut steps);
-        self.operations.insert(id, (operation, from, number));
+        self.operations.insert(id, Box::new(Open { operation, client: from, number }));
         self.carry_out_steps(id, key, steps, time, out);
         self.settle(time, out);
     }
@@ -330,8 +340,8 @@ impl Server {
             Some(Fill::Put { evicted: true }) => out.push(Output::Tell(CacheEvent::CacheEvicted)),
             Some(Fill::Put { evicted: false }) | None => {}
         }
-        if let Some((_, client, number)) = self.operations.get(&id) {
-            self.reply(client.clone(), *number, answer, out);
+        if let Some(open) = self.operations.get(&id) {
+            self.reply(open.client.clone(), open.number, answer, out);
         }
     }
 

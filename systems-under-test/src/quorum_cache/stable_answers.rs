@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
+
 use crate::system::{Invariant, Observation, Violation};
 
 use super::COPIES;
@@ -18,9 +20,9 @@ pub struct StableAnswers {
     /// The smallest number of members that the ring has had. A ring of two has only two copies.
     members: usize,
     /// For each key, the latest version that each node has stored.
-    stored: BTreeMap<u64, BTreeMap<String, u64>>,
+    stored: FxHashMap<u64, BTreeMap<String, u64>>,
     /// As `stored`, but without the versions on lost disks.
-    on_disk: BTreeMap<u64, BTreeMap<String, u64>>,
+    on_disk: FxHashMap<u64, BTreeMap<String, u64>>,
     /// The nodes that have not yet restored a lost disk.
     restoring: BTreeSet<String>,
     /// For each key, the latest acknowledged version.
@@ -35,8 +37,8 @@ impl StableAnswers {
             reads,
             nodes: BTreeSet::new(),
             members: COPIES,
-            stored: BTreeMap::new(),
-            on_disk: BTreeMap::new(),
+            stored: FxHashMap::default(),
+            on_disk: FxHashMap::default(),
             restoring: BTreeSet::new(),
             acknowledged: BTreeMap::new(),
         }
@@ -92,8 +94,10 @@ impl Invariant for StableAnswers {
                 self.nodes.insert(seen.node().to_owned());
             }
             for versions in [stored, self.on_disk.entry(key).or_default()] {
-                let latest = versions.entry(seen.node().to_owned()).or_default();
-                *latest = version.max(*latest);
+                match versions.get_mut(seen.node()) {
+                    Some(latest) => *latest = version.max(*latest),
+                    None => _ = versions.insert(seen.node().to_owned(), version),
+                }
             }
             return Ok(());
         }

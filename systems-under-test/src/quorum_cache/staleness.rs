@@ -19,12 +19,19 @@ const BOUND: u64 = 200_000;
 #[derive(Default)]
 pub struct Staleness {
     is_bounded: bool,
-    /// The version and time of each acknowledged write, by key.
-    written: BTreeMap<u64, Vec<(u64, u64)>>,
+    /// The writes of each key, in the order in which they were acknowledged.
+    written: BTreeMap<u64, Vec<Write>>,
     reads: u64,
     /// The samples of stale reads.
     versions: Vec<u64>,
     microseconds: Vec<u64>,
+}
+
+struct Write {
+    version: u64,
+    acknowledged: u64,
+    /// The greatest version of this write and all earlier ones.
+    greatest: u64,
 }
 
 impl Staleness {
@@ -82,14 +89,15 @@ impl Invariant for Staleness {
         };
         let written = self.written.entry(key).or_default();
         if number("write") == Some(1) {
-            written.push((version, ended));
+            let greatest = written.last().map_or(version, |last| last.greatest.max(version));
+            written.push(Write { version, acknowledged: ended, greatest });
             return Ok(());
         }
         self.reads += 1;
-        // Writes are stored in the order in which they were acknowledged.
-        let before = &written[..written.partition_point(|(_, acknowledged)| *acknowledged < began)];
-        let mut missed = before.iter().filter(|(newer, _)| *newer > version);
-        let Some((newer, first)) = missed.next().copied() else { return Ok(()) };
+        let before = &written[..written.partition_point(|write| write.acknowledged < began)];
+        let superseded = before.partition_point(|write| write.greatest <= version);
+        let mut missed = before[superseded..].iter().filter(|write| write.version > version);
+        let Some(&Write { version: newer, acknowledged: first, .. }) = missed.next() else { return Ok(()) };
         self.versions.push(1 + missed.count() as u64);
         self.microseconds.push(began - first);
         if !self.is_bounded || began - first <= BOUND {

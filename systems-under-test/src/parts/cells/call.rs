@@ -271,14 +271,15 @@ impl Caller {
 
     /// Completes a read, which was either the whole operation or the first half of a change.
     fn found(&mut self, call: Call, values: &[Value], now: Duration) -> Step {
-        let mut all = elements(values);
         let value = match call {
             Call::Count { by, .. } => Value::Int(number(values).unwrap_or_default() + by),
             Call::Insert { element, .. } => {
+                let mut all = elements(values);
                 all.push(element);
                 Value::List(all)
             }
             Call::Remove { element, .. } => {
+                let mut all = elements(values);
                 all.retain(|held| *held != element);
                 Value::List(all)
             }
@@ -332,12 +333,15 @@ pub fn number(values: &[Value]) -> Option<i64> {
 
 /// Returns the elements of a set, combined from all siblings.
 pub fn elements(values: &[Value]) -> Vec<i64> {
-    let of = |value: &Value| match value {
-        Value::Int(element) => vec![*element],
-        Value::List(elements) => elements.clone(),
-    };
-    let mut all: Vec<i64> = values.iter().flat_map(of).collect();
-    all.sort_unstable();
+    let mut all = Vec::new();
+    for value in values {
+        match value {
+            Value::Int(element) => all.push(*element),
+            Value::List(elements) => all.extend_from_slice(elements),
+        }
+    }
+    // Each list is nearly sorted, and this sort merges sorted runs.
+    all.sort();
     all.dedup();
     all
 }

@@ -9,8 +9,9 @@
 //! | counter | the sum of both |
 
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::BuildHasher;
 
+use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Serialize};
 
 use super::Flaw;
@@ -68,9 +69,7 @@ impl Cell {
 
     /// The hash of the cell.
     pub fn digest(&self) -> Digest {
-        let mut hasher = DefaultHasher::new();
-        self.hash(&mut hasher);
-        hasher.finish().max(1)
+        FxBuildHasher.hash_one(self).max(1)
     }
 
     /// The values that a client reads: none, one, or several siblings.

@@ -7,7 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use litemap::LiteMap;
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::raft::NodeId;
 
@@ -82,24 +83,26 @@ impl Context {
         grew
     }
 
-    /// Returns those of `dots` that are in the set. The cost depends on the size of the result, not on the number of
+    /// Returns those of `dots` that are in the set, in order. The cost depends on the size of the result, not on the number of
     /// `dots`.
     fn among<V>(&self, dots: &BTreeMap<Dot, V>) -> Vec<Dot> {
         let up_to = |(actor, upto): (&Actor, &u32)| Dot { actor: *actor, nth: 0 }..=Dot { actor: *actor, nth: *upto };
         let in_vector = self.vector.iter().map(up_to).flat_map(|range| dots.range(range).map(|(dot, _)| *dot));
-        in_vector.chain(self.beyond.iter().copied().filter(|dot| dots.contains_key(dot))).collect()
+        let mut among: Vec<Dot> = in_vector.collect();
+        among.extend(self.beyond.iter().filter(|dot| dots.contains_key(dot)));
+        among.sort();
+        among
     }
 
     fn close_gaps(&mut self) {
         // The set is sorted, so each actor's dots are visited in ascending order.
-        for dot in std::mem::take(&mut self.beyond) {
+        self.beyond.retain(|dot| {
             let upto = self.vector.get(&dot.actor).copied().unwrap_or(0);
             if dot.nth == upto + 1 {
                 self.vector.insert(dot.actor, dot.nth);
-            } else if dot.nth > upto {
-                self.beyond.insert(dot);
             }
-        }
+            dot.nth > upto + 1
+        });
     }
 }
 
@@ -116,9 +119,15 @@ pub struct Joined {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Dotted<V> {
     /// The values that have not been replaced.
+    #[serde(deserialize_with = "at_once", bound(deserialize = "V: Deserialize<'de>"))]
     pub live: BTreeMap<Dot, V>,
     /// All writes that have contributed, including replaced ones.
     pub seen: Context,
+}
+
+/// Builds a map from all its entries at once. serde inserts them one by one, which is slow for large sets.
+fn at_once<'de, D: Deserializer<'de>, V: Deserialize<'de>>(deserializer: D) -> Result<BTreeMap<Dot, V>, D::Error> {
+    LiteMap::<Dot, V>::deserialize(deserializer).map(BTreeMap::from_iter)
 }
 
 impl<V> Default for Dotted<V> {
@@ -149,10 +158,15 @@ impl<V: Clone + PartialEq> Dotted<V> {
     /// write removed.
     pub fn join(&mut self, other: Dotted<V>, keeps_common: bool) -> Joined {
         let mut joined = Joined::default();
+        if *self == other {
+            return joined;
+        }
         let mine = if keeps_common { self.live.clone() } else { BTreeMap::new() };
         // Removes the values that the other replica has seen replaced.
+        let mut kept = other.live.keys().peekable();
         for dot in other.seen.among(&self.live) {
-            if other.live.contains_key(&dot) {
+            while kept.next_if(|kept| **kept < dot).is_some() {}
+            if kept.peek() == Some(&&dot) {
                 continue;
             }
             if keeps_common && self.live.get(&dot).is_some_and(|own| other.live.values().any(|held| held == own)) {

@@ -1,8 +1,7 @@
 //! The answers of replicas to a read: when they suffice, what the client gets, and which replicas are repaired.
 
-use std::collections::BTreeSet;
-
 use super::{CoordinatedOperation, OperationContext, Phase, RETRY_INTERVAL, Step};
+use crate::parts::node_set::NodeSet;
 use crate::quorum_cache::cell::{Cell, Digest};
 use crate::quorum_cache::defects::Bug;
 use crate::quorum_cache::message::{By, CellAnswer, How, Message, Seen};
@@ -38,9 +37,9 @@ impl CoordinatedOperation {
         if responses.known.is_empty() {
             return;
         }
-        let differing: Vec<NodeId> =
+        let differing: NodeSet =
             responses.answers.keys().copied().filter(|node| !responses.has_value_of(*node)).collect();
-        for node in differing {
+        for node in differing.iter() {
             if responses.asked_for_value.insert(node) {
                 out.push(Step::Send(node, Message::Look { id: self.id, key: self.key, how: How::Cell }));
             }
@@ -52,14 +51,14 @@ impl CoordinatedOperation {
         let Phase::Look(responses) = &self.phase else { return };
         let answer = found(responses.newest.as_ref(), cx.collected);
         let digest = responses.digest();
-        let holders: BTreeSet<NodeId> =
+        let holders: NodeSet =
             responses.answers.iter().filter(|(_, held)| **held == digest).map(|(node, _)| *node).collect();
         let (Some(newest), true) = (responses.newest.clone(), self.settings.repair != Repair::None) else {
             return self.answer(answer, out);
         };
         let cell = self.cell_for_repair(&newest, out);
         let majority =
-            |group: &Vec<NodeId>| group.iter().filter(|node| holders.contains(node)).count() > group.len() / 2;
+            |group: &Vec<NodeId>| group.iter().filter(|node| holders.contains(**node)).count() > group.len() / 2;
         if self.settings.repair == Repair::Before && !self.replicas.groups.iter().all(majority) {
             if self.bug == Some(Bug::NoWriteBack) {
                 out.push(Step::DefectBit);

@@ -10,6 +10,8 @@
 //! one: scylladb#5251.) Nodes respond to each other only if they have the same view, so a removed node that is unaware
 //! of its removal finds no quorum in its old ring.
 
+use crate::parts::node_set::NodeSet;
+
 use super::super::merkle::Range;
 use super::super::ring::token;
 use super::*;
@@ -50,12 +52,11 @@ impl Server {
         out.push(Output::Write(Record::Lacking(self.lacking.clone())));
         self.redirect_hints(time, out);
         self.delete_foreign_keys(out);
-        let keys: Vec<(u64, u32)> =
-            self.operations.iter().map(|(id, (operation, ..))| (*id, operation.key())).collect();
+        let keys: Vec<(u64, u32)> = self.operations.iter().map(|(id, open)| (*id, open.operation.key())).collect();
         for (id, key) in keys {
             let replicas = self.replicas(key);
-            if let Some((operation, ..)) = self.operations.get_mut(&id) {
-                operation.moved(replicas);
+            if let Some(open) = self.operations.get_mut(&id) {
+                open.operation.moved(replicas);
             }
         }
     }
@@ -65,11 +66,11 @@ impl Server {
         let kept: Vec<(NodeId, u32, Cell)> =
             self.hints.all().map(|(home, key, cell, _)| (home, key, cell.clone())).collect();
         for (home, key, cell) in kept {
-            let replicas = self.replicas(key).all();
-            if replicas.contains(&home) {
+            let replicas = self.homes(key);
+            if replicas.contains(home) {
                 continue;
             }
-            for new in replicas {
+            for new in replicas.iter() {
                 if new == self.me {
                     self.join(key, cell.clone(), false, time, out);
                 } else {
@@ -90,11 +91,12 @@ impl Server {
             return;
         }
         let keys: Vec<u32> = self.replica.cells().map(|(key, _)| key).collect();
-        keys.into_iter().for_each(|key| self.hand_over(key, time));
+        keys.into_iter().for_each(|key| self.hand_over(key, None, time));
     }
 
-    /// During a change of the ring, queues this node's copy of a key for the new replicas.
-    pub(super) fn hand_over(&mut self, key: u32, time: Time) {
+    /// During a change of the ring, queues this node's copy of a key for the new replicas. If a set is queued
+    /// already, only its latest `change` is added, because sets can be large.
+    pub(super) fn hand_over(&mut self, key: u32, change: Option<&Cell>, time: Time) {
         let replicas = self.replicas(key);
         let ([old, new], Some(cell)) = (&replicas.groups[..], self.replica.get(key)) else { return };
         if old.contains(&self.me) {
@@ -102,7 +104,9 @@ impl Server {
             // that case all new replicas get the data.
             let needs = |home: &&NodeId| new.len() < old.len() || !old.contains(home);
             for home in new.iter().filter(|home| **home != self.me).filter(needs) {
-                self.handover.keep(*home, key, cell.clone(), time.now);
+                let change =
+                    change.filter(|change| matches!(change, Cell::Siblings(_)) && self.handover.has(*home, key));
+                self.handover.keep(*home, key, change.unwrap_or(cell).clone(), time.now);
             }
         }
     }
@@ -113,7 +117,7 @@ impl Server {
             return;
         }
         let foreign: Vec<u32> =
-            self.replica.cells().map(|(key, _)| key).filter(|key| !self.is_replica(self.me, *key)).collect();
+            self.replica.cells().map(|(key, _)| key).filter(|key| !self.homes(*key).contains(self.me)).collect();
         for key in foreign {
             self.replica.forget(key);
             out.push(Output::Write(Record::Gone(key)));
@@ -122,25 +126,29 @@ impl Server {
 
     /// The nodes responsible for a key.
     pub(super) fn replicas(&self, key: u32) -> Replicas {
-        let lists: Vec<Vec<NodeId>> = self.rings.iter().map(|ring| ring.preference(key)).collect();
-        let first = |list: &Vec<NodeId>| list[..self.settings.copies(list.len())].to_vec();
-        let groups: Vec<Vec<NodeId>> = lists.iter().map(first).collect();
+        let (mut groups, mut others) = (Vec::with_capacity(self.rings.len()), Vec::new());
+        for ring in &self.rings {
+            let mut nodes = ring.clockwise(key);
+            groups.push(nodes.by_ref().take(self.settings.copies(ring.size())).collect::<Vec<_>>());
+            others.extend(nodes);
+        }
         let is_home = |node: &NodeId| groups.iter().any(|group| group.contains(node));
-        let others = lists.iter().flatten().copied().filter(|node| !is_home(node)).collect();
+        others.retain(|node| !is_home(node));
         let nearest = if is_home(&self.me) { self.me } else { groups[0][0] };
         Replicas { groups, others, nearest }
     }
 
     /// Returns a predicate for keys of which both this node and `peer` are replicas.
     pub(super) fn shared_with(&self, peer: NodeId) -> impl Fn(u32) -> bool + '_ {
-        move |key| self.is_replica(self.me, key) && self.is_replica(peer, key)
+        move |key| {
+            let homes = self.homes(key);
+            homes.contains(self.me) && homes.contains(peer)
+        }
     }
 
-    /// True if a node is a replica of a key, in the current ring or in the next one.
-    fn is_replica(&self, node: NodeId, key: u32) -> bool {
-        self.rings
-            .iter()
-            .any(|ring| ring.clockwise(key).take(self.settings.copies(ring.size())).any(|home| home == node))
+    /// The replicas of a key, in the current ring and in the next one.
+    pub(super) fn homes(&self, key: u32) -> NodeSet {
+        self.rings.iter().flat_map(|ring| ring.clockwise(key).take(self.settings.copies(ring.size()))).collect()
     }
 
     /// All cells in a range that belong to a node.

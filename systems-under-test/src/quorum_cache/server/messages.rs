@@ -8,7 +8,7 @@ use super::super::operation::{OperationContext, Time};
 use super::super::record::Record;
 use super::super::ring::NodeId;
 use super::super::{Caching, Hints as Hinting, Holds};
-use super::{CacheEvent, Output, Server, Stamp};
+use super::{CacheEvent, Open, Output, Server, Stamp};
 
 impl Server {
     /// Handles a message from another node.
@@ -61,7 +61,7 @@ impl Server {
                 out.push(Output::Tell(CacheEvent::DefectBit));
                 continue;
             }
-            self.operations.values_mut().for_each(|(operation, ..)| operation.lost(node));
+            self.operations.iter_mut().for_each(|(_, open)| open.operation.lost(node));
         }
         // Other changes of epochs matter only when a tombstone is collected, and are written at that time.
         if !replaced.is_empty() {
@@ -70,20 +70,20 @@ impl Server {
     }
 
     pub(super) fn handle(&mut self, from: NodeId, message: Message, time: Time, out: &mut Vec<Output>) {
-        let answers = match message {
-            Message::Look { id, key, how } => vec![Message::Seen { id, seen: self.look(key, how) }],
+        let answer = match message {
+            Message::Look { id, key, how } => Message::Seen { id, seen: self.look(key, how) },
             Message::Store { id, key, cell, home: Some(home), .. } if home != self.me => {
                 self.store_hint(home, key, cell, time, out);
-                vec![Message::Stored { id, home: Some(home) }]
+                Message::Stored { id, home: Some(home) }
             }
             Message::Store { id, key, cell, home, by } => {
                 if self.join(key, cell, by == By::Repair, time, out) && by == By::Repair {
                     out.push(Output::Tell(CacheEvent::Repaired(key)));
                 }
-                vec![Message::Stored { id, home }]
+                Message::Stored { id, home }
             }
             Message::Seen { id, seen } => {
-                let Some((operation, ..)) = self.operations.get_mut(&id) else { return };
+                let Some(Open { operation, .. }) = self.operations.get_mut(&id).map(Box::as_mut) else { return };
                 let (mut steps, key) = (Vec::new(), operation.key());
                 let context = OperationContext::new(time, self.epochs.collected(), &mut self.mint);
                 operation.seen(from, seen, context, &mut steps);
@@ -91,18 +91,24 @@ impl Server {
             }
             Message::Stored { id, home } if home == Some(from) => return self.delivered(from, id, out),
             Message::Stored { id, home } => {
-                let Some((operation, ..)) = self.operations.get_mut(&id) else { return };
+                let Some(Open { operation, .. }) = self.operations.get_mut(&id).map(Box::as_mut) else { return };
                 let (mut steps, key) = (Vec::new(), operation.key());
                 operation.stored(from, home, &mut steps);
                 return self.carry_out_steps(id, key, steps, time, out);
             }
-            Message::Compare(ranges) => self.replica.compared(ranges, &self.shared_with(from)),
-            Message::Keys(range, keys) => self.replica.exchange(range, &keys, &self.shared_with(from)),
-            Message::Want(keys) => vec![self.replica.send(&keys)],
+            Message::Compare(ranges) => {
+                let answers = self.replica.compared(ranges, &self.shared_with(from));
+                return answers.into_iter().for_each(|answer| self.send(from, answer, out));
+            }
+            Message::Keys(range, keys) => {
+                let answers = self.replica.exchange(range, &keys, &self.shared_with(from));
+                return answers.into_iter().for_each(|answer| self.send(from, answer, out));
+            }
+            Message::Want(keys) => self.replica.send(&keys),
             Message::Cells(cells) => return self.catch_up(cells, time, out),
-            Message::Refill(range) => vec![Message::Refilled(range, self.belonging_to(from, range))],
+            Message::Refill(range) => Message::Refilled(range, self.belonging_to(from, range)),
             Message::Refilled(range, cells) => return self.refill(from, range, cells, time, out),
-            Message::View(view) if view.version < self.view.version => vec![Message::View(self.view.clone())],
+            Message::View(view) if view.version < self.view.version => Message::View(self.view.clone()),
             Message::View(view) => return self.install_view(view, time, out),
             Message::Invalidate { life, nth, keys } => {
                 self.report_invalidated_reads(&keys, out);
@@ -117,14 +123,12 @@ impl Server {
                 if !self.confirm(key, stamp, is_last, time, out) {
                     return;
                 }
-                vec![Message::Confirmed(id)]
+                Message::Confirmed(id)
             }
             Message::Confirmed(id) => return self.collector.confirmed(from, id),
             Message::Forget(key, stamp) => return self.forget(key, stamp, out),
         };
-        for answer in answers {
-            self.send(from, answer, out);
-        }
+        self.send(from, answer, out);
     }
 
     /// Merges the data that a comparison found to be missing.
@@ -144,7 +148,7 @@ impl Server {
     fn confirm(&mut self, key: u32, stamp: Stamp, is_last: bool, time: Time, out: &mut Vec<Output>) -> bool {
         // Planted defect: if this request told the node of a delete that it missed, the defect would have no effect.
         let learns_of_deletes = self.bug != Some(Bug::TreeBlindToDeletes);
-        if learns_of_deletes && self.replicas(key).all().contains(&self.me) {
+        if learns_of_deletes && self.homes(key).contains(self.me) {
             self.join(key, Cell::Register(stamp, None), false, time, out);
         }
         let may_forget = self.may_forget(key, stamp);
@@ -173,13 +177,13 @@ impl Server {
 
     /// Merges a cell into this node's copy and records the change. Returns true if there was one.
     pub(super) fn join(&mut self, key: u32, cell: Cell, is_repair: bool, time: Time, out: &mut Vec<Output>) -> bool {
-        let record = Record::Cell(key, cell.clone());
-        let joined = self.replica.join(key, cell, is_repair);
+        let joined = self.replica.join(key, cell.clone(), is_repair);
         if joined.defect_bit {
             out.push(Output::Tell(CacheEvent::DefectBit));
         }
         let (true, Some(held)) = (joined.changed, self.replica.get(key)) else { return false };
-        out.push(Output::Write(record));
+        let change = self.view.next.is_some().then(|| cell.clone());
+        out.push(Output::Write(Record::Cell(key, cell)));
         if let Cell::Register(stamp, _) = held {
             out.push(Output::Tell(CacheEvent::Stored(key, stamp.time)));
         }
@@ -192,8 +196,8 @@ impl Server {
             }
             _ => {}
         }
-        if self.view.next.is_some() {
-            self.hand_over(key, time);
+        if change.is_some() {
+            self.hand_over(key, change.as_ref(), time);
         }
         true
     }

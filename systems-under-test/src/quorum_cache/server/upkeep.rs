@@ -1,5 +1,7 @@
 //! The periodic work of a node: anti-entropy, delivery of hints, and collection of tombstones.
 
+use smallvec::SmallVec;
+
 use super::super::collector::Need;
 use super::super::hints;
 use super::*;
@@ -12,10 +14,9 @@ const HINT_INTERVAL: Duration = Duration::from_millis(50);
 impl Server {
     /// Handles expired timers.
     pub fn tick(&mut self, time: Time, out: &mut Vec<Output>) {
-        let is_due = |(_, (operation, ..)): &(&u64, &(CoordinatedOperation, Address, u64))| operation.due() <= time.now;
-        let due: Vec<u64> = self.operations.iter().filter(is_due).map(|(id, _)| *id).collect();
-        for id in due {
-            let Some((operation, ..)) = self.operations.get_mut(&id) else { continue };
+        let due = self.operations.iter().filter(|(_, open)| open.operation.due() <= time.now);
+        for id in due.map(|(id, _)| *id).collect::<SmallVec<[u64; 8]>>() {
+            let Some(Open { operation, .. }) = self.operations.get_mut(&id).map(Box::as_mut) else { continue };
             let (mut steps, key) = (Vec::new(), operation.key());
             let is_over = operation.tick(time.now, &mut steps);
             self.carry_out_steps(id, key, steps, time, out);
@@ -99,9 +100,9 @@ impl Server {
     pub(super) fn may_forget(&self, key: u32, stamp: Stamp) -> bool {
         let holds_it = match self.replica.get(key) {
             Some(cell) => cell.stamp() == Some(stamp),
-            None => !self.replicas(key).all().contains(&self.me),
+            None => !self.homes(key).contains(self.me),
         };
-        let is_written = self.operations.values().any(|(operation, ..)| operation.key() == key);
+        let is_written = self.operations.values().any(|open| open.operation.key() == key);
         let keeps_older = self.hints.has_older(key, stamp) && self.bug != Some(Bug::HintOutlivesTombstone);
         holds_it && !is_written && !keeps_older && self.lacking.is_empty() && self.view.next.is_none()
     }
