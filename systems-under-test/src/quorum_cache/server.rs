@@ -39,6 +39,9 @@ pub use output::{CacheEvent, Output};
 /// The maximum number of operations that a node coordinates at a time.
 const MAX_OPERATIONS: usize = 256;
 
+/// The difference between the numbers of a process's disks. It is large, because processes may be numbered 1, 2, 3.
+const DISK_STEP: u32 = 0x9e37_79b9;
+
 /// The initial state of a node's process.
 #[derive(Clone, Debug)]
 pub struct Start {
@@ -64,6 +67,8 @@ pub struct Server {
     me: NodeId,
     nodes: u8,
     life: u32,
+    /// The number that identifies the next disk, if this process discards its data.
+    next_disk: u32,
     settings: Settings,
     bug: Option<Bug>,
     view: View,
@@ -132,6 +137,7 @@ impl Server {
             me,
             nodes,
             life,
+            next_disk: life,
             settings,
             bug,
             view,
@@ -171,7 +177,9 @@ impl Server {
         self.operations.iter_mut().for_each(|(_, open)| open.operation.lost(self.me));
         let others = self.view.all().into_iter().filter(|node| *node != self.me);
         self.lacking = others.flat_map(|node| Range::ALL.parts().into_iter().map(move |part| (node, part))).collect();
-        self.epochs.replace_disk(self.me, self.life);
+        self.epochs.replace_disk(self.me, self.next_disk);
+        // One process may discard its data several times. With the same number, it would give identifiers twice.
+        self.next_disk = self.next_disk.wrapping_add(DISK_STEP);
         match self.bug {
             Some(Bug::ActorIdsCollide) => {}
             Some(Bug::ActorCounterReused) => {

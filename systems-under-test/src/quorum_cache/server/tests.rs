@@ -332,3 +332,22 @@ fn identifiers_are_counted_on_disk_before_they_are_used() {
     let used = position(|output| matches!(output, Output::Write(Record::Cell(7, _))));
     assert!(counted < used, "{counted} {used}");
 }
+
+/// A new machine may learn late of an earlier one that replaced the same disk. It then discards its data again.
+#[test]
+fn a_process_that_discards_its_data_twice_gives_no_identifier_twice() {
+    let mut cluster = Cluster::new(3, "crdt");
+    cluster.wipe(2);
+    for element in [1, 2] {
+        cluster.run(500);
+        let add = Ask::Change(Change::Add(element), cluster.servers[2].life);
+        assert!(matches!(cluster.ask(2, 7, add), CellAnswer::Done(_)));
+        cluster.run(500);
+        cluster.servers[0].epochs.replace_disk(2, 99);
+    }
+    cluster.run(500);
+    assert_eq!(cluster.told.iter().filter(|told| **told == (2, CacheEvent::Refilled)).count(), 3);
+    let mut elements = cluster.read(0, 7);
+    elements.sort_unstable();
+    assert_eq!(elements, [1, 2]);
+}
