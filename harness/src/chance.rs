@@ -24,6 +24,7 @@ impl Seed {
 
 /// Hashes a few numbers to 64 random-looking bits, the same on every machine. Uses the finaliser of SplitMix64 (Steele,
 /// Lea & Flood 2014).
+#[inline]
 pub fn mix(numbers: &[u64]) -> u64 {
     numbers.iter().fold(0x9e37_79b9_7f4a_7c15, |state: u64, number| {
         let mut z = (state ^ number).wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -225,7 +225,8 @@ async fn arrivals(first: ClientRun, operations: Vec<Step>, begin: impl Fn() -> B
 
 /// Sends the requests of the operator one after the other, each over a new client.
 pub async fn operator(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() -> Client) {
-    loop {
+    // Faults make no requests after the healing.
+    while shared.phase.get() < Phase::Recovery || shared.is_operating() {
         tokio::time::sleep(Duration::from_millis(1)).await;
         let Some((fault, command)) = shared.commands.borrow().front().cloned() else { continue };
         let (name, nodes) = (command.name, command.nodes.join(" "));

@@ -67,15 +67,15 @@ impl LinkRules for Nemesis {
             return extra;
         }
         for active in &mut self.rules {
-            let chance = mix(&[active.seed, number]);
+            let chance = || mix(&[active.seed, number]);
             match &mut active.rule {
-                LinkRule::Duplicate(probability) if fraction(chance) < *probability => {
+                LinkRule::Duplicate(probability) if fraction(chance()) < *probability => {
                     count(&mut self.faults, active.fault, "messages duplicated", 1);
-                    extra.copies_after.push(1 + mix(&[chance, 1]) % 50);
+                    extra.copies_after.push(1 + mix(&[chance(), 1]) % 50);
                 }
-                LinkRule::Corrupt(probability) if fraction(chance) < *probability => {
+                LinkRule::Corrupt(probability) if fraction(chance()) < *probability => {
                     count(&mut self.faults, active.fault, "messages altered", 1);
-                    extra.altered_by = Some(mix(&[chance, 2]));
+                    extra.altered_by = Some(mix(&[chance(), 2]));
                 }
                 LinkRule::Late { message, from: senders, to: receivers, passed, nth, count: many, by_ms, copy }
                     if many.is_none_or(|many| *passed < nth.saturating_add(many - 1))

@@ -8,7 +8,8 @@ use shakedown_systems::system::{Chance, Client, Clock, Disk, Local, Node};
 
 use crate::chance::Seed;
 use crate::clients::{self, Shared, Step, Task};
-use crate::plan::Plan;
+use crate::faults::Group;
+use crate::plan::{Fault, FaultKind, Plan};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::engine::{self, HostBackend, Process};
 use crate::simulation::host::{Host, Instance};
@@ -87,7 +88,7 @@ pub(super) fn clients(
     let process = |(host, operations): (Host, Vec<_>)| {
         let (cluster, shared, mailboxes) = (Rc::clone(cluster), Rc::clone(shared), Arc::clone(mailboxes));
         let (nodes, healed, begin) = (nodes.clone(), Arc::clone(&healed), Rc::clone(begin));
-        let has_operator = host == nodes.len() && cluster.has_operator();
+        let has_operator = host == nodes.len() && cluster.has_operator() && plan.faults.iter().any(may_need_operator);
         // Clients never restart, so this runs only once.
         let operations = RefCell::new(operations);
         let process = move || {
@@ -123,6 +124,11 @@ pub(super) fn clients(
     };
     let of_hosts = distribute(operations, hosts.len() - plan.nodes.len());
     (plan.nodes.len()..).zip(of_hosts).map(process).collect()
+}
+
+/// An idle operator polls in each step, so it runs only for plans with such a fault.
+fn may_need_operator(fault: &Fault) -> bool {
+    matches!(FaultKind::group(fault.fault.name()), Some(Group::Cluster | Group::Rollout))
 }
 
 /// Distributes the clients to hosts, each with its number.

@@ -49,21 +49,24 @@ type Client = (Host, u16);
 /// The datagrams that are on their way.
 #[derive(Default)]
 struct InFlight {
-    /// For each step, those that arrive in it, in the order of sending.
-    by_arrival: BTreeMap<u64, Vec<Datagram>>,
+    /// The steps in which datagrams arrive, in order. Those of a step are in the order of sending.
+    by_arrival: VecDeque<(u64, Vec<Datagram>)>,
     /// Empty lists of earlier steps, kept for their memory.
     spare: Vec<Vec<Datagram>>,
 }
 
 impl InFlight {
     fn schedule(&mut self, due: u64, datagram: Datagram) {
-        self.by_arrival.entry(due).or_insert_with(|| self.spare.pop().unwrap_or_default()).push(datagram);
+        let place = self.by_arrival.binary_search_by_key(&due, |(step, _)| *step).unwrap_or_else(|place| {
+            self.by_arrival.insert(place, (due, self.spare.pop().unwrap_or_default()));
+            place
+        });
+        self.by_arrival[place].1.push(datagram);
     }
 
     /// Passes on the datagrams that arrive in this step or earlier.
     fn deliver_until(&mut self, step: u64, mut deliver: impl FnMut(Datagram)) {
-        while let Some(first) = self.by_arrival.first_entry().filter(|first| *first.key() <= step) {
-            let mut arriving = first.remove();
+        while let Some((_, mut arriving)) = self.by_arrival.pop_front_if(|(due, _)| *due <= step) {
             arriving.drain(..).for_each(&mut deliver);
             self.spare.push(arriving);
         }
@@ -152,7 +155,7 @@ impl Mailboxes {
 
     /// The step in which the last datagram that is on its way arrives.
     pub fn last_arrival(&self) -> Option<u64> {
-        lock(&self.state).in_flight.by_arrival.last_key_value().map(|(due, _)| *due)
+        lock(&self.state).in_flight.by_arrival.back().map(|(due, _)| *due)
     }
 
     /// Passes the datagrams sent since the last call to the fabric, and delivers those that arrive in the next step.
