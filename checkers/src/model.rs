@@ -14,7 +14,6 @@ mod fit;
 mod multi_register;
 mod mutex;
 mod name;
-
 mod numbered_set;
 mod owned_mutex;
 mod priority_queue;

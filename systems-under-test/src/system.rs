@@ -52,8 +52,8 @@ pub type Local<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 /// A future that can be sent to other threads.
 pub type Sent<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Boxes the future of a built-in node. Its code is then compiled in this package, with the functions that it calls, and
-/// not again in each package that runs the system.
+/// Boxes the future of a built-in node. Its code is then compiled in this package, with the functions that it calls,
+/// and not again in each package that runs the system.
 #[cfg(feature = "built-in")]
 pub(crate) fn boxed<T>(node: impl Future<Output = T> + Send + 'static) -> Sent<'static, T> {
     Box::pin(node)

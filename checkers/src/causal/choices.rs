@@ -14,9 +14,9 @@
 //! reasons combine into a new conflict among the earlier choices (dynamic backtracking, Ginsberg 1993). When a conflict
 //! has no choices left, no assignment satisfies the level, and the recorded conflicts are the proof.
 //!
-//! *Cost:* for each conflict, one check of the operations near the previous one, or else of the whole history. The number
-//! of conflicts is exponential in the worst case, as the problem is NP-complete (Gibbons & Korach 1997). Each counts as
-//! many configurations as the history has operations.
+//! *Cost:* for each conflict, a check of the operations near the previous conflict and, if that finds none, of the
+//! whole history. The number of conflicts is exponential in the worst case, as the problem is NP-complete (Gibbons &
+//! Korach 1997). Each conflict counts as many configurations as the history has operations.
 
 use rustc_hash::FxHashMap;
 
@@ -194,7 +194,7 @@ impl ChoiceSearch<'_> {
         None
     }
 
-    /// Like [`ChoiceSearch::judge`]. In a long history, it first looks near the `recent` rows, where most conflicts are.
+    /// Like [`ChoiceSearch::judge`]. In a long history, it first looks near the `recent` rows.
     fn next_conflict(
         &self,
         chosen: &[u32],

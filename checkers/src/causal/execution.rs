@@ -65,7 +65,7 @@ pub(super) struct ReadsFrom {
     accesses: Option<Accesses>,
 }
 
-/// A part of a history. A violation in it is one of the whole history, too.
+/// A part of a history. For the same choices, a violation in it is also one of the whole history.
 #[derive(Clone, Copy)]
 pub(super) enum Part<'a> {
     Whole,

@@ -68,18 +68,18 @@ impl<'a> Relation<'a> {
         Relation { inferred: Some(inferred), ..self }
     }
 
-    /// Returns the next wanted source of an edge into a node. `passed` counts the edges that were looked at, from 0.
+    /// Returns the next wanted source of an edge into a node. `visited` counts the edges so far.
     #[inline]
-    fn next_source(&self, node: Node, passed: &mut usize, is_wanted: impl Fn(Node) -> bool) -> Option<Node> {
+    fn next_source(&self, node: Node, visited: &mut usize, is_wanted: impl Fn(Node) -> bool) -> Option<Node> {
         let (reads, inferred) = (self.reads(node), self.inferred(node));
         loop {
-            let from = match passed.checked_sub(1) {
+            let from = match visited.checked_sub(1) {
                 None if self.process => self.sessions.before(node),
                 None => NONE,
                 Some(nth) if nth < reads.len() => reads[nth].source,
                 Some(nth) => *inferred.get(nth - reads.len())?,
             };
-            *passed += 1;
+            *visited += 1;
             if from != NONE && is_wanted(from) {
                 return Some(from);
             }

@@ -1,5 +1,5 @@
-//! The set model with numbers for elements. The search uses it in place of [`Set`], because it copies, hashes and compares
-//! a state in each step.
+//! The set model with numbers for elements. The search copies, hashes and compares a state in each step, so it uses
+//! this model in place of [`Set`].
 
 use rustc_hash::FxHashMap;
 

@@ -126,7 +126,7 @@ pub(super) fn clients(
     (plan.nodes.len()..).zip(of_hosts).map(process).collect()
 }
 
-/// An idle operator polls in each step, so it runs only for plans with such a fault.
+/// True if the fault can send a request to the operator. An idle operator polls in each step, so other plans have none.
 fn may_need_operator(fault: &Fault) -> bool {
     matches!(FaultKind::group(fault.fault.name()), Some(Group::Cluster | Group::Rollout))
 }

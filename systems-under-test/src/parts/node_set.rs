@@ -88,7 +88,8 @@ mod tests {
                     set.remove(node);
                     model.remove(&node);
                 }
-                prop_assert_eq!((set.len(), set.is_empty(), set.contains(node)), (model.len(), model.is_empty(), inserts));
+                prop_assert_eq!(set.contains(node), inserts);
+                prop_assert_eq!((set.len(), set.is_empty()), (model.len(), model.is_empty()));
             }
             prop_assert!(set.iter().eq(model.iter().copied()));
             prop_assert!(set.without(others.iter().copied().collect()).iter().eq(model.difference(&others).copied()));

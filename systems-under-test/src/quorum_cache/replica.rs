@@ -30,8 +30,8 @@ pub struct Replica {
 #[derive(Clone, Debug)]
 struct Held {
     cell: Cell,
-    /// The digest of the cell, computed when it is first needed. Most cells are compared far more often than they change,
-    /// but a large set may change many times in between.
+    /// The digest of the cell, computed when it is first needed. Most cells are compared far more often than they
+    /// change, but a large set may change many times in between.
     digest: OnceLock<Digest>,
 }
 

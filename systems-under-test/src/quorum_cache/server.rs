@@ -39,7 +39,8 @@ pub use output::{CacheEvent, Output};
 /// The maximum number of operations that a node coordinates at a time.
 const MAX_OPERATIONS: usize = 256;
 
-/// The difference between the numbers of a process's disks. It is large, because processes may be numbered 1, 2, 3.
+/// The difference between the numbers of a process's disks. It is large, so that they differ from those of other
+/// processes even if processes are numbered 1, 2, 3.
 const DISK_STEP: u32 = 0x9e37_79b9;
 
 /// The initial state of a node's process.
@@ -178,7 +179,7 @@ impl Server {
         let others = self.view.all().into_iter().filter(|node| *node != self.me);
         self.lacking = others.flat_map(|node| Range::ALL.parts().into_iter().map(move |part| (node, part))).collect();
         self.epochs.replace_disk(self.me, self.next_disk);
-        // One process may discard its data several times. With the same number, it would give identifiers twice.
+        // One process may discard its data several times. With the same number, it would reuse write identifiers.
         self.next_disk = self.next_disk.wrapping_add(DISK_STEP);
         match self.bug {
             Some(Bug::ActorIdsCollide) => {}

@@ -111,7 +111,7 @@ impl Horizons {
         known.retain(|id, _| keeps(id));
     }
 
-    /// The opposite of [`Horizons::cover`], for the entries of a map in order.
+    /// Returns a predicate for the transactions that are not covered. It is fastest for ascending identifiers.
     pub(super) fn keeps(&self) -> impl FnMut(&TransactionId) -> bool {
         let mut last = None;
         move |id| {

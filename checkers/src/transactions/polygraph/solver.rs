@@ -76,7 +76,7 @@ pub(super) struct Solver {
     next: usize,
     /// The free variables that a conflict has involved, and outdated entries.
     heap: BinaryHeap<Candidate>,
-    /// No free variable without activity is below this one. They are most variables, and need no heap.
+    /// Every free variable with zero activity has at least this number. Most variables stay out of the heap that way.
     first_inactive: u32,
     increment: f64,
     is_broken: bool,

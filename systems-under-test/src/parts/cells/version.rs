@@ -83,8 +83,8 @@ impl Context {
         grew
     }
 
-    /// Returns those of `dots` that are in the set, in order. The cost depends on the size of the result, not on the number of
-    /// `dots`.
+    /// Returns those of `dots` that are in the set, in order. The cost depends on the size of the result, not on the
+    /// number of `dots`.
     fn among<V>(&self, dots: &BTreeMap<Dot, V>) -> Vec<Dot> {
         let up_to = |(actor, upto): (&Actor, &u32)| Dot { actor: *actor, nth: 0 }..=Dot { actor: *actor, nth: *upto };
         let in_vector = self.vector.iter().map(up_to).flat_map(|range| dots.range(range).map(|(dot, _)| *dot));

@@ -182,7 +182,8 @@ impl Server {
             out.push(Output::Tell(CacheEvent::DefectBit));
         }
         let (true, Some(held)) = (joined.changed, self.replica.get(key)) else { return false };
-        let change = self.view.next.is_some().then(|| cell.clone());
+        // A planted defect may have merged the cell in another way than a hint would.
+        let change = (self.view.next.is_some() && self.bug.is_none()).then(|| cell.clone());
         out.push(Output::Write(Record::Cell(key, cell)));
         if let Cell::Register(stamp, _) = held {
             out.push(Output::Tell(CacheEvent::Stored(key, stamp.time)));
@@ -196,7 +197,7 @@ impl Server {
             }
             _ => {}
         }
-        if change.is_some() {
+        if self.view.next.is_some() {
             self.hand_over(key, change.as_ref(), time);
         }
         true
