@@ -76,6 +76,10 @@ const MOST_LISTED: usize = 8;
 /// Refutations with more operations than this are not reduced further.
 const MOST_REDUCED: usize = 200;
 
+/// After this many conflicts, the search starts again and checks only the whole history. Looking near the last conflict
+/// can keep it in a hard region, although another region has a short refutation.
+const MOST_NEAR: usize = 2_000;
+
 impl ChoiceSearch<'_> {
     /// Returns an anomaly if no choice satisfies the level.
     pub fn refuted(&self) -> Result<Option<Anomaly>, Exhausted> {
@@ -114,8 +118,8 @@ impl ChoiceSearch<'_> {
     ) -> Result<Option<Vec<u32>>, Exhausted> {
         let reads_from = &self.compiled.reads_from;
         let choices = reads_from.choices().len();
-        let mut chosen: Vec<u32> =
-            (0..choices).map(|choice| reads_from.candidates(choice).next().unwrap_or(NONE)).collect();
+        let likeliest = || (0..choices).map(|choice| reads_from.candidates(choice).next().unwrap_or(NONE)).collect();
+        let mut chosen: Vec<u32> = likeliest();
         let mut ruled_out: FxHashMap<usize, Vec<(u32, Conflict)>> = FxHashMap::default();
         let mut known: Vec<Conflict> = Vec::new();
         let mut progress = limits.start_phase("matching reads of repeated values with writes", choices);
@@ -123,17 +127,27 @@ impl ChoiceSearch<'_> {
         // The rows of the last conflict, and the writers that were chosen to resolve it.
         let mut recent: Vec<u32> = Vec::new();
         let part = only.map_or(Part::Whole, Part::Only);
+        let mut looks_near = only.is_none() && self.history.len() > 8 * NEIGHBOURS;
         loop {
+            if looks_near && known.len() == MOST_NEAR {
+                (looks_near, chosen, ruled_out, known) = (false, likeliest(), FxHashMap::default(), Vec::new());
+                refutations.clear();
+            }
             let applies = |conflict: &&Conflict| conflict.decisions.iter().all(|&(choice, by)| chosen[choice] == by);
             let (conflict, judged) = match known.iter().find(applies) {
                 Some(known) => (known.clone(), 1),
-                None => match self.next_conflict(&chosen, part, &recent, limits, refutations)? {
-                    (None, _) => return Ok(None),
-                    (Some(conflict), judged) => {
-                        known.push(conflict.clone());
-                        (conflict, judged)
-                    }
-                },
+                None => {
+                    let near = looks_near.then(|| self.judge_near(&chosen, &recent, refutations)).flatten();
+                    let (conflict, judged) = match near {
+                        Some(near) => near,
+                        None => match self.judge(&chosen, part, limits, refutations)? {
+                            (Some(conflict), judged) => (conflict, judged),
+                            (None, _) => return Ok(None),
+                        },
+                    };
+                    known.push(conflict.clone());
+                    (conflict, judged)
+                }
             };
             configurations += judged as u64 + known.len() as u64;
             progress.check_configurations(configurations)?;
@@ -194,23 +208,13 @@ impl ChoiceSearch<'_> {
         None
     }
 
-    /// Like [`ChoiceSearch::judge`]. In a long history, it first looks near the `recent` rows.
-    fn next_conflict(
-        &self,
-        chosen: &[u32],
-        part: Part<'_>,
-        recent: &[u32],
-        limits: &Limits,
-        refutations: &mut Vec<Refutation>,
-    ) -> Result<(Option<Conflict>, usize), Exhausted> {
-        if matches!(part, Part::Whole)
-            && !recent.is_empty()
-            && self.history.len() > 8 * NEIGHBOURS
-            && let Ok((near @ Some(_), _)) = self.judge(chosen, Part::Near(recent), self.small, refutations)
-        {
-            return Ok((near, self.compiled.reads_from.execution.sessions.len() + 1));
+    /// Looks for a conflict near some rows. Returns it with the number of operations that it counts as.
+    fn judge_near(&self, chosen: &[u32], rows: &[u32], refutations: &mut Vec<Refutation>) -> Option<(Conflict, usize)> {
+        if rows.is_empty() {
+            return None;
         }
-        self.judge(chosen, part, limits, refutations)
+        let (conflict, _) = self.judge(chosen, Part::Near(rows), self.small, refutations).ok()?;
+        Some((conflict?, self.compiled.reads_from.execution.sessions.len() + 1))
     }
 
     /// Checks one assignment. Returns its conflict, if any, and the number of operations checked.
