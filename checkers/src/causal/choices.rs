@@ -208,7 +208,7 @@ impl ChoiceSearch<'_> {
         None
     }
 
-    /// Looks for a conflict near some rows. Returns it with the number of operations that it counts as.
+    /// Looks for a conflict near some rows. Also returns its cost for the budget, which is that of a whole check.
     fn judge_near(&self, chosen: &[u32], rows: &[u32], refutations: &mut Vec<Refutation>) -> Option<(Conflict, usize)> {
         if rows.is_empty() {
             return None;

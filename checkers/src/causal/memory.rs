@@ -90,7 +90,7 @@ impl Pasts {
             rows.extend_from_slice(&sessions.starts[..width]);
             let (done, clock) = rows.split_at_mut(start);
             for (before, _) in relation.edges_into(node) {
-                // The clock already contains the past of each node that it contains.
+                // If `before` is already in the past of this node, so is its own past.
                 if clock[sessions.session(before)] <= before {
                     let row = slot[before as usize] as usize * width;
                     join(clock, &done[row..row + width]);

@@ -68,7 +68,8 @@ impl<'a> Relation<'a> {
         Relation { inferred: Some(inferred), ..self }
     }
 
-    /// Returns the next wanted source of an edge into a node. `visited` counts the edges so far.
+    /// Returns the source of the next edge into a node, skipping sources that `is_wanted` rejects. `visited` is the
+    /// position among these edges: it starts at 0, and each call advances it.
     #[inline]
     fn next_source(&self, node: Node, visited: &mut usize, is_wanted: impl Fn(Node) -> bool) -> Option<Node> {
         let (reads, inferred) = (self.reads(node), self.inferred(node));

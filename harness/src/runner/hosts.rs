@@ -126,7 +126,8 @@ pub(super) fn clients(
     (plan.nodes.len()..).zip(of_hosts).map(process).collect()
 }
 
-/// True if the fault can send a request to the operator. An idle operator polls in each step, so other plans have none.
+/// True if the fault can send a request to the operator. Without such a fault, the operator is not started, because it
+/// would poll in each step.
 fn may_need_operator(fault: &Fault) -> bool {
     matches!(FaultKind::group(fault.fault.name()), Some(Group::Cluster | Group::Rollout))
 }

@@ -49,7 +49,7 @@ type Client = (Host, u16);
 /// The datagrams that are on their way.
 #[derive(Default)]
 struct InFlight {
-    /// The steps in which datagrams arrive, in order. Those of a step are in the order of sending.
+    /// Each step with the datagrams that arrive in it, sorted by step. The datagrams are in the order of sending.
     by_arrival: VecDeque<(u64, Vec<Datagram>)>,
     /// Empty lists of earlier steps, kept for their memory.
     spare: Vec<Vec<Datagram>>,

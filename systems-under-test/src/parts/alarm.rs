@@ -1,7 +1,7 @@
 //! The timer of a node loop, which waits for a datagram or for its next deadline.
 //!
-//! Most waits end with a datagram, and the next deadline is the same or later. [`Clock::sleep`] would create, register
-//! and remove a timer each time. An alarm keeps its timer, which tokio postpones with a single write.
+//! [`Clock::sleep`] would create, register and remove a timer for each wait. An alarm keeps its timer. If the next
+//! deadline is the same or later, tokio does not even register it again.
 
 use std::pin::Pin;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Speeds up postcard's encoding of numbers, which make up most of a packet or a record. The bytes are the same.
+//! Speeds up postcard's encoding of small numbers in packets and records. The bytes are the same.
 
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;

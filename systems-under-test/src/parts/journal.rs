@@ -85,7 +85,7 @@ pub struct Journal<R> {
     length: u64,
     dirty: bool,
     has_given_up: bool,
-    /// The bytes of the last write, kept for their memory.
+    /// A buffer for encoding, reused by each write.
     encoded: Vec<u8>,
     records: PhantomData<fn(R)>,
 }

@@ -39,8 +39,8 @@ pub use output::{CacheEvent, Output};
 /// The maximum number of operations that a node coordinates at a time.
 const MAX_OPERATIONS: usize = 256;
 
-/// The difference between the numbers of a process's disks. It is large, so that they differ from those of other
-/// processes even if processes are numbered 1, 2, 3.
+/// The increment of `Server::next_disk`. With an increment of 1, the second disk of process 1 would get the same number
+/// as the first disk of process 2.
 const DISK_STEP: u32 = 0x9e37_79b9;
 
 /// The initial state of a node's process.

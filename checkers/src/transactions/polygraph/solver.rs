@@ -76,7 +76,7 @@ pub(super) struct Solver {
     next: usize,
     /// The free variables that a conflict has involved, and outdated entries.
     heap: BinaryHeap<Candidate>,
-    /// Every free variable with zero activity has at least this number. Most variables stay out of the heap that way.
+    /// Free variables with zero activity are not in the heap. The search for one starts at this number.
     first_inactive: u32,
     increment: f64,
     is_broken: bool,
