@@ -10,7 +10,5 @@ fn main() {
     let has_glibc = setting("CARGO_CFG_TARGET_OS") == "linux" && setting("CARGO_CFG_TARGET_ENV") == "gnu";
     if has_glibc && !setting("CARGO_CFG_TARGET_FEATURE").contains("crt-static") {
         println!("cargo::rustc-link-arg-bins=-no-pie");
-        // Aligns the segments with the large pages of the kernel's file cache, which makes their page faults cheaper.
-        println!("cargo::rustc-link-arg-bins=-Wl,-z,max-page-size=0x200000");
     }
 }
