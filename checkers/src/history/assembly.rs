@@ -35,9 +35,9 @@ use super::formats::debug_output::notation_of;
 use super::formats::layout::EXPECTED;
 use super::formats::moment;
 use super::renaming::Renaming;
-use super::spelling::{self, may_spell_number};
+use super::spelling;
 use super::write::has_duplicates;
-use super::{EventType, History, HistoryBuilder, NemesisEvent, Place, Value, ValueId};
+use super::{EventType, History, HistoryBuilder, Item, NemesisEvent, Place, ValueId};
 use clients::Clients;
 use clock::Clock;
 use collected::{CollectedEvent, ParsedEvent};
@@ -294,7 +294,7 @@ impl Assembly {
         &mut self,
         event: &mut BatchedEvent,
         (names, renaming): (&Names, &Renaming),
-        lists: &Lists,
+        lists: &mut Lists,
         place: impl Fn() -> Place,
     ) -> Result<(), EventError> {
         let process = match event.process {
@@ -344,14 +344,8 @@ impl Assembly {
             process: process.unwrap_or_default(),
             event_type: event.event_type,
             function: *known.get_or_insert_with(|| self.history.function(renaming.of(names.get(event.function)))),
-            key: event.key.as_mut().map(|key| {
-                self.may_spell_numbers |= !matches!(key, Value::Int(_)) && may_spell_number(key);
-                self.history.intern(key)
-            }),
-            value: match event.value {
-                BatchedValue::Plain(ref mut value) => self.history.intern(value),
-                BatchedValue::Packed { begin, end, hash } => self.history.intern_packed(lists.of(begin, end), hash),
-            },
+            key: event.key.map(|key| self.intern(key, lists)),
+            value: self.intern(event.value, lists),
             error: event.error.take(),
             is_final: event.is_final,
         };
@@ -360,6 +354,17 @@ impl Assembly {
             return self.admit_client(event, process.is_some(), place);
         }
         self.take(event.index, ParsedEvent::Client(event, process.is_some()), place)
+    }
+
+    #[inline(always)]
+    fn intern(&mut self, value: BatchedValue, lists: &mut Lists) -> ValueId {
+        let values = self.history.values();
+        match value {
+            BatchedValue::Nil => ValueId::NIL,
+            BatchedValue::Int(number) => values.intern_item(Item::Int(number)),
+            BatchedValue::Plain(at) => values.intern(std::mem::take(&mut lists.plain[at])),
+            BatchedValue::Packed { begin, end, hash } => values.intern_packed(lists.of(begin, end), hash),
+        }
     }
 
     /// Adds the next event to the history.

@@ -89,15 +89,10 @@ impl HistoryBuilder {
         id
     }
 
-    /// Interns a value, and may leave nil in its place.
-    #[inline(always)]
-    pub(super) fn intern(&mut self, value: &mut Value) -> ValueId {
-        self.history.values.intern_from(value)
-    }
-
-    /// Interns a list or map, given by its packed bytes and their hash.
-    pub(super) fn intern_packed(&mut self, bytes: &[u8], hash: u32) -> ValueId {
-        self.history.values.intern_packed(bytes, hash)
+    /// The values so far.
+    #[inline]
+    pub(super) fn values(&mut self) -> &mut Interner {
+        &mut self.history.values
     }
 
     /// The open operation of a process.
@@ -337,6 +332,7 @@ fn outcome_of(completion: EventType) -> Outcome {
 }
 
 /// Encodes a timestamp for its column.
+#[inline]
 fn stored_time(time: Option<u64>) -> u64 {
     time.map_or(NO_TIME, |time| time.min(NO_TIME - 1))
 }

@@ -71,17 +71,11 @@ impl Interner {
     /// # Panics
     /// At more than 2^32 - 2 distinct values.
     #[inline(always)]
-    pub fn intern(&mut self, mut value: Value) -> ValueId {
-        self.intern_from(&mut value)
-    }
-
-    /// Like [`Interner::intern`], but may leave nil in place of the value. Integers then need neither a move nor a drop.
-    #[inline(always)]
-    pub(super) fn intern_from(&mut self, value: &mut Value) -> ValueId {
-        match *value {
+    pub fn intern(&mut self, value: Value) -> ValueId {
+        match value {
             Value::Nil => ValueId::NIL,
             Value::Int(number) if self.is_dense(number) => self.intern_dense(number as usize),
-            _ => self.intern_other(std::mem::take(value)),
+            _ => self.intern_other(value),
         }
     }
 
@@ -89,12 +83,12 @@ impl Interner {
     ///
     /// # Panics
     /// At more than 2^32 - 2 distinct values.
-    #[inline]
+    #[inline(always)]
     pub fn intern_item(&mut self, item: Item<'_>) -> ValueId {
         match item {
             Item::Nil => ValueId::NIL,
             Item::Int(number) if self.is_dense(number) => self.intern_dense(number as usize),
-            other => self.intern(other.to_value()),
+            other => self.intern_other(other.to_value()),
         }
     }
 

@@ -18,6 +18,7 @@ const LOW: u32 = 1 << 20;
 const NONE_OPEN: u32 = u32::MAX;
 
 impl OpenOperations {
+    #[inline]
     pub fn of(&self, process: u32) -> Option<OperationId> {
         if process < LOW {
             self.low.get(process as usize).filter(|&&id| id != NONE_OPEN).map(|&id| OperationId(id))
@@ -26,6 +27,7 @@ impl OpenOperations {
         }
     }
 
+    #[inline]
     pub fn begin(&mut self, process: u32, id: OperationId) {
         if process >= LOW {
             self.high.insert(process, id);
@@ -38,6 +40,7 @@ impl OpenOperations {
         self.low[place] = id.0;
     }
 
+    #[inline]
     pub fn end(&mut self, process: u32) {
         if process < LOW {
             self.low[process as usize] = NONE_OPEN;

@@ -23,6 +23,7 @@ const FIRST_NAMED: u32 = 1 << 31;
 
 impl Clients {
     /// Records a client with a number.
+    #[inline]
     pub fn number(&mut self, number: u32) -> u32 {
         self.greatest = self.greatest.max(Some(number));
         number

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 
-use super::usual::Gaps;
+use super::usual::Predictions;
 use crate::history::error::Problem;
 use crate::history::interner::hash_of_packed;
 use crate::history::packed::{Item, pack};
@@ -26,8 +26,8 @@ pub(crate) struct Batch {
     pub time: Option<Box<str>>,
     /// New names for fields and functions.
     pub renaming: Renaming,
-    pub json_gaps: Gaps,
-    pub edn_gaps: Gaps,
+    pub json_predictions: Predictions,
+    pub edn_predictions: Predictions,
 }
 
 /// Lines without an event.
@@ -59,27 +59,35 @@ pub(crate) struct BatchedEvent {
     pub time: Option<u64>,
     /// True if the timestamp was written as fractional seconds.
     pub in_seconds: bool,
-    pub key: Option<Value>,
+    pub key: Option<BatchedValue>,
     pub value: BatchedValue,
     pub error: Option<Box<Value>>,
     /// True if the event has Jepsen's mark `final?`.
     pub is_final: bool,
 }
 
-/// A parsed value.
-#[derive(Debug)]
+/// A parsed value. Unlike a [`Value`], it owns no memory, so that events are cheap to move and to drop.
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum BatchedValue {
-    /// Any value except a list or map.
-    Plain(Value),
+    Nil,
+    Int(i64),
+    /// Any other value except a list or map: its position in the [`Lists`] of its batch.
+    Plain(usize),
     /// A list or map: the range of its bytes in the [`Lists`] of its batch, and their hash.
-    Packed { begin: u32, end: u32, hash: u32 },
+    Packed {
+        begin: u32,
+        end: u32,
+        hash: u32,
+    },
 }
 
-/// The packed lists and maps of a batch.
+/// The values of a batch that are neither integers nor nil.
 #[derive(Default)]
 pub(crate) struct Lists {
-    /// Bytes appended without creating a [`BatchedValue`] must be truncated again.
+    /// The packed lists and maps. Bytes appended without creating a [`BatchedValue`] must be truncated again.
     pub bytes: Vec<u8>,
+    /// All other values.
+    pub plain: Vec<Value>,
     /// True if a text value may be a number.
     pub may_spell_numbers: bool,
 }
@@ -89,12 +97,17 @@ impl Lists {
     pub fn take(&mut self, value: Value) -> BatchedValue {
         self.may_spell_numbers = self.may_spell_numbers || may_spell_number(&value);
         match value {
+            Value::Nil => BatchedValue::Nil,
+            Value::Int(number) => BatchedValue::Int(number),
             Value::List(_) | Value::Map(_) => {
                 let begin = self.bytes.len();
                 pack(&value, &mut self.bytes);
                 self.packed_since(begin)
             }
-            plain => BatchedValue::Plain(plain),
+            plain => {
+                self.plain.push(plain);
+                BatchedValue::Plain(self.plain.len() - 1)
+            }
         }
     }
 
@@ -116,10 +129,12 @@ impl Lists {
     }
 
     /// Reads a value in place.
-    pub fn item<'a>(&'a self, value: &'a BatchedValue) -> Item<'a> {
-        match value {
-            BatchedValue::Plain(value) => Item::of_plain(value).expect("lists and maps are packed"),
-            BatchedValue::Packed { begin, end, .. } => Item::of_packed(self.of(*begin, *end)),
+    pub fn item(&self, value: &BatchedValue) -> Item<'_> {
+        match *value {
+            BatchedValue::Nil => Item::Nil,
+            BatchedValue::Int(number) => Item::Int(number),
+            BatchedValue::Plain(at) => Item::of_plain(&self.plain[at]).expect("lists and maps are packed"),
+            BatchedValue::Packed { begin, end, .. } => Item::of_packed(self.of(begin, end)),
         }
     }
 }
@@ -219,7 +234,10 @@ impl Batch {
     pub fn clear(&mut self) {
         self.events.clear();
         self.names.clear();
+        self.json_predictions.forget_names();
+        self.edn_predictions.forget_names();
         self.lists.bytes.clear();
+        self.lists.plain.clear();
         self.lists.may_spell_numbers = false;
         self.other_lines = OtherLines::default();
         self.time = None;

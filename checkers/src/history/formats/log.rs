@@ -70,7 +70,7 @@ fn event(columns: &Columns<'_>, line: &str, line_at: usize, batch: &mut Batch) -
         event_type,
         function: batch.names.id_of(function),
         key: None,
-        value: BatchedValue::Plain(Value::Nil),
+        value: BatchedValue::Nil,
         error: None,
         is_final: false,
     };

@@ -300,7 +300,7 @@ impl Table {
             process,
             event_type: event_type.ok_or_else(|| missing(Column::Type))?,
             function: function.ok_or_else(|| missing(Column::Function))?,
-            key,
+            key: key.map(|key| batch.lists.take(key)),
             value: batch.lists.take(value),
             error,
             is_final: false,

@@ -4,15 +4,15 @@
 //! It rejects everything else without an error. The full parser of the notation then decides if the event is valid.
 //! Property tests check that both parsers agree.
 
-mod gaps;
 mod integer;
+mod predictions;
 
-use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, Names, ParsedProcess, function_of};
+use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, Name, Names, ParsedProcess, function_of};
+use crate::history::EventType;
 use crate::history::packed::Item;
-use crate::history::{EventType, Value};
 
-pub use gaps::Gaps;
 pub use integer::integer;
+pub use predictions::Predictions;
 
 /// The fields of such an event, each at most once.
 #[derive(Clone, Copy)]
@@ -103,8 +103,8 @@ impl<'a> Cursor<'a> {
 
 /// The parts of an event in one notation. Each function parses one at the cursor, or returns `None`.
 pub trait Grammar {
-    /// The gaps that this notation has learnt.
-    fn gaps(batch: &mut Batch) -> &mut Gaps;
+    /// What this notation has learnt from earlier events.
+    fn predictions(batch: &mut Batch) -> &mut Predictions;
 
     /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
     fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next>;
@@ -145,28 +145,28 @@ pub fn event<'a, G: Grammar>(cursor: Cursor<'a>, batch: &mut Batch) -> Option<(B
 fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
     let at = cursor.at() as u32;
     let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
-    let (mut function, mut key, mut value) = (None, None, Parsed::Scalar(Item::Nil));
-    let (mut known, mut position) = (0_u32, 0);
-    while let Next::Field(field) = gap::<G>(&mut cursor, position, G::gaps(batch))? {
+    let (mut function, mut key, mut value) = (None, None, BatchedValue::Nil);
+    let mut seen = 0_u32;
+    for position in 0..FIELDS + 1 {
+        let Next::Field(field) = gap::<G>(&mut cursor, position, G::predictions(batch))? else { break };
+        // A repeated field is rejected. Therefore the loop ends only at the end of the event.
+        if seen & 1 << field as u32 != 0 {
+            return None;
+        }
+        seen |= 1 << field as u32;
         match field {
             Field::Index => index = Some(G::unsigned(&mut cursor)?),
             Field::Time => time = Some(G::unsigned(&mut cursor)?),
             Field::Process => process = G::process(&mut cursor, &mut batch.names)?,
             Field::Type => event_type = Some(G::event_type(&mut cursor)?),
-            Field::F => function = Some(batch.names.id_of(G::name(&mut cursor)?)),
-            Field::Key => key = Some(Parsed::at::<G>(&mut cursor, &mut batch.lists)?),
-            Field::Value => value = Parsed::at::<G>(&mut cursor, &mut batch.lists)?,
+            Field::F => function = Some(function_at::<G>(&mut cursor, batch)?),
+            Field::Key => key = Some(value_at::<G>(&mut cursor, &mut batch.lists)?),
+            Field::Value => value = value_at::<G>(&mut cursor, &mut batch.lists)?,
         }
-        (known, position) = (known | 1 << field as u32, position + 1);
     }
-    // Rejects an event with a repeated field.
-    if known.count_ones() as usize != position {
-        return None;
-    }
-    let Batch { names, lists, .. } = batch;
     let function = match function {
         Some(function) => function,
-        None => names.id_of(function_of(value.item(lists))?),
+        None => batch.names.id_of(function_of(batch.lists.item(&{ value }))?),
     };
     let event = BatchedEvent {
         at,
@@ -176,14 +176,8 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
         index,
         time,
         in_seconds: false,
-        key: match key {
-            Some(Parsed::Scalar(Item::Int(number))) => Some(Value::Int(number)),
-            key => key.map(|key| key.item(lists).to_value()),
-        },
-        value: match value {
-            Parsed::Scalar(item) => BatchedValue::Plain(item.to_value()),
-            Parsed::List(begin, end) => lists.packed(begin..end),
-        },
+        key,
+        value,
         error: None,
         is_final: false,
     };
@@ -191,48 +185,56 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
 }
 
 #[inline(always)]
-fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, gaps: &mut Gaps) -> Option<Next> {
-    if let Some((rest, next)) = gaps.find(position, cursor.rest) {
-        cursor.rest = rest;
-        return Some(next);
-    }
+fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, predictions: &mut Predictions) -> Option<Next> {
     let next;
-    (*cursor, next) = learn_gap::<G>(*cursor, position, gaps)?;
+    (cursor.rest, next) = match predictions.gap(position, cursor.rest) {
+        Some(known) => known,
+        None => learn_gap::<G>(*cursor, position, predictions)?,
+    };
     Some(next)
 }
 
 #[cold]
-fn learn_gap<'a, G: Grammar>(begin: Cursor<'a>, position: usize, gaps: &mut Gaps) -> Option<(Cursor<'a>, Next)> {
+fn learn_gap<'a, G: Grammar>(
+    begin: Cursor<'a>,
+    position: usize,
+    predictions: &mut Predictions,
+) -> Option<(&'a [u8], Next)> {
     let mut end = begin;
     let next = G::gap(&mut end, position == 0)?;
-    gaps.learn(position, &begin.rest[..end.at() - begin.at()], next);
-    Some((end, next))
+    predictions.learn_gap(position, &begin.rest[..end.at() - begin.at()], next);
+    Some((end.rest, next))
 }
 
-/// A key or a value. Unlike a [`Value`], it owns no memory, so that an event needs no clean-up when it is rejected.
-#[derive(Clone, Copy)]
-enum Parsed<'a> {
-    Scalar(Item<'a>),
-    /// The range of its bytes in [`Lists`].
-    List(usize, usize),
+#[inline(always)]
+fn function_at<G: Grammar>(cursor: &mut Cursor<'_>, batch: &mut Batch) -> Option<Name> {
+    let name;
+    (cursor.rest, name) = match G::predictions(batch).function(cursor.rest) {
+        Some(known) => known,
+        None => learn_function::<G>(*cursor, batch)?,
+    };
+    Some(name)
 }
 
-impl<'a> Parsed<'a> {
-    #[inline(always)]
-    fn at<G: Grammar>(cursor: &mut Cursor<'a>, lists: &mut Lists) -> Option<Parsed<'a>> {
-        if cursor.rest.first() != Some(&b'[') {
-            return G::scalar(cursor, lists).map(Parsed::Scalar);
-        }
+#[cold]
+fn learn_function<'a, G: Grammar>(begin: Cursor<'a>, batch: &mut Batch) -> Option<(&'a [u8], Name)> {
+    let mut end = begin;
+    let name = batch.names.id_of(G::name(&mut end)?);
+    G::predictions(batch).learn_function(begin.rest, end.at() - begin.at(), name);
+    Some((end.rest, name))
+}
+
+/// Parses a key or a value.
+#[inline(always)]
+fn value_at<G: Grammar>(cursor: &mut Cursor<'_>, lists: &mut Lists) -> Option<BatchedValue> {
+    if cursor.rest.first() == Some(&b'[') {
         let begin = lists.bytes.len();
         *cursor = G::list(*cursor, LISTS - 1, lists)?;
-        Some(Parsed::List(begin, lists.bytes.len()))
+        return Some(lists.packed_since(begin));
     }
-
-    #[inline(always)]
-    fn item(self, lists: &'a Lists) -> Item<'a> {
-        match self {
-            Parsed::Scalar(item) => item,
-            Parsed::List(begin, end) => Item::of_packed(&lists.bytes[begin..end]),
-        }
-    }
+    Some(match G::scalar(cursor, lists)? {
+        Item::Nil => BatchedValue::Nil,
+        Item::Int(number) => BatchedValue::Int(number),
+        other => lists.take(other.to_value()),
+    })
 }

@@ -14,11 +14,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::look::Look;
-use super::read::{PIECE, history_in, read_in_pieces};
+use super::read::{history_in, read_in_pieces};
 use crate::history::origin::{Origin, ReadOptions};
 use crate::history::renaming::Renaming;
 use crate::history::source::deadline_reader::DeadlineReader;
 use crate::history::{History, ReadError};
+
+/// The number of bytes after which the callback sees the history again, if the source does not pause earlier.
+const BETWEEN_LOOKS: usize = 1 << 20;
 
 /// Reads a history like [`read_with`](super::read_with), but from a source that returns [`ErrorKind::WouldBlock`] while
 /// it has no more data. Uses only the current thread. Returns the remaining history at the end.
@@ -31,7 +34,7 @@ pub fn read_growing(
     options: &ReadOptions,
     look: &mut Look<'_>,
 ) -> Result<History, ReadError> {
-    read_in_pieces(Origin::new(name), source, options, PIECE, Some(look))
+    read_in_pieces(Origin::new(name), source, options, BETWEEN_LOOKS, Some(look))
 }
 
 /// Follows a file while it grows. For the directory of a run, follows the history in it. `-` is standard input, which
@@ -76,7 +79,7 @@ impl Renaming {
         };
         let now = Instant::now();
         let source = Growing { source, bytes_read: 0, last: now, last_pause: now, is_over };
-        read_in_pieces(Origin { file: &name, renaming: self }, source, options, PIECE, Some(look))
+        read_in_pieces(Origin { file: &name, renaming: self }, source, options, BETWEEN_LOOKS, Some(look))
     }
 }
 

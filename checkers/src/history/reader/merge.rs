@@ -24,8 +24,6 @@ pub(crate) struct Merge<'a, N: Notation> {
     notation: &'a N,
     origin: Origin<'a>,
     options: &'a ReadOptions,
-    /// The number of the next piece.
-    turn: u64,
     /// The state after the merged text.
     state: N::State,
     /// Unmerged text of the previous pieces.
@@ -47,7 +45,6 @@ impl<'a, N: Notation> Merge<'a, N> {
             notation,
             origin,
             options,
-            turn: 0,
             state: notation.beginning(),
             left_over: Vec::new(),
             tried: 0,
@@ -57,11 +54,6 @@ impl<'a, N: Notation> Merge<'a, N> {
             assembly,
             ended: None,
         }
-    }
-
-    /// The number of the next piece.
-    pub fn turn(&self) -> u64 {
-        self.turn
     }
 
     /// The state after the merged text.
@@ -74,11 +66,6 @@ impl<'a, N: Notation> Merge<'a, N> {
         self.ended.is_some()
     }
 
-    /// Stops merging.
-    pub fn give_up(&mut self) {
-        self.ended = Some(Ok(()));
-    }
-
     /// Passes the history so far to the callback and applies its decision.
     pub fn show(&mut self, look: &mut Look<'_>, is_at_rest: bool) {
         if self.has_ended() {
@@ -87,7 +74,7 @@ impl<'a, N: Notation> Merge<'a, N> {
         match look(&SoFar::of(&self.assembly, self.bytes, is_at_rest)) {
             Next::GoOn => {}
             Next::Forget(settled) => self.assembly.forget(&settled),
-            Next::Enough => self.give_up(),
+            Next::Enough => self.ended = Some(Ok(())),
         }
     }
 
@@ -105,7 +92,6 @@ impl<'a, N: Notation> Merge<'a, N> {
         reading: Option<(N::State, Reading<N::State>)>,
         batch: &mut Batch,
     ) {
-        self.turn += 1;
         self.bytes += bytes.len() as u64;
         let merged = match reading.filter(|(guess, _)| self.is_between_events(*guess)) {
             Some((_, reading)) => self.merge(bytes, reading, batch),

@@ -109,8 +109,8 @@ pub fn read_with(name: &str, source: impl Read + Send, options: &ReadOptions) ->
     read_in_pieces(Origin::new(name), source, options, PIECE, None)
 }
 
-/// The size of the pieces that threads parse, in bytes.
-pub(crate) const PIECE: usize = 1 << 20;
+/// The size of the pieces that threads parse, in bytes. One thread alone parses the first piece.
+pub(crate) const PIECE: usize = 256 << 10;
 
 pub(crate) fn read_in_pieces(
     origin: Origin<'_>,

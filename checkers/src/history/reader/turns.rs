@@ -7,14 +7,15 @@
 //! ```
 //!
 //! Each thread takes the next piece of the source, parses it under the assumption that it starts between two events,
-//! waits for its turn, and merges the events into the history. If the assumption was wrong (an event crosses the
-//! boundary, or the enclosing brackets differ), the piece is parsed again during its turn, together with the remaining
-//! text of the previous pieces. The history, and the error if there is one, are therefore the same as with a single
-//! thread.
+//! and queues it. It then merges the queued pieces whose turn has come into the history. If the assumption was wrong (an
+//! event crosses the boundary, or the enclosing brackets differ), the piece is parsed again during its turn, together
+//! with the remaining text of the previous pieces. The history, and the error if there is one, are therefore the same as
+//! with a single thread.
 //!
-//! Memory holds one piece and its events per thread, and the remaining text, which is limited to
+//! Memory holds two pieces and their events per thread, and the remaining text, which is limited to
 //! [`LONGEST`](super::merge::LONGEST).
 
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -44,38 +45,44 @@ pub(crate) fn read<N: Notation>(
     let mut merge = Merge::new(notation, origin, options, assembly);
     // The calling thread reads the first piece. That is all of a short text, and for a long one it shows the state in
     // which later pieces start.
-    let mut worker = Worker::new(origin.renaming);
-    if let Some(piece) = worker.take(&mut pieces) {
-        worker.read(notation, beginning, &piece);
-        worker.merge_and_show(&mut merge, piece, &mut look);
+    let mut buffers = Buffers::new(origin.renaming);
+    if let Some(piece) = buffers.take(&mut pieces) {
+        buffers.read(notation, beginning, &piece);
+        buffers.merge_and_show(&mut merge, piece, &mut look);
     }
     if options.threads <= 1 || look.is_some() {
         while !merge.has_ended()
-            && let Some(piece) = worker.take(&mut pieces)
+            && let Some(piece) = buffers.take(&mut pieces)
         {
             if merge.is_between_events(merge.state()) {
-                worker.read(notation, merge.state(), &piece);
+                buffers.read(notation, merge.state(), &piece);
             }
-            worker.merge_and_show(&mut merge, piece, &mut look);
+            buffers.merge_and_show(&mut merge, piece, &mut look);
         }
     } else if !merge.has_ended() {
+        let others = (1..PIECES_PER_THREAD * options.threads).map(|_| Buffers::new(origin.renaming));
+        let empty = others.chain([buffers]).collect();
         let turns = Turns {
             guess: merge.state(),
             guessing: AtomicBool::new(true),
             pieces: Mutex::new(pieces),
             merge: Mutex::new(merge),
+            queue: Mutex::new(Queue { empty, parsed: BTreeMap::new(), turn: 1, has_ended: false }),
             turn_ended: Condvar::new(),
         };
         thread::scope(|scope| {
             for _ in 1..options.threads {
-                scope.spawn(|| turns.work(notation, Worker::new(origin.renaming)));
+                scope.spawn(|| turns.work(notation));
             }
-            turns.work(notation, worker);
+            turns.work(notation);
         });
         merge = turns.merge.into_inner().unwrap_or_else(PoisonError::into_inner);
     }
     merge.finish()
 }
+
+/// The number of pieces in memory for each thread. With one, a thread would often wait for the piece before its own.
+const PIECES_PER_THREAD: usize = 2;
 
 /// The state shared by the threads.
 struct Turns<'a, N: Notation, R> {
@@ -85,30 +92,57 @@ struct Turns<'a, N: Notation, R> {
     guessing: AtomicBool,
     pieces: Mutex<Pieces<R>>,
     merge: Mutex<Merge<'a, N>>,
+    queue: Mutex<Queue<N::State>>,
     /// Notified after each turn.
     turn_ended: Condvar,
 }
 
+/// The buffers that no thread is working on.
+struct Queue<S> {
+    empty: Vec<Buffers<S>>,
+    /// The pieces that wait for their turn, by number.
+    parsed: BTreeMap<u64, (Piece, Buffers<S>)>,
+    /// The number of the next piece to merge. It changes only after the merge, so that one thread merges at a time.
+    turn: u64,
+    has_ended: bool,
+}
+
 impl<N: Notation, R: Read + Send> Turns<'_, N, R> {
     /// Processes pieces until there are no more.
-    fn work(&self, notation: &N, mut worker: Worker<N::State>) {
+    fn work(&self, notation: &N) {
         let _wake = WakeOthers(self);
-        loop {
-            let Some(piece) = worker.take(&mut *lock(&self.pieces)) else { return };
-            worker.reading = None;
+        while let Some(mut buffers) = self.empty_buffers() {
+            let Some(piece) = buffers.take(&mut *lock(&self.pieces)) else { return };
             if self.guessing.load(Ordering::Relaxed) {
-                worker.read(notation, self.guess, &piece);
+                buffers.read(notation, self.guess, &piece);
             }
+            lock(&self.queue).parsed.insert(piece.number, (piece, buffers));
+            self.merge_due_pieces();
+        }
+    }
+
+    /// Waits for empty buffers. Returns `None` once merging has ended.
+    fn empty_buffers(&self) -> Option<Buffers<N::State>> {
+        let queue = self.turn_ended.wait_while(lock(&self.queue), |queue| queue.empty.is_empty() && !queue.has_ended);
+        let mut queue = queue.unwrap_or_else(PoisonError::into_inner);
+        if queue.has_ended { None } else { queue.empty.pop() }
+    }
+
+    /// Merges pieces as long as the next one is parsed, unless another thread is doing so.
+    fn merge_due_pieces(&self) {
+        let mut queue = lock(&self.queue);
+        while let turn = queue.turn
+            && !queue.has_ended
+            && let Some((piece, mut buffers)) = queue.parsed.remove(&turn)
+        {
+            drop(queue);
             let mut merge = lock(&self.merge);
-            while merge.turn() != piece.number && !merge.has_ended() {
-                merge = self.turn_ended.wait(merge).unwrap_or_else(PoisonError::into_inner);
-            }
-            if merge.has_ended() {
-                return;
-            }
-            worker.merge(&mut merge, piece);
+            buffers.merge(&mut merge, piece);
             self.guessing.store(merge.is_between_events(self.guess), Ordering::Relaxed);
-            drop(merge);
+            queue = lock(&self.queue);
+            queue.turn += 1;
+            queue.has_ended |= merge.has_ended();
+            queue.empty.push(buffers);
             self.turn_ended.notify_all();
         }
     }
@@ -125,24 +159,24 @@ struct WakeOthers<'t, 'a, N: Notation, R>(&'t Turns<'a, N, R>);
 impl<N: Notation, R> Drop for WakeOthers<'_, '_, N, R> {
     fn drop(&mut self) {
         if thread::panicking() {
-            lock(&self.0.merge).give_up();
+            lock(&self.0.queue).has_ended = true;
             self.0.turn_ended.notify_all();
         }
     }
 }
 
-/// The buffers of one thread.
-struct Worker<S> {
+/// The text and the events of one piece.
+struct Buffers<S> {
     bytes: Vec<u8>,
     batch: Batch,
     /// The result of parsing the bytes, and the assumed initial state.
     reading: Option<(S, Reading<S>)>,
 }
 
-impl<S: Copy> Worker<S> {
+impl<S: Copy> Buffers<S> {
     fn new(renaming: &Renaming) -> Self {
         let batch = Batch { renaming: renaming.clone(), ..Batch::default() };
-        Worker { bytes: Vec::new(), batch, reading: None }
+        Buffers { bytes: Vec::new(), batch, reading: None }
     }
 
     fn take(&mut self, pieces: &mut Pieces<impl Read>) -> Option<Piece> {

@@ -112,7 +112,7 @@ impl<'a> Forms<'a> {
                 Field::Final => is_final = self.value(at, token, depth)? == Value::Bool(true),
             }
         }
-        let mut value = value.unwrap_or(BatchedValue::Plain(Value::Nil));
+        let mut value = value.unwrap_or(BatchedValue::Nil);
         if let Some(log) = rebalances {
             let shown = lists.item(&value).to_value();
             value = lists.take(with_rebalances(shown, &log));
@@ -138,7 +138,7 @@ impl<'a> Forms<'a> {
             function: function
                 .or_else(|| function_of(lists.item(&value)).map(|name| names.id_of(name)))
                 .ok_or_else(|| missing(":f"))?,
-            key,
+            key: key.map(|key| lists.take(key)),
             value,
             error,
             is_final,

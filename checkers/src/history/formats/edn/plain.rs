@@ -1,7 +1,7 @@
 //! The EDN grammar of the [fast parser](usual): integers, keywords, short vectors. The tokenizer reads all other events.
 
 use super::super::batch::{Batch, Lists, Names, ParsedProcess};
-use super::super::usual::{self, Cursor, Field, Gaps, Grammar, Next};
+use super::super::usual::{self, Cursor, Field, Grammar, Next, Predictions};
 use super::token::digits;
 use crate::history::EventType;
 use crate::history::packed::{Item, OpenList, pack_item};
@@ -32,8 +32,8 @@ fn ends_token(cursor: &Cursor<'_>) -> bool {
 
 impl Grammar for Edn {
     #[inline(always)]
-    fn gaps(batch: &mut Batch) -> &mut Gaps {
-        &mut batch.edn_gaps
+    fn predictions(batch: &mut Batch) -> &mut Predictions {
+        &mut batch.edn_predictions
     }
 
     fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
@@ -136,7 +136,8 @@ mod tests {
                 prop_assert!(read.is_ok() && forms.at() == end, "{text}");
                 let fields = |event: &BatchedEvent, batch: &Batch| format!(
                     "{:?} {:?} {:?} {:?} {:?} {:?} {:?} {:?}",
-                    event.at, event.event_type, event.process, event.index, event.time, event.key,
+                    event.at, event.event_type, event.process, event.index, event.time,
+                    event.key.map(|key| batch.lists.item(&key).to_value()),
                     batch.names.get(event.function), batch.lists.item(&event.value).to_value()
                 );
                 prop_assert_eq!(fields(&event, &batch), fields(&read.unwrap(), &other));

@@ -93,7 +93,7 @@ impl<'de> Visitor<'de> for AnEvent<'_> {
             process: process.flatten().or_else(|| others.process(names)).unwrap_or(ParsedProcess::Missing),
             event_type: event_type.ok_or_else(|| missing("type"))?,
             function: function.ok_or_else(|| missing("f"))?,
-            key: key.or(other_key),
+            key: key.or(other_key).map(|key| lists.take(key)),
             value,
             error,
             is_final,

@@ -2,7 +2,7 @@
 //! events.
 
 use super::super::batch::{Batch, BatchedEvent, Lists, Names, ParsedProcess};
-use super::super::usual::{self, Cursor, Field, Gaps, Grammar, Next, integer};
+use super::super::usual::{self, Cursor, Field, Grammar, Next, Predictions, integer};
 use crate::history::EventType;
 use crate::history::packed::{Item, OpenList, pack_int, pack_item, pack_text};
 
@@ -47,8 +47,8 @@ fn punctuation(cursor: &mut Cursor<'_>, sign: &str) -> bool {
 
 impl Grammar for Json {
     #[inline(always)]
-    fn gaps(batch: &mut Batch) -> &mut Gaps {
-        &mut batch.json_gaps
+    fn predictions(batch: &mut Batch) -> &mut Predictions {
+        &mut batch.json_predictions
     }
 
     fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
@@ -186,7 +186,8 @@ mod tests {
                 let name = |event: &BatchedEvent, batch: &Batch| batch.names.get(event.function).to_owned();
                 let fields = |event: &BatchedEvent, batch: &Batch| format!(
                     "{:?} {:?} {:?} {:?} {:?} {:?} {:?}",
-                    event.at, event.event_type, event.process, event.index, event.time, event.key,
+                    event.at, event.event_type, event.process, event.index, event.time,
+                    event.key.map(|key| batch.lists.item(&key).to_value()),
                     batch.lists.item(&event.value).to_value()
                 );
                 let read = read.unwrap();
