@@ -1,20 +1,19 @@
 //! The clients of a run. Each invokes its planned operations one at a time and records the outcomes.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_checkers::Value;
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
-use shakedown_systems::system::{Client, Command};
 use shakedown_workloads::{Invocation, Look, Outcome};
 use tokio::sync::Notify;
 
+use crate::operator::Requests;
 use crate::simulation::host::Host;
 use crate::simulation::host_context;
-use crate::untyped::{AnyClient, Cluster, Planned};
+use crate::untyped::{AnyClient, Planned};
 
 /// The phases of a run. The runner decides when the next one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,10 +41,8 @@ pub struct Shared {
     pub churns: Cell<u32>,
     /// Number of additional copies of each operation of an open load.
     pub more: Cell<u64>,
-    /// Pending requests to the operator, each with the number of its fault.
-    pub commands: RefCell<VecDeque<(u32, Command)>>,
-    /// Completed requests: the number of the fault, and true if the request succeeded.
-    pub operated: RefCell<Vec<(u32, bool)>>,
+    /// The requests to the operator.
+    pub(crate) requests: Requests,
     /// The last error that a client got. The runner resets it.
     pub last_error: RefCell<Option<String>>,
     /// The history so far.
@@ -68,8 +65,7 @@ impl Shared {
             has_seen: Cell::new(false),
             churns: Cell::new(0),
             more: Cell::new(0),
-            commands: RefCell::default(),
-            operated: RefCell::default(),
+            requests: Requests::default(),
             last_error: RefCell::default(),
             history: RefCell::new(HistoryBuilder::new()),
             all_rest: Cell::new(false),
@@ -77,10 +73,6 @@ impl Shared {
             clients,
             stop_ms,
         }
-    }
-
-    pub fn is_operating(&self) -> bool {
-        !self.commands.borrow().is_empty()
     }
 
     pub fn enter(&self, phase: Phase) {
@@ -221,23 +213,6 @@ async fn arrivals(first: ClientRun, operations: Vec<Step>, begin: impl Fn() -> B
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     idle.take().remove(0)
-}
-
-/// Sends the requests of the operator one after the other, each over a new client.
-pub async fn operator(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() -> Client) {
-    // Faults make no requests after the healing.
-    while shared.phase.get() < Phase::Recovery || shared.is_operating() {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-        let Some((fault, command)) = shared.commands.borrow().front().cloned() else { continue };
-        let (name, nodes) = (command.name, command.nodes.join(" "));
-        let done = cluster.operate(begin(), command).await.map_err(|error| error.to_string());
-        match &done {
-            Ok(()) => tracing::info!(event = "operated", command = name, nodes),
-            Err(error) => tracing::info!(event = "operated", command = name, nodes, error),
-        }
-        shared.operated.borrow_mut().push((fault, done.is_ok()));
-        shared.commands.borrow_mut().pop_front();
-    }
 }
 
 /// Numbers the processes of one client in the history. No other client uses the same numbers.

@@ -20,6 +20,7 @@ pub mod catalogue;
 pub mod explore;
 pub mod faults;
 pub mod fs;
+mod operator;
 pub mod plan;
 pub mod prelude;
 pub mod scenario;

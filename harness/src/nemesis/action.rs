@@ -61,6 +61,8 @@ pub enum Action {
         /// The number of the fault.
         fault: u32,
         command: Command,
+        /// True if the command ends the fault.
+        ends_fault: bool,
     },
     /// Adds a note to the history.
     Note {

@@ -57,7 +57,8 @@ impl Nemesis {
             }
             Effect::Burst { more } => actions.push(Action::Burst { by: i64::from(*more) }),
             Effect::Operate { command, nodes, .. } => {
-                actions.push(Action::Operate { fault: id, command: Command { name: command, nodes: nodes.clone() } });
+                let command = Command { name: command, nodes: nodes.clone() };
+                actions.push(Action::Operate { fault: id, command, ends_fault: false });
             }
             Effect::Repeat { .. } | Effect::Rolling { .. } => {}
         }
@@ -134,7 +135,7 @@ impl Nemesis {
         }
         match self.faults[at].effect.take() {
             Some(Effect::Operate { undo: Some((name, nodes)), .. }) => {
-                actions.push(Action::Operate { fault: id, command: Command { name, nodes } });
+                actions.push(Action::Operate { fault: id, command: Command { name, nodes }, ends_fault: true });
             }
             Some(Effect::Burst { more }) => actions.push(Action::Burst { by: -i64::from(more) }),
             _ => {}

@@ -9,6 +9,7 @@ use shakedown_systems::system::{Chance, Client, Clock, Disk, Local, Node};
 use crate::chance::Seed;
 use crate::clients::{self, Shared, Step, Task};
 use crate::faults::Group;
+use crate::operator;
 use crate::plan::{Fault, FaultKind, Plan};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::engine::{self, HostBackend, Process};
@@ -115,7 +116,7 @@ pub(super) fn clients(
             }
             if has_operator {
                 let begin = move || client(u32::MAX, 0, "operator");
-                let operator = clients::operator(Rc::clone(&shared), Rc::clone(&cluster), begin);
+                let operator = operator::run(Rc::clone(&shared), Rc::clone(&cluster), begin);
                 tokio::task::spawn_local(host_context::run_on(host, operator));
             }
             Box::pin(std::future::pending()) as Local<'static, ()>

@@ -110,7 +110,7 @@ impl Run {
     /// True if every client has received an answer. If all nodes are healed, pending operator requests must have
     /// completed too.
     fn has_recovered(&self, healed: &[String]) -> bool {
-        let waits = healed.len() == self.nodes.len() && self.shared.is_operating();
+        let waits = healed.len() == self.nodes.len() && self.shared.requests.first_open().is_some();
         self.shared.done.get() >= 2 * self.clients && !waits
     }
 
@@ -134,8 +134,8 @@ impl Run {
                 format!("{} {is}", self.nodes[host])
             })
             .collect();
-        let missing = match self.shared.commands.borrow().front() {
-            Some((_, command)) if waiting == 0 => format!("the operator request `{}` did not complete", command.name),
+        let missing = match self.shared.requests.first_open() {
+            Some(command) if waiting == 0 => format!("the operator request `{command}` did not complete"),
             _ => format!("{waiting} of {} clients completed no request", self.clients),
         };
         let (seconds, nodes) = (recovery_ms as f64 / 1000.0, nodes.join(", "));

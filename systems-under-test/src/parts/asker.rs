@@ -36,6 +36,11 @@ impl Asker {
         self.ask_all(&[(node, question)], patience, accept).await
     }
 
+    /// Drops the packets that have arrived since the last request.
+    pub fn discard_received(&mut self) {
+        while self.socket.as_ref().and_then(Socket::try_receive).is_some() {}
+    }
+
     /// Sends packets to several nodes, and waits as [`Asker::ask`] does.
     pub async fn ask_all<P: Serialize + DeserializeOwned, T>(
         &mut self,

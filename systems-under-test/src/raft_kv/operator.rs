@@ -65,6 +65,8 @@ pub async fn operate<P: OperatorPacket>(client: Client, command: Command) -> Res
     let number = client.clock.now().as_micros() as u64;
     while client.clock.now() < until {
         let accept = |packet: P| packet.into_told().filter(|(answered, _)| *answered == number).map(|(_, told)| told);
+        // All attempts have the same number. Duplicated responses would pile up, and each would count for a later attempt.
+        asker.discard_received();
         let told = asker.ask(usize::from(node), &P::ask(number, ask.clone()), ATTEMPT, accept).await;
         let another = (node + 1) % client.cluster.len() as NodeId;
         match told {

@@ -117,7 +117,8 @@ pub trait System: 'static {
         None
     }
 
-    /// Executes an administrative command.
+    /// Executes an administrative command. If one that ends a fault fails, such as `add` after `remove`, it is repeated
+    /// once after all faults have ended.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         drop(client);
         std::future::ready(Err(format!("unsupported command: {}", command.name).into()))

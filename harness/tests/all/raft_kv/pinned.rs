@@ -404,3 +404,31 @@ fn a_node_whose_addition_was_truncated_asks_again() {
         assert_eq!(record.verdict, VerdictWord::Valid, "seed {seed}: {:?}", record.anomalies.first());
     }
 }
+
+/// Removes n2 for 300 ms besides these faults. Returns, for each attempt of the operator to add it again, true if it
+/// succeeded. A removed node answers from its old log, so the run is valid only if n2 is a member in the end.
+fn attempts_to_add(mut faults: Vec<Fault>, seed: u64) -> Vec<bool> {
+    faults.push(at(9, 300, 300, FaultKind::Remove(Remove { nodes: names(&["n2"]) })));
+    let mut pinned = pinned("follower-local", faults);
+    pinned.scenario.stop_ms = 4_000;
+    let judged = pinned.run(None, seed);
+    assert_eq!(judged.record.verdict, VerdictWord::Valid, "seed {seed}");
+    let attempts = judged.execution.trace.iter().filter(|event| event.text("command") == Some("add"));
+    attempts.map(|event| event.text("error").is_none()).collect()
+}
+
+#[test]
+fn a_node_that_could_not_be_added_without_a_majority_is_added_after_the_healing() {
+    let crash = at(0, 550, 2_500, FaultKind::Crash(Crash { nodes: names(&["n1"]) }));
+    assert!((0..4).any(|seed| attempts_to_add(vec![crash.clone()], seed) == [false, true]));
+}
+
+/// The isolated leader answers "not yet" until it steps down. Copies of these answers must not keep the operator from
+/// asking its successor.
+#[test]
+fn duplicated_answers_do_not_mislead_the_operator() {
+    let duplicate = at(0, 0, 4_000, FaultKind::Duplicate(Duplicate { probability: 0.95 }));
+    for seed in 0..4 {
+        assert_eq!(attempts_to_add(vec![duplicate.clone(), at(1, 590, 900, isolated())], seed), [true], "seed {seed}");
+    }
+}
