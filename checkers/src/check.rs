@@ -173,7 +173,7 @@ impl Fingerprint {
             Subject::Transactions(Workload::ListAppend) => {
                 let near = Some(lists::near(level));
                 let analysis = question.analysed(history, Workload::ListAppend, near, budget)?;
-                self.add(level, lists::judge(history, level, &analysis, budget, &mut None)?);
+                self.add(level, lists::judge(history, level, &analysis, budget, &mut lists::Elements::default())?);
             }
             _ => {
                 let subset = refused::without(history);
@@ -217,7 +217,7 @@ impl Fingerprint {
         match workload {
             Workload::RwRegister => self.add_session_levels(history, question.initial.as_ref(), budget)?,
             Workload::ListAppend => {
-                let mut elements = None;
+                let mut elements = lists::Elements::default();
                 for level in causal::DECIDED {
                     if !self.holds(level) && !self.is_ruled_out(level) {
                         self.add(level, lists::judge(history, level, &analysis, budget, &mut elements)?);

@@ -5,6 +5,8 @@
 //! that a read shows. For those, each element is treated as a register of its own (`causal/lists.rs`). Session
 //! guarantees hold if the reads also agree with one order of all appends; the other levels can only be refuted.
 
+use std::cell::OnceCell;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::history::{Operation, OperationId, Outcome, Value};
@@ -19,36 +21,43 @@ pub(super) fn near(level: Level) -> Level {
     if level == Level::CausalConvergence { Level::CausalCerone } else { Level::StrongSessionSerializable }
 }
 
-/// Decides one level. `elements` keeps the compiled history for the next level.
+/// The results that do not depend on the level, once a level has needed them.
+#[derive(Default)]
+pub(super) struct Elements<'h> {
+    case: Option<causal::Case<'h>>,
+    missed: OnceCell<Option<Anomaly>>,
+}
+
+/// Decides one level.
 pub(super) fn judge<'h>(
     history: &'h History,
     level: Level,
     analysis: &Analysis,
     budget: &Budget,
-    elements: &mut Option<causal::Case<'h>>,
+    elements: &mut Elements<'h>,
 ) -> Result<Verdict, model::ModelMismatch> {
     let by_dependencies = analysis.verdict(level);
     if !matches!(by_dependencies, Verdict::Unknown(_)) || matches!(level, Level::CausalConvergence | Level::Sequential)
     {
         return Ok(by_dependencies);
     }
-    let by_elements = match elements {
+    let by_elements = match &mut elements.case {
         Some(case) => case.check(level),
-        None => elements.insert(causal::Case::of(history, None, *budget)?).check(level),
+        none => none.insert(causal::Case::of(history, None, *budget)?).check(level),
     };
     if by_elements != Verdict::Valid || level == Level::ReadYourWrites {
         return Ok(by_elements);
     }
     // Single elements show which appends a session misses, but not in which order it sees the others, nor which of them
     // belong to one transaction.
-    let missed = missed(history);
-    let found = reversed(history, level).or_else(|| missed.clone().filter(|_| level == Level::MonotonicReads));
+    let missed = || elements.missed.get_or_init(|| missed(history));
+    let found = reversed(history, level).or_else(|| (level == Level::MonotonicReads).then(missed)?.clone());
     if let Some(anomaly) = found {
         return Ok(Verdict::Invalid(vec![anomaly]));
     }
     // If one order of all appends agrees with every read and every session, no session sees another one.
     let is_guarantee = matches!(level, Level::MonotonicReads | Level::MonotonicWrites | Level::WritesFollowReads);
-    if is_guarantee && missed.is_none() && analysis.verdict(Level::StrongSessionReadCommitted) == Verdict::Valid {
+    if is_guarantee && analysis.verdict(Level::StrongSessionReadCommitted) == Verdict::Valid && missed().is_none() {
         return Ok(Verdict::Valid);
     }
     let reason =
