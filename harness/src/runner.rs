@@ -126,7 +126,7 @@ fn execute(
     machine::set_machines(Seed(plan.seed), &names, machines.iter().map(|machine| machine.clock.clone()));
     let disks: Vec<_> = machines.iter().map(|machine| Arc::clone(&machine.disk)).collect();
     let mounted = mount(disks.clone());
-    let mut processes = hosts::nodes(plan, cluster, &mailboxes, &machines);
+    let mut processes = hosts::nodes(plan, cluster, &mailboxes, &machines, &names);
     processes.extend(hosts::clients(plan, operations, cluster, &begin, &shared, &mailboxes, &names));
     let (engine, driver): (Box<dyn Engine>, _) = if cluster.shares_runtime() {
         let (engine, driver) = SharedHost::new(plan.seed, processes.into_iter().map(|(_, process)| process).collect());

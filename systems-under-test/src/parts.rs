@@ -3,8 +3,9 @@
 pub(crate) mod alarm;
 pub mod asker;
 pub(crate) mod by_node;
-mod bytewise;
+pub(crate) mod bytewise;
 pub mod cells;
+pub(crate) mod checksum;
 pub mod epoch;
 pub mod journal;
 pub mod link;

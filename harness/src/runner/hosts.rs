@@ -20,17 +20,14 @@ use crate::simulation::second_process::SecondProcess;
 use crate::simulation::time;
 use crate::untyped::{Begin, Cluster};
 
-fn names(plan: &Plan) -> Arc<[Arc<str>]> {
-    plan.nodes.iter().map(|name| Arc::from(name.as_str())).collect()
-}
-
 pub(super) fn nodes(
     plan: &Plan,
     cluster: &Rc<dyn Cluster>,
     mailboxes: &Arc<Mailboxes>,
     machines: &[Machine],
+    hosts: &[Arc<str>],
 ) -> Vec<(Arc<str>, Process)> {
-    let (nodes, seed) = (names(plan), Seed(plan.seed));
+    let (nodes, seed) = (Arc::<[_]>::from(&hosts[..plan.nodes.len()]), Seed(plan.seed));
     let host = |(host, name): (Host, &Arc<str>)| {
         let (cluster, nodes, machine) = (Rc::clone(cluster), nodes.clone(), machines[host].clone());
         let (name, mailboxes, starts) = (name.clone(), Arc::clone(mailboxes), Cell::new(0));
@@ -82,7 +79,7 @@ pub(super) fn clients(
     mailboxes: &Arc<Mailboxes>,
     hosts: &[Arc<str>],
 ) -> Vec<(Arc<str>, Process)> {
-    let (nodes, seed) = (names(plan), Seed(plan.seed));
+    let (nodes, seed) = (Arc::<[_]>::from(&hosts[..plan.nodes.len()]), Seed(plan.seed));
     // Clients read only from the nodes of the system itself.
     let stand_ins = cluster.stand_ins();
     let healed: Arc<[String]> = plan.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();

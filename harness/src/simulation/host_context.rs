@@ -83,9 +83,12 @@ impl TraceEvent {
     }
 }
 
-/// Compares the names of fields. Many have the same length, and few the same first letter, which saves a call of `memcmp`.
+/// Compares the names of fields, if possible without a call of `memcmp`. Equal literals often have the same address, and
+/// other names of the same length seldom have the same first letter.
+#[inline]
 fn is_same_name(one: &str, other: &str) -> bool {
-    one.as_bytes().first() == other.as_bytes().first() && one == other
+    one.len() == other.len()
+        && (one.as_ptr() == other.as_ptr() || one.bytes().next() == other.bytes().next() && one == other)
 }
 
 #[derive(Default)]

@@ -85,7 +85,7 @@ impl Driver {
         let now = self.node.clock.monotonic();
         match packet {
             Packet::Node(message) => {
-                if let Some(sender) = self.peers.iter().position(|peer| peer.host == from.host) {
+                if let Some(sender) = from.position_among(&self.peers) {
                     self.replica.handle(sender as NodeId, message, now, out);
                 }
             }

@@ -1,7 +1,26 @@
 //! Speeds up postcard's encoding of small numbers in packets and records. The bytes are the same.
 
-use postcard::ser_flavors::Flavor;
+pub mod integers;
+
+use postcard::ser_flavors::{ExtendFlavor, Flavor, Slice};
 use serde::Serialize;
+
+/// Values up to this size need no allocation.
+pub const USUAL_SIZE: usize = 512;
+
+/// Encodes a value, and lends the bytes.
+pub fn with_encoded<R>(value: &impl Serialize, take: impl FnOnce(&mut [u8]) -> R) -> R {
+    let mut short = [0; USUAL_SIZE];
+    let mut long;
+    take(match encode(value, Slice::new(&mut short)) {
+        Ok(bytes) => bytes,
+        Err(_) => {
+            long = encode(value, ExtendFlavor::new(Vec::with_capacity(8 * USUAL_SIZE)))
+                .expect("every value can be encoded");
+            &mut long
+        }
+    })
+}
 
 /// Encodes a value into one of postcard's outputs.
 pub fn encode<F: Flavor>(value: &impl Serialize, output: F) -> postcard::Result<F::Output> {

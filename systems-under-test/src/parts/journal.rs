@@ -20,6 +20,7 @@ use std::marker::PhantomData;
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
+use crate::parts::checksum::checksum;
 use crate::system::Disk;
 
 pub mod frame;
@@ -325,13 +326,13 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         let length = self.length.to_le_bytes();
         let mut note = [0; 12];
         note[..8].copy_from_slice(&length);
-        note[8..].copy_from_slice(&crc32fast::hash(&length).to_le_bytes());
+        note[8..].copy_from_slice(&checksum(&length).to_le_bytes());
         self.disk.append(&self.names.notes, &note)
     }
 
     fn synced_length(&self, segment: u32) -> u64 {
         let Ok(notes) = self.disk.read(&note_name(segment)) else { return 0 };
-        let whole = |note: &&[u8]| note.len() == 12 && crc32fast::hash(&note[..8]).to_le_bytes() == note[8..];
+        let whole = |note: &&[u8]| note.len() == 12 && checksum(&note[..8]).to_le_bytes() == note[8..];
         let length = |note: &[u8]| u64::from_le_bytes(note[..8].try_into().unwrap_or_default());
         notes.chunks(12).filter(whole).map(length).max().unwrap_or(0)
     }

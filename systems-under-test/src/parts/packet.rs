@@ -1,15 +1,13 @@
 //! Datagrams with a checksum. A corrupted datagram is dropped, like a lost one.
 
-use postcard::ser_flavors::{ExtendFlavor, Slice};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::system::{Address, Socket};
 
 use super::bytewise;
+use super::checksum::checksum;
 
 const CHECKSUM: usize = 4;
-/// Packets up to this size, which are most, need no allocation.
-const USUAL_SIZE: usize = 512;
 
 /// Encodes a packet and sends it as one datagram.
 pub fn send(socket: &Socket, to: &Address, packet: &impl Serialize) {
@@ -23,24 +21,17 @@ pub fn encode(packet: &impl Serialize) -> Vec<u8> {
 
 /// Like [`encode`], but only lends the bytes.
 pub fn with_encoded<R>(packet: &impl Serialize, take: impl FnOnce(&[u8]) -> R) -> R {
-    let (mut short, mut long) = ([0; USUAL_SIZE], Vec::new());
-    let bytes = match bytewise::encode(packet, Slice::new(&mut short[CHECKSUM..])).map(|body| body.len()) {
-        Ok(length) => &mut short[..CHECKSUM + length],
-        Err(_) => {
-            long.resize(CHECKSUM, 0);
-            long = bytewise::encode(packet, ExtendFlavor::new(long)).expect("every packet can be encoded");
-            &mut long
-        }
-    };
-    let checksum = crc32fast::hash(&bytes[CHECKSUM..]);
-    bytes[..CHECKSUM].copy_from_slice(&checksum.to_le_bytes());
-    take(bytes)
+    bytewise::with_encoded(&([0_u8; CHECKSUM], packet), |bytes| {
+        let (head, body) = bytes.split_at_mut(CHECKSUM);
+        head.copy_from_slice(&checksum(body).to_le_bytes());
+        take(bytes)
+    })
 }
 
 /// Decodes a packet. Returns `None` if the bytes are corrupted or malformed.
 pub fn decode<P: DeserializeOwned>(bytes: &[u8]) -> Option<P> {
-    let (checksum, body) = bytes.split_at_checked(CHECKSUM)?;
-    if crc32fast::hash(body).to_le_bytes() != checksum {
+    let (head, body) = bytes.split_at_checked(CHECKSUM)?;
+    if checksum(body).to_le_bytes() != head {
         return None;
     }
     postcard::from_bytes(body).ok()
@@ -52,7 +43,7 @@ mod tests {
 
     #[test]
     fn packets_of_every_length_are_decoded() {
-        for length in 0..2 * USUAL_SIZE {
+        for length in 0..2 * bytewise::USUAL_SIZE {
             let packet = "x".repeat(length);
             assert_eq!(decode(&encode(&packet)), Some(packet));
         }

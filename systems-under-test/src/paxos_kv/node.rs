@@ -92,7 +92,7 @@ impl Driver {
         let time = time_of(&self.node);
         match packet {
             Packet::Node(message) => {
-                let Some(sender) = self.peers.iter().position(|peer| peer.host == from.host) else { return };
+                let Some(sender) = from.position_among(&self.peers) else { return };
                 self.server.message(sender as NodeId, message, time, out);
             }
             Packet::Request(request) => self.server.request(from, request, time, out),

@@ -97,7 +97,7 @@ impl Driver {
     fn handle_packet(&mut self, from: Address, packet: Packet, time: Time, out: &mut Vec<Output>) {
         match packet {
             Packet::Node(envelope) => {
-                let Some(peer) = self.peers.iter().position(|peer| peer.host == from.host) else { return };
+                let Some(peer) = from.position_among(&self.peers) else { return };
                 self.server.receive(peer as NodeId, envelope, time, out);
             }
             Packet::Request(request) => self.server.request(from, request, time, out),

@@ -104,10 +104,15 @@ impl Configuration {
     pub fn reached_by_quorum(&self, of: impl Fn(NodeId) -> u64) -> u64 {
         let by = |set: &BTreeSet<NodeId>| {
             let middle = set.len().checked_sub(1)? / 2;
-            let mut reached: SmallVec<[u64; 9]> = set.iter().map(|voter| of(*voter)).collect();
-            Some(*reached.select_nth_unstable(middle).1)
+            let mut reached = SmallVec::<[u64; 9]>::new();
+            for voter in set {
+                reached.push(of(*voter));
+            }
+            reached.sort_unstable();
+            Some(reached[middle])
         };
-        by(&self.voters).into_iter().chain(by(&self.outgoing)).min().unwrap_or(0)
+        let by_voters = by(&self.voters);
+        if self.is_joint() { by_voters.into_iter().chain(by(&self.outgoing)).min() } else { by_voters }.unwrap_or(0)
     }
 
     /// The same members, except that those that were learners before still are.

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::{Entry, Index, Term};
+use crate::parts::{bytewise, checksum::checksum};
 
 /// A log whose older entries may have been compacted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -96,11 +97,9 @@ impl<C: Serialize> Log<C> {
     /// Appends an entry and returns its index.
     pub fn push(&mut self, entry: Entry<C>) -> Index {
         let before = self.chains.last().map_or(self.base.chain, |(chain, _)| *chain);
-        let bytes = postcard::to_stdvec(&entry).expect("every entry can be encoded");
-        let mut chain = crc32fast::Hasher::new();
-        chain.update(&before.to_le_bytes());
-        chain.update(&bytes);
-        self.chains.push((chain.finalize(), bytes.len() as u32));
+        let before = before.to_le_bytes();
+        let chain = |bytes: &mut [u8]| (checksum(bytes), (bytes.len() - before.len()) as u32);
+        self.chains.push(bytewise::with_encoded(&(before, &entry), chain));
         self.entries.push(entry);
         self.last_index()
     }

@@ -179,6 +179,9 @@ impl<C: Command> Raft<C> {
 
     /// Extends the lease to the latest confirmed round.
     pub(super) fn extend_lease(&mut self) {
+        if !matches!(&self.role, Role::Leader { reads, .. } if !reads.sent.is_empty()) {
+            return;
+        }
         let (confirmed, now) = (self.confirmed_round(), self.time);
         let Role::Leader { reads, .. } = &mut self.role else { return };
         while let Some((_, sent)) = reads.sent.pop_front_if(|(round, _)| *round <= confirmed) {

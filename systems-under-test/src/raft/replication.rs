@@ -17,7 +17,8 @@ impl<C: Command> Raft<C> {
 
     /// Sends newly proposed entries to all followers that can receive more.
     pub fn replicate(&mut self, out: &mut Vec<Output<C>>) {
-        if self.leads() {
+        let Role::Leader { progress, .. } = &self.role else { return };
+        if progress.values().any(|it| it.next <= self.log.last_index()) {
             self.broadcast(out, Raft::send_entries);
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use shakedown_checkers::{Claim, Rule};
+use smallvec::SmallVec;
 
 use crate::system::{Invariant, Observation, Violation};
 
@@ -78,7 +79,7 @@ impl Invariant for LeaderAppendOnly {
 pub struct LogMatching {
     /// For each index, the terms of entries seen there, each with the digest of the log and the first node that
     /// reported it.
-    logs: Vec<Vec<(u64, u64, String)>>,
+    logs: Vec<SmallVec<[(u64, u64, String); 1]>>,
 }
 
 impl Invariant for LogMatching {
@@ -100,7 +101,7 @@ impl Invariant for LogMatching {
         let Some([index, term, chain]) = seen.numbers_of("appended", ["index", "term", "chain"]) else { return Ok(()) };
         let at = index as usize;
         if self.logs.len() <= at {
-            self.logs.resize_with(at + 1, Vec::new);
+            self.logs.resize_with(at + 1, SmallVec::new);
         }
         let Some((_, known, first)) = self.logs[at].iter().find(|(of, ..)| *of == term) else {
             self.logs[at].push((term, chain, seen.node().to_owned()));

@@ -99,6 +99,8 @@ pub struct Server {
     reads: u64,
     /// The reads that can be answered once an index is applied.
     ready_reads: Vec<(Index, Address, Request)>,
+    /// Empty between calls; kept for its memory.
+    from_raft: Vec<raft::Output<Command>>,
 }
 
 impl Server {
@@ -124,6 +126,7 @@ impl Server {
             undecided_reads: BTreeMap::new(),
             reads: seed,
             ready_reads: Vec::new(),
+            from_raft: Vec::new(),
         };
         if bug == Some(Bug::ReadIdsReused) {
             // Planted defect: a late response to the previous process can match a read of this one.
@@ -265,9 +268,10 @@ impl Server {
         out: &mut Vec<Output>,
         step: impl FnOnce(&mut Raft<Command>, &mut Vec<raft::Output<Command>>),
     ) {
-        let mut from_raft = Vec::new();
-        step(&mut self.raft, &mut from_raft);
-        out.extend(from_raft.into_iter().map(Output::Raft));
+        step(&mut self.raft, &mut self.from_raft);
+        if !self.from_raft.is_empty() {
+            out.extend(self.from_raft.drain(..).map(Output::Raft));
+        }
     }
 
     /// Loads the latest snapshot if it is ahead of the applied state.
@@ -383,6 +387,9 @@ impl Server {
                     self.redirect(client, &request, out);
                 }
             }
+        }
+        if self.ready_reads.is_empty() {
+            return;
         }
         let applied = self.applied;
         let answered: Vec<_> = self.ready_reads.extract_if(.., |(index, ..)| *index <= applied).collect();

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Flaw;
 use super::version::{Actor, Context, Dotted, Joined, Stamp};
+use crate::parts::bytewise::integers;
 
 /// A value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -23,7 +24,7 @@ pub enum Value {
     /// An integer.
     Int(i64),
     /// A list of integers.
-    List(Vec<i64>),
+    List(#[serde(with = "integers")] Vec<i64>),
 }
 
 /// The replicated value of a key.

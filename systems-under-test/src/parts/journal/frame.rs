@@ -12,6 +12,7 @@ use postcard::ser_flavors::ExtendFlavor;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::parts::bytewise;
+use crate::parts::checksum::checksum;
 
 /// The size in bytes of the header: length, inverted length and checksum.
 const HEADER: usize = 12;
@@ -27,7 +28,7 @@ pub fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
     *bytes = bytewise::encode(value, ExtendFlavor::new(std::mem::take(bytes))).expect("every record can be encoded");
     let (header, body) = bytes[begin..].split_at_mut(HEADER);
     let length = body.len() as u32;
-    header.copy_from_slice([length, !length, crc32fast::hash(body)].map(u32::to_le_bytes).as_flattened());
+    header.copy_from_slice([length, !length, checksum(body)].map(u32::to_le_bytes).as_flattened());
     bytes.push(END);
 }
 
@@ -42,7 +43,7 @@ pub fn encode<R: Serialize>(records: &[R]) -> Vec<u8> {
 pub fn first<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, usize)> {
     let length = length(bytes)?;
     let body = bytes.get(HEADER..HEADER + length)?;
-    let is_whole = word(bytes, 2) == Some(crc32fast::hash(body)) && bytes.get(HEADER + length) == Some(&END);
+    let is_whole = word(bytes, 2) == Some(checksum(body)) && bytes.get(HEADER + length) == Some(&END);
     is_whole.then(|| postcard::from_bytes(body).ok())?.map(|record| (record, HEADER + length + 1))
 }
 

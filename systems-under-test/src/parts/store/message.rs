@@ -4,6 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
 
+use crate::parts::bytewise::integers;
 use crate::raft::{self, Index, NodeId, Term};
 
 /// The value of a key.
@@ -12,7 +13,7 @@ pub enum Value {
     /// An integer.
     Int(i64),
     /// A list of integers.
-    List(Vec<i64>),
+    List(#[serde(with = "integers")] Vec<i64>),
 }
 
 impl Value {
