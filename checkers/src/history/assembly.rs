@@ -414,7 +414,7 @@ impl Assembly {
             process: names.get(name).to_owned(),
             event_type: event.event_type,
             function: names.get(event.function).to_owned(),
-            value: lists.item(&event.value).to_value(),
+            value: lists.item(event.value).to_value(),
         }
     }
 

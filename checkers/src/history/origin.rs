@@ -12,12 +12,12 @@ use super::{Limit, Place, ReadError};
 /// Limits for reading a history. By default, all processors are used, without limits on memory and time.
 #[derive(Clone, Debug)]
 pub struct ReadOptions {
-    /// The number of threads. 1 uses only the calling thread, which is sufficient for texts under 1 MiB.
+    /// The number of threads. 1 uses only the calling thread, which is sufficient for texts under 256 KiB.
     pub threads: usize,
     /// The maximum memory for the history in bytes, estimated from its columns and values. Reading also needs a few MiB
     /// per thread, and space for the longest event.
     pub max_bytes: Option<u64>,
-    /// The deadline, checked after each piece of about 1 MiB.
+    /// The deadline, checked after each piece of the text.
     pub deadline: Option<Instant>,
     /// Ignores an incomplete last line, as in a file that is still being written or whose writer was killed.
     pub whole_lines: bool,

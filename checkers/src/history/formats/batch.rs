@@ -3,8 +3,6 @@
 //! Many threads parse pieces of a text, but only one at a time adds events to the history. Events are therefore
 //! compact: names are indices into a table shared by the piece, and a place is an offset into the piece.
 
-use std::ops::Range;
-
 use rustc_hash::FxHashMap;
 
 use super::usual::Predictions;
@@ -113,12 +111,7 @@ impl Lists {
 
     /// Creates the value for the list or map packed from `begin` to the end.
     pub fn packed_since(&self, begin: usize) -> BatchedValue {
-        self.packed(begin..self.bytes.len())
-    }
-
-    /// Creates the value for the list or map with these bytes.
-    pub fn packed(&self, Range { start: begin, end }: Range<usize>) -> BatchedValue {
-        let hash = hash_of_packed(&self.bytes[begin..end]);
+        let (hash, end) = (hash_of_packed(&self.bytes[begin..]), self.bytes.len());
         let place = |at: usize| u32::try_from(at).expect("a piece of text packs into less than 4 GiB");
         BatchedValue::Packed { begin: place(begin), end: place(end), hash }
     }
@@ -129,8 +122,8 @@ impl Lists {
     }
 
     /// Reads a value in place.
-    pub fn item(&self, value: &BatchedValue) -> Item<'_> {
-        match *value {
+    pub fn item(&self, value: BatchedValue) -> Item<'_> {
+        match value {
             BatchedValue::Nil => Item::Nil,
             BatchedValue::Int(number) => Item::Int(number),
             BatchedValue::Plain(at) => Item::of_plain(&self.plain[at]).expect("lists and maps are packed"),

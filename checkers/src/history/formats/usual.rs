@@ -166,7 +166,7 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
     }
     let function = match function {
         Some(function) => function,
-        None => batch.names.id_of(function_of(batch.lists.item(&{ value }))?),
+        None => batch.names.id_of(function_of(batch.lists.item(value))?),
     };
     let event = BatchedEvent {
         at,

@@ -114,12 +114,12 @@ impl<'a> Forms<'a> {
         }
         let mut value = value.unwrap_or(BatchedValue::Nil);
         if let Some(log) = rebalances {
-            let shown = lists.item(&value).to_value();
+            let shown = lists.item(value).to_value();
             value = lists.take(with_rebalances(shown, &log));
         }
         if let Some(at) = tuple.filter(|_| key.is_none()) {
-            let Some((tuple_key, tuple_value)) = lists.item(&value).as_pair() else {
-                let found = lists.item(&value).to_value().kind();
+            let Some((tuple_key, tuple_value)) = lists.item(value).as_pair() else {
+                let found = lists.item(value).to_value().kind();
                 let problem = format_args!("found {found} as an independent tuple: expected [key value]").to_string();
                 return Err(Problem::new(at, problem));
             };
@@ -136,7 +136,7 @@ impl<'a> Forms<'a> {
             process: process.unwrap_or(ParsedProcess::Missing),
             event_type: event_type.ok_or_else(|| missing(":type"))?,
             function: function
-                .or_else(|| function_of(lists.item(&value)).map(|name| names.id_of(name)))
+                .or_else(|| function_of(lists.item(value)).map(|name| names.id_of(name)))
                 .ok_or_else(|| missing(":f"))?,
             key: key.map(|key| lists.take(key)),
             value,

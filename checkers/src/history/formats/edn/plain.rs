@@ -137,8 +137,8 @@ mod tests {
                 let fields = |event: &BatchedEvent, batch: &Batch| format!(
                     "{:?} {:?} {:?} {:?} {:?} {:?} {:?} {:?}",
                     event.at, event.event_type, event.process, event.index, event.time,
-                    event.key.map(|key| batch.lists.item(&key).to_value()),
-                    batch.names.get(event.function), batch.lists.item(&event.value).to_value()
+                    event.key.map(|key| batch.lists.item(key).to_value()),
+                    batch.names.get(event.function), batch.lists.item(event.value).to_value()
                 );
                 prop_assert_eq!(fields(&event, &batch), fields(&read.unwrap(), &other));
             }

@@ -83,7 +83,7 @@ impl<'de> Visitor<'de> for AnEvent<'_> {
         let (operation, other_key, other_value) = others.operation(function.flatten(), names);
         let value = value.or(other_value).unwrap_or_default();
         let value = lists.take(rebalances.iter().fold(value, with_rebalances));
-        let shown = || function_of(lists.item(&value)).map(|name| names.id_of(name));
+        let shown = || function_of(lists.item(value)).map(|name| names.id_of(name));
         let function = function.flatten().or_else(shown).or(operation);
         Ok(BatchedEvent {
             at: self.at,

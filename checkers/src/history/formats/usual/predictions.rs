@@ -95,7 +95,7 @@ impl Predictions {
         }
     }
 
-    /// Call it when the names of the batch are cleared.
+    /// Forgets the functions. Their numbers are valid only until the names of the batch are cleared.
     pub fn forget_names(&mut self) {
         self.functions.clear();
     }
