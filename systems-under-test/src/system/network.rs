@@ -17,7 +17,7 @@ pub struct Address {
 impl Address {
     /// The position of the first peer on the same host.
     pub(crate) fn position_among(&self, peers: &[Address]) -> Option<usize> {
-        // The runner gives out each name only once, which saves comparing the text.
+        // The runner shares one `Arc` for each name, which saves comparing the text.
         let same = peers.iter().position(|peer| Arc::ptr_eq(&peer.host, &self.host));
         same.or_else(|| peers.iter().position(|peer| peer.host == self.host))
     }

@@ -1,7 +1,8 @@
 //! Encodes a list of integers as postcard does, but without a call for each element: `#[serde(with = "integers")]`.
 //!
 //! postcard writes an `i64` in zigzag encoding, seven bits a byte, and a tuple as its fields without a length. Each element
-//! is therefore passed as a tuple of these bytes. Text formats get an ordinary list.
+//! is therefore passed as a tuple of these bytes. Text formats get an ordinary list. Other binary formats are not
+//! supported, because the tuples are shorter than announced.
 
 use std::fmt;
 
@@ -85,13 +86,16 @@ impl<'de> Visitor<'de> for Element {
     fn visit_seq<A: SeqAccess<'de>>(self, mut bytes: A) -> Result<i64, A::Error> {
         let (mut zigzag, mut shift) = (0_u64, 0);
         while let Some(byte) = bytes.next_element::<u8>()? {
+            if shift == 63 && byte > 1 {
+                break;
+            }
             zigzag |= u64::from(byte & !MORE) << shift;
             if byte < MORE {
                 return Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
             }
             shift += 7;
         }
-        Err(A::Error::invalid_length(LONGEST, &self))
+        Err(A::Error::custom("an integer has more than 64 bits"))
     }
 }
 
