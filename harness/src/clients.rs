@@ -10,7 +10,7 @@ use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
 use shakedown_workloads::{Invocation, Look, Outcome};
 use tokio::sync::Notify;
 
-use crate::operator::Requests;
+use crate::operator::Commands;
 use crate::simulation::host::Host;
 use crate::simulation::host_context;
 use crate::untyped::{AnyClient, Planned};
@@ -41,8 +41,8 @@ pub struct Shared {
     pub churns: Cell<u32>,
     /// Number of additional copies of each operation of an open load.
     pub more: Cell<u64>,
-    /// The requests to the operator.
-    pub(crate) requests: Requests,
+    /// The commands for the operator.
+    pub(crate) commands: Commands,
     /// The last error that a client got. The runner resets it.
     pub last_error: RefCell<Option<String>>,
     /// The history so far.
@@ -65,7 +65,7 @@ impl Shared {
             has_seen: Cell::new(false),
             churns: Cell::new(0),
             more: Cell::new(0),
-            requests: Requests::default(),
+            commands: Commands::default(),
             last_error: RefCell::default(),
             history: RefCell::new(HistoryBuilder::new()),
             all_rest: Cell::new(false),

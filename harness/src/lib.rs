@@ -6,6 +6,7 @@
 //!                       ▲       │
 //!            plan.json ─┘       ├── simulation   hosts, network, disks, traces
 //!                               ├── nemesis      starts and ends each fault of the plan
+//!                               ├── operator     sends the commands of faults, such as membership changes
 //!                               └── clients      invoke the planned operations and record the outcomes
 //! ```
 //!

@@ -12,7 +12,7 @@ use crate::untyped::Cluster;
 
 /// A command of a fault.
 #[derive(Clone)]
-pub struct Request {
+pub struct FaultCommand {
     /// The number of the fault.
     pub fault: u32,
     pub command: Command,
@@ -20,53 +20,65 @@ pub struct Request {
     pub ends_fault: bool,
 }
 
-/// The requests that the runner shares with the operator.
+/// The commands that the runner shares with the operator.
 #[derive(Default)]
-pub struct Requests {
-    pending: RefCell<VecDeque<Request>>,
-    /// Requests that failed to end their fault while other faults were active. They are repeated after the healing.
-    /// Otherwise a removed node would still be outside the cluster when it answers the final reads.
-    postponed: RefCell<VecDeque<Request>>,
-    /// For each completed request: the number of the fault, and true if it succeeded.
+pub struct Commands {
+    pending: RefCell<VecDeque<FaultCommand>>,
+    /// The distinct commands that failed to end their fault.
+    failed: RefCell<Vec<FaultCommand>>,
+    /// For each completed command: the number of the fault, and true if it succeeded.
     completed: RefCell<Vec<(u32, bool)>>,
 }
 
-impl Requests {
-    pub fn push(&self, request: Request) {
-        self.pending.borrow_mut().push_back(request);
+impl Commands {
+    pub fn push(&self, command: FaultCommand) {
+        self.pending.borrow_mut().push_back(command);
     }
 
     /// The name of the first command that has not completed.
-    pub fn first_open(&self) -> Option<&'static str> {
-        self.pending.borrow().front().or(self.postponed.borrow().front()).map(|request| request.command.name)
+    pub fn first_pending(&self) -> Option<&'static str> {
+        self.pending.borrow().front().map(|first| first.command.name)
     }
 
     pub fn take_completed(&self) -> Vec<(u32, bool)> {
         self.completed.take()
     }
+
+    /// Queues the commands that failed to end their fault again. Returns their number.
+    pub fn repeat_failed(&self) -> usize {
+        let failed = self.failed.take();
+        let count = failed.len();
+        self.pending.borrow_mut().extend(failed);
+        count
+    }
+
+    fn complete(&self, first: FaultCommand, has_succeeded: bool) {
+        self.pending.borrow_mut().pop_front();
+        self.completed.borrow_mut().push((first.fault, has_succeeded));
+        let mut failed = self.failed.borrow_mut();
+        failed.retain(|earlier| earlier.command != first.command);
+        failed.extend((first.ends_fault && !has_succeeded).then_some(first));
+    }
+
+    /// True if a command is pending in this phase, or may still become so.
+    fn are_expected(&self, phase: Phase) -> bool {
+        let may_repeat = phase == Phase::Recovery && !self.failed.borrow().is_empty();
+        phase < Phase::Recovery || may_repeat || self.first_pending().is_some()
+    }
 }
 
-/// Sends the requests, each over a new client. Ends when none is left after the healing.
+/// Sends the commands, each over a new client.
 pub async fn run(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() -> Client) {
-    let requests = &shared.requests;
-    let is_healed = || shared.phase.get() >= Phase::Recovery;
-    while !is_healed() || requests.first_open().is_some() {
+    let commands = &shared.commands;
+    while commands.are_expected(shared.phase.get()) {
         tokio::time::sleep(Duration::from_millis(1)).await;
-        let is_last_attempt = is_healed();
-        if is_last_attempt && requests.pending.borrow().is_empty() {
-            requests.pending.swap(&requests.postponed);
-        }
-        let Some(request) = requests.pending.borrow().front().cloned() else { continue };
-        let (name, nodes) = (request.command.name, request.command.nodes.join(" "));
-        let done = cluster.operate(begin(), request.command.clone()).await.map_err(|error| error.to_string());
+        let Some(first) = commands.pending.borrow().front().cloned() else { continue };
+        let (name, nodes) = (first.command.name, first.command.nodes.join(" "));
+        let done = cluster.operate(begin(), first.command.clone()).await.map_err(|error| error.to_string());
         match &done {
             Ok(()) => tracing::info!(event = "operated", command = name, nodes),
             Err(error) => tracing::info!(event = "operated", command = name, nodes, error),
         }
-        requests.completed.borrow_mut().push((request.fault, done.is_ok()));
-        requests.pending.borrow_mut().pop_front();
-        if done.is_err() && request.ends_fault && !is_last_attempt {
-            requests.postponed.borrow_mut().push_back(request);
-        }
+        commands.complete(first, done.is_ok());
     }
 }

@@ -26,7 +26,7 @@ use crate::clients::{Phase, Shared, Step};
 use crate::faults::{CLIENTS, DiskLoss, HALVES};
 use crate::fs::current::{Mounted, mount};
 use crate::nemesis::{Action, Nemesis};
-use crate::operator::Request;
+use crate::operator::FaultCommand;
 use crate::plan::{Plan, PlanError};
 use crate::simulation::disk::{self, SimulatedDisk};
 use crate::simulation::engine::{self, Engine, SharedHost, StepError, Turmoil};
@@ -230,7 +230,7 @@ impl Run {
             let actions = self.nemesis.follow_at_once();
             self.perform_at(actions, true);
         }
-        for (fault, done) in self.shared.requests.take_completed() {
+        for (fault, done) in self.shared.commands.take_completed() {
             self.nemesis.count_effect(fault, if done { "commands done" } else { "commands refused" }, 1);
         }
         for (node, machine) in self.machines.iter().enumerate() {
@@ -331,7 +331,7 @@ impl Run {
                 Action::MoveClock { node, by } => self.machines[node].clock.jump(by),
                 Action::SpeedClock { node, factor } => self.machines[node].clock.speed_up(factor),
                 Action::Operate { fault, command, ends_fault } => {
-                    self.shared.requests.push(Request { fault, command, ends_fault });
+                    self.shared.commands.push(FaultCommand { fault, command, ends_fault });
                 }
                 Action::Reset { hosts, fault } => {
                     let connections = self.engine.reset(&hosts);

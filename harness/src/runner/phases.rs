@@ -42,6 +42,9 @@ impl Run {
         self.perform(actions);
         let healed_at = self.time();
         let recovered = self.recover(healed, recovery_ms).await;
+        if recovered.is_some() && healed.len() == self.nodes.len() {
+            self.end_remaining_faults(recovery_ms).await;
+        }
         let rests = (recovered.is_some() || self.may_block) && !self.broken && quiet_ms > 0;
         let quiet = if rests { Some(self.rest_and_read(quiet_ms).await) } else { None };
         let phases = Phases { begun, healed: healed_at, recovered, ended: self.time() };
@@ -81,6 +84,13 @@ impl Run {
         None
     }
 
+    /// Repeats the commands that failed to end their fault, each within the limit. Otherwise, a removed node could
+    /// answer the final reads from outside the cluster.
+    async fn end_remaining_faults(&mut self, limit_ms: u64) {
+        let end = self.step + limit_ms * self.shared.commands.repeat_failed() as u64;
+        self.advance_until(end, |run| run.shared.commands.first_pending().is_none()).await;
+    }
+
     /// Sends no requests for a while, then lets all clients read. Returns the position of the first event after the
     /// idle phase.
     ///
@@ -110,7 +120,7 @@ impl Run {
     /// True if every client has received an answer. If all nodes are healed, pending operator requests must have
     /// completed too.
     fn has_recovered(&self, healed: &[String]) -> bool {
-        let waits = healed.len() == self.nodes.len() && self.shared.requests.first_open().is_some();
+        let waits = healed.len() == self.nodes.len() && self.shared.commands.first_pending().is_some();
         self.shared.done.get() >= 2 * self.clients && !waits
     }
 
@@ -134,7 +144,7 @@ impl Run {
                 format!("{} {is}", self.nodes[host])
             })
             .collect();
-        let missing = match self.shared.requests.first_open() {
+        let missing = match self.shared.commands.first_pending() {
             Some(command) if waiting == 0 => format!("the operator request `{command}` did not complete"),
             _ => format!("{waiting} of {} clients completed no request", self.clients),
         };

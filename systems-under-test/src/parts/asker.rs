@@ -36,7 +36,7 @@ impl Asker {
         self.ask_all(&[(node, question)], patience, accept).await
     }
 
-    /// Drops the packets that have arrived since the last request.
+    /// Drops all packets that have arrived and were not read.
     pub fn discard_received(&mut self) {
         while self.socket.as_ref().and_then(Socket::try_receive).is_some() {}
     }

@@ -118,7 +118,7 @@ pub trait System: 'static {
     }
 
     /// Executes an administrative command. If one that ends a fault fails, such as `add` after `remove`, it is repeated
-    /// once after all faults have ended.
+    /// once when all nodes are healed and have recovered. The failed attempt may have taken effect.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         drop(client);
         std::future::ready(Err(format!("unsupported command: {}", command.name).into()))
