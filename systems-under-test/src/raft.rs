@@ -204,7 +204,8 @@ impl<C: Command> Raft<C> {
             if let Some(Entry { payload: Payload::Configuration(configuration), .. }) = log.get(index) {
                 // Planted defect: the members are read from a place that promotions did not update.
                 let before = configurations.last().filter(|_| bug == Some(Bug::PromotionsForgotten));
-                let known = before.map_or(configuration.clone(), |(_, before)| configuration.unpromoted(before));
+                let known =
+                    before.map_or(Configuration::clone(configuration), |(_, before)| configuration.unpromoted(before));
                 configurations.push((index, known));
             }
         }
@@ -353,7 +354,7 @@ impl<C: Command> Raft<C> {
             }
             Body::InstallSnapshot { head, offset, piece, last, round, .. } => {
                 if self.hear_leader(from, out) {
-                    let body = self.receive_piece(head, offset, piece, last, round, out);
+                    let body = self.receive_piece(*head, offset, piece, last, round, out);
                     self.send(from, body, out);
                 }
             }

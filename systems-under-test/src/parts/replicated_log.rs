@@ -18,7 +18,7 @@ pub enum Record<C> {
     /// Removes all entries from this index on.
     Truncate(Index),
     /// A snapshot. The log then starts after the given index, or after the snapshot if there is none.
-    Snapshot(Snapshot, Option<Index>),
+    Snapshot(Box<Snapshot>, Option<Index>),
     /// The log starts after this position, given by its index, term and digest.
     Begin(Index, u64, u32),
 }
@@ -48,11 +48,11 @@ impl<C: Command> Kept<C> {
                 match base {
                     Some(base) => self.log.compact(*base),
                     None => {
-                        let Snapshot { index, term, chain, .. } = *snapshot;
+                        let Snapshot { index, term, chain, .. } = **snapshot;
                         self.log = Log::behind(Place { index, term, chain });
                     }
                 }
-                self.snapshot = Some(snapshot.clone());
+                self.snapshot = Some(Snapshot::clone(snapshot));
             }
             Record::Begin(index, term, chain) => {
                 self.log = Log::behind(Place { index: *index, term: *term, chain: *chain });
@@ -97,7 +97,7 @@ impl<C: Command> ReplicatedLog<C> {
         let (log, HardState { term, vote, life }) = (self.raft.log(), self.state);
         let Place { index, term: last, chain } = log.base();
         let entries = (index + 1..=log.last_index()).filter_map(|at| log.get(at)).cloned().map(Record::Entry);
-        let snapshot = self.raft.snapshot().map(|snapshot| Record::Snapshot(snapshot.clone(), Some(index)));
+        let snapshot = self.raft.snapshot().map(|snapshot| Record::Snapshot(snapshot.clone().into(), Some(index)));
         [Record::State(term, vote, life), Record::Begin(index, last, chain)]
             .into_iter()
             .chain(snapshot)

@@ -224,7 +224,7 @@ impl<C: Command> Raft<C> {
         if let Role::Leader { configured, .. } = &mut self.role {
             *configured = self.time.now;
         }
-        let index = self.append(Payload::Configuration(next), out);
+        let index = self.append(Payload::Configuration(next.into()), out);
         let event = if self.configuration().is_joint() {
             RaftEvent::JointConfiguration(index)
         } else {
@@ -440,7 +440,7 @@ mod tests {
 
     #[test]
     fn thesis_4_1_a_truncated_configuration_is_no_longer_in_force() {
-        let entry = |term, nodes| Entry { term, payload: Payload::Configuration(Configuration::of(nodes)) };
+        let entry = |term, nodes| Entry { term, payload: Payload::Configuration(Configuration::of(nodes).into()) };
         for (bug, voters) in [(None, 3), (Some(Bug::ConfigSurvivesTruncation), 2)] {
             let mut raft = node(0, 4, &[1], bug);
             let append = |previous, entries| Body::Append {

@@ -35,7 +35,7 @@ pub enum Payload<C> {
     /// A command to the replicated state machine.
     Command(C),
     /// A new cluster configuration, in force as soon as it is in a log (thesis §4.1).
-    Configuration(Configuration),
+    Configuration(Box<Configuration>),
 }
 
 /// A snapshot of the state machine, which replaces the log up to an entry (thesis §5.1).
@@ -136,7 +136,7 @@ pub enum Body<C> {
     /// A piece of a snapshot, for a follower that needs compacted entries (thesis §5.1).
     InstallSnapshot {
         /// The snapshot's metadata, which identifies it.
-        head: SnapshotHead,
+        head: Box<SnapshotHead>,
         /// The position of this piece in the state, in bytes.
         offset: u64,
         /// The bytes of this piece.

@@ -12,7 +12,7 @@ pub enum Output<C> {
     /// Append an entry at this index. The number is the digest of the log up to it, for observers.
     WriteEntry(Index, u32, Entry<C>),
     /// Write a snapshot. The retained log starts after this index; with `None`, the whole previous log is discarded.
-    WriteSnapshot(Snapshot, Option<Index>),
+    WriteSnapshot(Box<Snapshot>, Option<Index>),
     /// Send a message once all earlier writes are durable. A message [from a leader](super::Body::is_from_leader) need
     /// not wait for entries.
     Send(NodeId, Message<C>),

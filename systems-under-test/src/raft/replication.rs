@@ -121,7 +121,7 @@ impl<C: Command> Raft<C> {
     fn push(&mut self, entry: Entry<C>, out: &mut Vec<Output<C>>) -> Index {
         let index = self.log.push(entry.clone());
         if let Payload::Configuration(configuration) = &entry.payload {
-            self.configurations.push((index, configuration.clone()));
+            self.configurations.push((index, (**configuration).clone()));
         }
         let chain = self.log.chain_at(index).unwrap_or_default();
         out.push(Output::WriteEntry(index, chain, entry));

@@ -40,7 +40,7 @@ impl<C: Command> Raft<C> {
         let base = index.saturating_sub(kept).min(self.needed_after(index));
         self.log.compact(base.max(self.log.base().index));
         self.forget_configurations_before(index);
-        out.push(Output::WriteSnapshot(snapshot.clone(), Some(self.log.base().index)));
+        out.push(Output::WriteSnapshot(Box::new(snapshot.clone()), Some(self.log.base().index)));
         self.snapshot = Some(Arc::new(snapshot));
     }
 
@@ -78,7 +78,7 @@ impl<C: Command> Raft<C> {
         let from = (*offset as usize).min(snapshot.state.len());
         let to = (from + PIECE_SIZE).min(snapshot.state.len());
         let body = Body::InstallSnapshot {
-            head: snapshot.head(),
+            head: snapshot.head().into(),
             offset: from as u64,
             piece: snapshot.state[from..to].to_vec(),
             last: to == snapshot.state.len(),
@@ -167,7 +167,7 @@ impl<C: Command> Raft<C> {
             self.configurations = vec![(index, snapshot.configuration.clone())];
             self.synced = index;
         }
-        out.push(Output::WriteSnapshot(snapshot.clone(), agrees.then(|| self.log.base().index)));
+        out.push(Output::WriteSnapshot(Box::new(snapshot.clone()), agrees.then(|| self.log.base().index)));
         let installed = RaftEvent::SnapshotInstalled { index, chain, follows, commit: self.commit };
         out.push(Output::Tell(self.state.term, installed));
         self.commit = self.commit.max(index);
@@ -186,7 +186,14 @@ mod tests {
     }
 
     fn install(index: Index, term: u64) -> Body<()> {
-        Body::InstallSnapshot { head: head(index, term), offset: 0, piece: vec![1, 2], last: true, round: 1, life: 0 }
+        Body::InstallSnapshot {
+            head: head(index, term).into(),
+            offset: 0,
+            piece: vec![1, 2],
+            last: true,
+            round: 1,
+            life: 0,
+        }
     }
 
     #[test]

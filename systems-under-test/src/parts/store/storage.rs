@@ -33,7 +33,7 @@ pub enum Record {
     /// The log is discarded and restarts after this index.
     Restart(Index),
     /// The metadata of a snapshot, written before its state.
-    Snapshot(SnapshotHead),
+    Snapshot(Box<SnapshotHead>),
     /// The machine discarded its damaged data. It does not participate until it is admitted again.
     GivenUp,
 }
@@ -101,7 +101,7 @@ impl Records {
             Record::Segment(index) if is_first_segment => self.base = index,
             Record::Segment(_) => {}
             Record::Restart(index) => (self.base, self.entries) = (index, Vec::new()),
-            Record::Snapshot(head) => self.heads.push(head),
+            Record::Snapshot(head) => self.heads.push(*head),
             Record::GivenUp => self.has_given_up = true,
         }
     }
@@ -234,7 +234,7 @@ impl Storage {
     /// # Errors
     /// If the disk fails or is full.
     pub async fn save(&mut self, snapshot: &Snapshot, base: Option<Index>) -> io::Result<()> {
-        self.write(&[Record::Snapshot(snapshot.head())]).await?;
+        self.write(&[Record::Snapshot(snapshot.head().into())]).await?;
         self.sync().await?;
         let name = format!("snap-{:08}", snapshot.index);
         if self.disk.list().contains(&name) {
