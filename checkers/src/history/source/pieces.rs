@@ -14,7 +14,12 @@ pub(crate) struct Pieces<R> {
     done: bool,
     /// True if an incomplete last line is ignored.
     whole_lines: bool,
+    /// True if the last piece ended inside a line.
+    is_inside_line: bool,
 }
+
+/// The length in bytes up to which a line stays in one piece if it may turn out to be an incomplete last line.
+const HELD_BACK: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 
 /// The number of a piece, and the state of the source after it.
 pub(crate) struct Piece {
@@ -37,7 +42,7 @@ pub(crate) enum Following {
 impl<R: Read> Pieces<R> {
     /// Creates pieces of about `size` bytes. The first one starts with `head`.
     pub fn new(head: Vec<u8>, source: R, size: usize) -> Self {
-        Pieces { source, size, tail: head, number: 0, done: false, whole_lines: false }
+        Pieces { source, size, tail: head, number: 0, done: false, whole_lines: false, is_inside_line: false }
     }
 
     /// Ignores an incomplete last line.
@@ -52,7 +57,7 @@ impl<R: Read> Pieces<R> {
         }
         bytes.clear();
         bytes.append(&mut self.tail);
-        let wanted = self.size.saturating_sub(bytes.len()).max(self.size / 2).max(1);
+        let wanted = self.size.saturating_sub(bytes.len()).max(self.size / 2).max(bytes.len()).max(1);
         // The first piece grows as needed, because many files are much shorter than a piece.
         if self.number > 0 {
             bytes.reserve_exact(wanted);
@@ -65,19 +70,24 @@ impl<R: Read> Pieces<R> {
         };
         match following {
             Following::More | Following::Later => {
-                let newline = memrchr(b'\n', bytes);
                 // An incomplete line waits for the rest, unless it is very long.
-                let begin =
-                    if let Following::Later = following { Some(0).filter(|_| bytes.len() < self.size) } else { None };
-                if let Some(end) = newline.map(|newline| newline + 1).or(begin) {
+                let waits = match following {
+                    Following::Later => bytes.len() < self.size,
+                    _ => self.whole_lines && !self.is_inside_line && bytes.len() <= HELD_BACK,
+                };
+                if let Some(end) = memrchr(b'\n', bytes).map(|newline| newline + 1).or(waits.then_some(0)) {
                     self.tail.extend_from_slice(&bytes[end..]);
                     bytes.truncate(end);
                 }
+                self.is_inside_line = bytes.last().map_or(self.is_inside_line, |last| *last != b'\n');
             }
             Following::Nothing | Following::Broken(_) => {
                 self.done = true;
                 if self.whole_lines {
-                    remove_incomplete_line(bytes);
+                    // The end of a line does not show whether the line is complete.
+                    if !self.is_inside_line || bytes.contains(&b'\n') {
+                        remove_incomplete_line(bytes);
+                    }
                     // A compressed file that ends early is still being written, too.
                     if matches!(&following, Following::Broken(error) if error.kind() == io::ErrorKind::UnexpectedEof) {
                         following = Following::Nothing;
@@ -141,6 +151,20 @@ mod tests {
         assert!(matches!(pieces.next(&mut bytes), Some(Piece { following: Following::Nothing, .. })));
         assert_eq!(bytes, b"one\ntwo\n");
         assert!(is_whole(br#"{"value":[1,"}"]}"#) && !is_whole(br#"{"value":[1,"}"]"#));
+    }
+
+    #[test]
+    fn a_last_line_that_is_longer_than_a_piece_is_kept_or_ignored_as_a_whole() {
+        let kept = |text: &str| {
+            let mut pieces = Pieces::new(Vec::new(), text.as_bytes(), 16).of_whole_lines(true);
+            let mut bytes = Vec::new();
+            std::iter::from_fn(|| pieces.next(&mut bytes).map(|_| bytes.len())).sum::<usize>()
+        };
+        for length in 0..2 * HELD_BACK + 100 {
+            let cut = format!("{{}}\n[\"{}", "x".repeat(length));
+            assert_eq!(kept(&format!("{cut}\"]")), cut.len() + 2);
+            assert!(kept(&cut) == 3 || length + 2 > HELD_BACK && kept(&cut) == cut.len(), "{length}");
+        }
     }
 
     #[test]
