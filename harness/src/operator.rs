@@ -60,7 +60,7 @@ impl Commands {
         failed.extend((first.ends_fault && !has_succeeded).then_some(first));
     }
 
-    /// True if a command is pending in this phase, or may still become so.
+    /// True if the operator must keep running: a command is pending, or one may still be queued.
     fn are_expected(&self, phase: Phase) -> bool {
         let may_repeat = phase == Phase::Recovery && !self.failed.borrow().is_empty();
         phase < Phase::Recovery || may_repeat || self.first_pending().is_some()

@@ -21,7 +21,7 @@ pub(super) fn near(level: Level) -> Level {
     if level == Level::CausalConvergence { Level::CausalCerone } else { Level::StrongSessionSerializable }
 }
 
-/// The results that do not depend on the level, once a level has needed them.
+/// Caches the compiled history and the result of [`missed`], which are the same for all levels.
 #[derive(Default)]
 pub(super) struct Elements<'h> {
     case: Option<causal::Case<'h>>,

@@ -89,7 +89,7 @@ impl HistoryBuilder {
         id
     }
 
-    /// The values so far.
+    /// The interner of the history under construction.
     #[inline]
     pub(super) fn values(&mut self) -> &mut Interner {
         &mut self.history.values

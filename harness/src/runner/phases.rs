@@ -84,8 +84,8 @@ impl Run {
         None
     }
 
-    /// Repeats the commands that failed to end their fault, each within the limit. Otherwise, a removed node could
-    /// answer the final reads from outside the cluster.
+    /// Repeats the commands that failed to end their fault, and waits up to `limit_ms` for each. Otherwise, a removed
+    /// node could answer the final reads from outside the cluster.
     async fn end_remaining_faults(&mut self, limit_ms: u64) {
         let end = self.step + limit_ms * self.shared.commands.repeat_failed() as u64;
         self.advance_until(end, |run| run.shared.commands.first_pending().is_none()).await;

@@ -8,7 +8,7 @@ use serde::Serialize;
 /// Values up to this size need no allocation.
 pub const USUAL_SIZE: usize = 512;
 
-/// Encodes a value, and lends the bytes.
+/// Encodes a value into a temporary buffer, and calls `take` with the bytes.
 pub fn with_encoded<R>(value: &impl Serialize, take: impl FnOnce(&mut [u8]) -> R) -> R {
     let mut short = [0; USUAL_SIZE];
     let mut long;

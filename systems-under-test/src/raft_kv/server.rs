@@ -99,7 +99,7 @@ pub struct Server {
     reads: u64,
     /// The reads that can be answered once an index is applied.
     ready_reads: Vec<(Index, Address, Request)>,
-    /// Empty between calls; kept for its memory.
+    /// A reused buffer for the outputs of the consensus module. It is empty between calls.
     from_raft: Vec<raft::Output<Command>>,
 }
 

@@ -103,7 +103,7 @@ impl<'a> Cursor<'a> {
 
 /// The parts of an event in one notation. Each function parses one at the cursor, or returns `None`.
 pub trait Grammar {
-    /// What this notation has learnt from earlier events.
+    /// Returns the batch's predictions for this notation.
     fn predictions(batch: &mut Batch) -> &mut Predictions;
 
     /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
@@ -149,7 +149,7 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
     let mut seen = 0_u32;
     for position in 0..FIELDS + 1 {
         let Next::Field(field) = gap::<G>(&mut cursor, position, G::predictions(batch))? else { break };
-        // A repeated field is rejected. Therefore the loop ends only at the end of the event.
+        // Rejects a repeated field. An eighth field is always one, so the loop cannot end inside an event.
         if seen & 1 << field as u32 != 0 {
             return None;
         }

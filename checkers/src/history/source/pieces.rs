@@ -18,7 +18,7 @@ pub(crate) struct Pieces<R> {
     is_inside_line: bool,
 }
 
-/// The length in bytes up to which a line stays in one piece if it may turn out to be an incomplete last line.
+/// With `whole_lines`, lines up to this many bytes are not split, so that an incomplete last line can be dropped whole.
 const HELD_BACK: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 
 /// The number of a piece, and the state of the source after it.
@@ -84,7 +84,7 @@ impl<R: Read> Pieces<R> {
             Following::Nothing | Following::Broken(_) => {
                 self.done = true;
                 if self.whole_lines {
-                    // The end of a line does not show whether the line is complete.
+                    // If the last line began in an earlier piece, its brackets cannot be counted here, so it is kept.
                     if !self.is_inside_line || bytes.contains(&b'\n') {
                         remove_incomplete_line(bytes);
                     }

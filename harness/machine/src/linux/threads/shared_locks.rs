@@ -30,7 +30,7 @@ fn is_static(address: usize, value: u32) -> bool {
 
 /// True if a thread waits for the queues in which parking_lot keeps the waiting threads of the whole program. Their lock
 /// has its futex on the stack of the thread that waits. The other locks of parking_lot have it in a thread-local variable.
-#[inline(never)] // It needs a frame below that of its caller.
+#[inline(never)] // `here` must be below the caller's variables on the stack.
 fn is_of_queues(address: usize, value: u32) -> bool {
     /// The functions between that lock and this one need less of the stack.
     const FRAMES: usize = 8 << 10;
