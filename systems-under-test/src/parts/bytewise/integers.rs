@@ -109,6 +109,13 @@ mod tests {
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Fast(#[serde(with = "super")] Vec<i64>);
 
+    #[test]
+    fn an_integer_of_more_than_64_bits_is_rejected() {
+        let list = |last: u8| [&[1][..], &[0xff; LONGEST - 1], &[last]].concat();
+        assert_eq!(postcard::from_bytes(&list(1)), Ok(Fast(vec![i64::MIN])));
+        assert!(postcard::from_bytes::<Fast>(&list(2)).is_err());
+    }
+
     proptest! {
         #[test]
         fn the_bytes_are_those_of_postcard(list in vec((any::<i64>(), 0..64).prop_map(|(all, by)| all >> by), 0..200)) {
