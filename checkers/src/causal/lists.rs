@@ -10,7 +10,7 @@
 //!
 //! *Cost:* for each read, the number of elements ever appended to its list.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use crate::History;
 use crate::history::{Operation, Outcome, Value};
@@ -22,6 +22,8 @@ pub(super) struct Elements<'a> {
     of_list: FxHashMap<&'a Value, Vec<u32>>,
     numbers: FxHashMap<(&'a Value, &'a Value), u32>,
     names: Vec<(&'a Value, &'a Value)>,
+    /// True for the elements of the read that is being converted.
+    is_shown: Vec<bool>,
 }
 
 /// True for an append, the list, and the appended element or the list that was read.
@@ -47,6 +49,7 @@ impl<'a> Elements<'a> {
         *self.numbers.entry((list, element)).or_insert_with(|| {
             let number = self.names.len() as u32;
             self.names.push((list, element));
+            self.is_shown.push(false);
             self.of_list.entry(list).or_default().push(number);
             number
         })
@@ -65,10 +68,15 @@ impl<'a> Elements<'a> {
                 continue;
             }
             let shown: &[Value] = if let Value::List(shown) = value { shown } else { &[] };
-            let shown: FxHashSet<u32> = shown.iter().map(|element| self.number(list, element)).collect();
+            for element in shown {
+                let number = self.number(list, element);
+                self.is_shown[number as usize] = true;
+            }
             let all = self.of_list.get(list).map(Vec::as_slice).unwrap_or_default();
-            let held = |number: u32| if shown.contains(&number) { self.names[number as usize].1 } else { &Value::Nil };
-            accesses.extend(all.iter().map(|&number| (false, number, held(number))));
+            accesses.extend(all.iter().map(|&number| {
+                let is_shown = std::mem::take(&mut self.is_shown[number as usize]);
+                (false, number, if is_shown { self.names[number as usize].1 } else { &Value::Nil })
+            }));
         }
         Ok(accesses)
     }

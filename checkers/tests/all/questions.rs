@@ -121,6 +121,22 @@ fn session_guarantees_on_lists_are_judged_if_two_transactions_append_the_same_el
 }
 
 #[test]
+fn an_element_that_was_appended_twice_proves_no_wrong_order() {
+    let verdict = |level, transactions: &[(u32, &str)]| {
+        let lines =
+            transactions.iter().map(|(process, txn)| format!("{process} invoke txn {txn}\n{process} ok txn {txn}"));
+        asked(&lines.collect::<Vec<_>>().join("\n"), &of(Subject::Transactions(Workload::ListAppend), level))
+    };
+    let (one, two, all) = (r#"[["append","x",1]]"#, r#"[["append","x",2]]"#, r#"[["r","x",[1,2,1]]]"#);
+    for first in [0, 2] {
+        assert_eq!(verdict(Level::MonotonicWrites, &[(first, one), (0, two), (0, one), (1, all)]), "unknown");
+    }
+    // The first append reaches the reader last.
+    let late = [(2, one), (0, two), (0, one), (1, r#"[["r","x",[2,1]]]"#), (1, all)];
+    assert_eq!(verdict(Level::MonotonicReads, &late), "unknown");
+}
+
+#[test]
 fn session_guarantees_on_lists_match_their_definitions() {
     let mut counts = [[0_u64; 2]; 2];
     for seed in 0..histories() {
