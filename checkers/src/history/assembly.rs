@@ -70,6 +70,8 @@ pub(crate) struct Assembly {
     duplicate: Option<(u32, Place, u64)>,
     /// The number of lines without an event, and the first of them with its place.
     other_lines: (u64, Option<(Place, Box<str>, String)>),
+    /// The bytes of incomplete last lines that were left out.
+    ignored: usize,
     /// The interned functions of the current batch.
     functions: Vec<Option<ValueId>>,
     order: Order,
@@ -116,6 +118,7 @@ impl Assembly {
             has_commit_order: false,
             duplicate: None,
             other_lines: (0, None),
+            ignored: 0,
             functions: Vec::new(),
             // The index of an access is the number of its transaction.
             order: if rules == FormatRules::KeysStartAtZero { Order::Lines } else { Order::Positions },
@@ -188,7 +191,7 @@ impl Assembly {
     }
 
     /// Adds the events of a batch and clears it. `place` converts their offsets to places.
-    pub fn add(&mut self, batch: &mut Batch, place: impl Fn(usize) -> Place) -> Result<(), EventError> {
+    pub fn add(&mut self, batch: &mut Batch, place: &dyn Fn(usize) -> Place) -> Result<(), EventError> {
         let Batch { events, names, lists, other_lines, time, renaming, .. } = batch;
         self.written_time = self.written_time.take().or_else(|| time.take());
         self.may_spell_numbers |= lists.may_spell_numbers;
@@ -273,6 +276,11 @@ impl Assembly {
         }
     }
 
+    /// Records that an incomplete last line of this many bytes was left out.
+    pub fn note_ignored(&mut self, bytes: usize) {
+        self.ignored += bytes;
+    }
+
     /// Notes for the user on how the text was read.
     fn notes(&self) -> impl Iterator<Item = String> {
         let skipped = self.other_lines.1.as_ref().map(|(place, line, _)| {
@@ -282,7 +290,12 @@ impl Assembly {
             };
             format!("{count} no event and {verb} skipped; the first is line {}: `{line}`", place.line)
         });
-        skipped.into_iter().chain(self.clock.note())
+        let ignored = match self.ignored {
+            0 => None,
+            1 => Some("the last line is incomplete, so its only byte was ignored".to_owned()),
+            bytes => Some(format!("the last line is incomplete, so its {bytes} bytes were ignored")),
+        };
+        skipped.into_iter().chain(ignored).chain(self.clock.note())
     }
 
     fn misfit(&self) -> Option<EventError> {

@@ -207,7 +207,8 @@ fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileRe
     }
     // Runs with the workload `requests` record a history, too, but no model of an object explains it.
     let are_requests = matches!(&read, Ok(history) if has_requests(history));
-    let may_leave_out = is_broken && !limits.partial && file != Path::new("-") && read_with(&whole_lines).is_ok();
+    let has_whole_lines = || read_with(&whole_lines).is_ok_and(|history| !history.is_empty());
+    let may_leave_out = is_broken && !limits.partial && file != Path::new("-") && has_whole_lines();
     let result = judged(request, limits, file, read, begun, &OperationCounts::default());
     let mut result = result.map_err(|CliError(trouble)| match may_leave_out {
         true => CliError(format!("{trouble}; its last line is incomplete: --partial ignores it")),

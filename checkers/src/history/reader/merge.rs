@@ -93,6 +93,7 @@ impl<'a, N: Notation> Merge<'a, N> {
         batch: &mut Batch,
     ) {
         self.bytes += bytes.len() as u64;
+        self.assembly.note_ignored(piece.ignored);
         let merged = match reading.filter(|(guess, _)| self.is_between_events(*guess)) {
             Some((_, reading)) => self.merge(bytes, reading, batch),
             None => self.read_again(bytes, !matches!(piece.following, Following::Nothing), batch),
@@ -125,7 +126,7 @@ impl<'a, N: Notation> Merge<'a, N> {
     fn merge(&mut self, text: &[u8], reading: Reading<N::State>, batch: &mut Batch) -> Result<(), ReadError> {
         let Reading { progress, lines, column } = reading;
         let start = (self.lines, self.column);
-        let added = self.assembly.add(batch, |at| place_after(start, text, at));
+        let added = self.assembly.add(batch, &|at| place_after(start, text, at));
         added.map_err(|(place, problem)| self.origin.malformed(place, problem))?;
         if let Some(Stop { problem, .. }) = progress.stopped {
             return Err(self.origin.malformed(self.place(text, problem.at), problem.sentence));

@@ -168,10 +168,18 @@ pub(crate) fn assemble(
             Err(origin.malformed(START, problem))
         }
         Layout::Whole(layout) => {
-            let (Converted { lines, time }, left) = whole_text(&layout, head, text, Whole { origin, options })?;
+            let whole = Whole { origin, options };
+            let mut text = whole_text(head, text, &whole)?;
+            let ignored =
+                if options.whole_lines && text.starts_with(b"{") { remove_incomplete_line(&mut text) } else { 0 };
+            let Converted { lines, time } = layout.events(&text, &whole)?;
+            drop(text);
+            let max_bytes = options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
+            let left = ReadOptions { max_bytes, ..options.clone() };
             // Entries of a log contain the events as they were. Operations have their new names already.
             let origin = if layout == WholeText::LogExport { origin } else { Origin::new(name) };
-            let assembly = assemble(origin, &*lines, &left, size, None, known)?.with_times_like(time);
+            let mut assembly = assemble(origin, &*lines, &left, size, None, known)?.with_times_like(time);
+            assembly.note_ignored(ignored);
             Ok(if layout == WholeText::Timestamped { assembly.in_order_of_commits() } else { assembly })
         }
     }
@@ -271,24 +279,13 @@ fn with_notation(error: ReadError, notation: Option<&'static str>, origin: Origi
     }
 }
 
-/// Converts a text that starts with `head` to events. Returns them with the remaining memory limit.
-fn whole_text(
-    layout: &WholeText,
-    mut head: Vec<u8>,
-    rest: impl Read,
-    whole: Whole<'_>,
-) -> Result<(Converted, ReadOptions), ReadError> {
-    let options = whole.options;
+/// Reads the rest of a text that starts with `head`, within the memory limit.
+fn whole_text(mut head: Vec<u8>, rest: impl Read, whole: &Whole<'_>) -> Result<Vec<u8>, ReadError> {
     // Reading one extra byte shows that the limit is exceeded.
-    let allowed = options.max_bytes.map_or(u64::MAX, |allowed| allowed.saturating_sub(head.len() as u64));
+    let allowed = whole.options.max_bytes.map_or(u64::MAX, |allowed| allowed.saturating_sub(head.len() as u64));
     rest.take(allowed.saturating_add(1)).read_to_end(&mut head).map_err(|error| whole.origin.io(error))?;
     whole.fits(head.len())?;
-    if options.whole_lines && head.starts_with(b"{") {
-        remove_incomplete_line(&mut head);
-    }
-    let converted = layout.events(&head, &whole)?;
-    let left = options.max_bytes.map(|allowed| allowed.saturating_sub(converted.lines.len() as u64));
-    Ok((converted, ReadOptions { max_bytes: left, ..options.clone() }))
+    Ok(head)
 }
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -301,6 +298,8 @@ fn read_head(text: &mut impl Read, head: &mut Vec<u8>) -> io::Result<()> {
     let mut significant = 0;
     while significant < 6 && head.len() < BLANK_HEAD {
         let known = head.len();
+        // Without room, `read_to_end` starts with reads of 32 bytes.
+        head.reserve(4096);
         match text.by_ref().take(4096).read_to_end(head) {
             Ok(0) => break,
             // The source is still being written.

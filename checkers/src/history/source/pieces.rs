@@ -25,6 +25,8 @@ const HELD_BACK: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 pub(crate) struct Piece {
     pub number: u64,
     pub following: Following,
+    /// The length in bytes of an incomplete last line that was left out.
+    pub ignored: usize,
 }
 
 /// The state of the source after a piece.
@@ -68,6 +70,7 @@ impl<R: Read> Pieces<R> {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Following::Later,
             Err(error) => Following::Broken(error),
         };
+        let mut ignored = 0;
         match following {
             Following::More | Following::Later => {
                 // An incomplete line waits for the rest, unless it is very long.
@@ -86,7 +89,7 @@ impl<R: Read> Pieces<R> {
                 if self.whole_lines {
                     // If the last line began in an earlier piece, its brackets cannot be counted here, so it is kept.
                     if !self.is_inside_line || bytes.contains(&b'\n') {
-                        remove_incomplete_line(bytes);
+                        ignored = remove_incomplete_line(bytes);
                     }
                     // A compressed file that ends early is still being written, too.
                     if matches!(&following, Following::Broken(error) if error.kind() == io::ErrorKind::UnexpectedEof) {
@@ -97,16 +100,19 @@ impl<R: Read> Pieces<R> {
         }
         let number = self.number;
         self.number += 1;
-        Some(Piece { number, following })
+        Some(Piece { number, following, ignored })
     }
 }
 
-/// Removes an incomplete last line.
-pub(crate) fn remove_incomplete_line(bytes: &mut Vec<u8>) {
+/// Removes an incomplete last line. Returns its length, not counting blanks around it.
+pub(crate) fn remove_incomplete_line(bytes: &mut Vec<u8>) -> usize {
     let last = memrchr(b'\n', bytes).map_or(0, |newline| newline + 1);
-    if !is_whole(&bytes[last..]) {
-        bytes.truncate(last);
+    if is_whole(&bytes[last..]) {
+        return 0;
     }
+    let length = bytes[last..].trim_ascii().len();
+    bytes.truncate(last);
+    length
 }
 
 /// True if a line without a line ending is complete: it closes all brackets that it opens.
@@ -177,7 +183,7 @@ mod tests {
         }
         let mut bytes = Vec::new();
         let piece = Pieces::new(Vec::new(), b"half a li".chain(Broken), 64).next(&mut bytes);
-        assert!(matches!(piece, Some(Piece { number: 0, following: Following::Broken(_) })));
+        assert!(matches!(piece, Some(Piece { number: 0, following: Following::Broken(_), .. })));
         assert_eq!(bytes, b"half a li");
     }
 }
