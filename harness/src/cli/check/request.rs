@@ -127,7 +127,8 @@ impl CheckRequest {
     /// Says which parts of the request had to be guessed.
     pub fn guessed(&self) -> Option<&'static str> {
         match (self.subject, self.consistency) {
-            (None, _) => Some("guessed from the operations"),
+            (None, None) => Some("guessed from the operations"),
+            (None, Some(_)) => Some("the model is guessed from the operations"),
             (_, None) => Some("the consistency is guessed"),
             _ => None,
         }
