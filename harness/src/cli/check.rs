@@ -258,14 +258,17 @@ fn judged(
 /// Memory that the program needs apart from histories, in bytes.
 const PROGRAM: u64 = 8 << 20;
 
+/// Up to this many bytes, a second thread would not read a file faster. Counting the cores reads several files.
+const SHORT_FILE: u64 = 64 << 10;
+
 /// The limits for each file, and the number of files to check in parallel.
 #[derive(Clone, Copy)]
 struct Limits {
     at_once: usize,
     /// In bytes, for each file.
     memory: u64,
-    /// For each file.
-    threads: usize,
+    /// For each file. `None` for a short one: one thread reads it, and the check counts the cores only if it needs them.
+    threads: Option<usize>,
     /// For each file.
     time: Duration,
     /// Ignore an incomplete last line.
@@ -276,7 +279,7 @@ impl Limits {
     /// The limits for reading a file, counted from `begun`.
     fn reading(&self, begun: Instant) -> ReadOptions {
         ReadOptions {
-            threads: self.threads,
+            threads: self.threads.unwrap_or(1),
             max_bytes: Some(self.memory),
             deadline: begun.checked_add(self.time),
             whole_lines: self.partial,
@@ -290,18 +293,24 @@ impl Limits {
             configurations: u64::MAX,
             bytes: Some(self.memory.saturating_sub(held)),
             deadline: begun.checked_add(self.time),
-            threads: Some(self.threads),
+            threads: self.threads,
         }
     }
 
     fn of(arguments: &CheckArguments) -> Result<Limits, CliError> {
-        let cores = parallel::cores();
-        let at_once = if arguments.join { 1 } else { cores.min(arguments.files.len()).max(1) };
+        let is_short = |file: &Path| file.metadata().is_ok_and(|about| about.is_file() && about.len() <= SHORT_FILE);
+        let (at_once, threads) = match &*arguments.files {
+            [file] if !arguments.follow && is_short(file) => (1, None),
+            files => {
+                let at_once = if arguments.join { 1 } else { parallel::cores().min(files.len()).max(1) };
+                (at_once, Some(parallel::cores() / at_once))
+            }
+        };
         let memory = arguments.max_memory.unwrap_or_else(memory::usual);
         Ok(Limits {
             at_once,
             memory: memory.as_u64() / at_once as u64,
-            threads: cores / at_once,
+            threads,
             time: arguments.max_seconds,
             partial: arguments.partial,
         })

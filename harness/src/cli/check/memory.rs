@@ -8,11 +8,27 @@ use bytesize::ByteSize;
 /// Half of the memory that this process may use. Respects the limits of control groups, as set by Slurm, systemd and
 /// containers. Returns 2 GiB if the size is unknown.
 pub(super) fn usual() -> ByteSize {
-    let Ok(mut system) = sysinfo::System::new() else { return ByteSize::gib(2) };
-    system.refresh_memory();
+    let Some(installed) = installed() else { return ByteSize::gib(2) };
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let group = least_limit(&groups, Path::new("/sys/fs/cgroup")).unwrap_or(u64::MAX);
-    ByteSize(system.total_memory().min(group) / 2)
+    ByteSize(installed.min(group) / 2)
+}
+
+/// The memory of the machine in bytes. sysinfo would also read the statistics of all processors.
+#[cfg(target_os = "linux")]
+fn installed() -> Option<u64> {
+    use std::io::{BufRead, BufReader};
+
+    let mut lines = BufReader::new(fs::File::open("/proc/meminfo").ok()?).lines().map_while(Result::ok);
+    let kibibytes = |line: String| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok();
+    Some(lines.find_map(kibibytes)? << 10)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn installed() -> Option<u64> {
+    let mut system = sysinfo::System::new().ok()?;
+    system.refresh_memory();
+    Some(system.total_memory())
 }
 
 /// The lowest memory limit of a process's control groups and their ancestors. `groups` is the content of
@@ -42,6 +58,11 @@ fn least_limit(groups: &str, root: &Path) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_memory_of_this_machine_is_known() {
+        assert!(installed().is_some_and(|bytes| (1 << 28..1 << 46).contains(&bytes)), "{:?}", installed());
+    }
 
     #[test]
     fn the_lowest_limit_of_a_group_and_its_ancestors_applies() {
