@@ -1,30 +1,52 @@
 //! Serves the first allocations from static memory, so that a short process starts faster.
 
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+pub mod constructors;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+mod maths;
+
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::UnsafeCell;
 use std::mem::MaybeUninit;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::ptr::NonNull;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use talc::DefaultBinning;
+use talc::base::Talc;
+use talc::source::Manual;
 
 /// Enough for the check of a few hundred operations.
 const SIZE: usize = 1 << 20;
 
-/// A global allocator that takes its first megabyte from static memory, and never reuses it. `A` serves the rest.
+type Heap = Talc<Manual, DefaultBinning>;
+
+// The states of the heap. It never opens again once it is closed.
+const OPEN: u8 = 0;
+const IN_USE: u8 = 1;
+const CLOSED: u8 = 2;
+
+/// A global allocator that starts with a megabyte of static memory. `A` takes over as soon as a block does not fit, or
+/// two threads allocate at the same moment.
 ///
-/// For its first blocks, mimalloc has the kernel clear several huge pages. That was a sixth of the time of a small check.
+/// mimalloc reads several files when it starts, and has the kernel clear huge pages for its first blocks. A short check
+/// needs neither. The static memory is reused, because the first access to each page costs a page fault.
 pub struct QuickStart<A> {
     memory: UnsafeCell<MaybeUninit<[u8; SIZE]>>,
-    /// The bytes of `memory` that were given out. It stays at [`SIZE`] once a block did not fit.
-    used: AtomicUsize,
+    heap: UnsafeCell<Heap>,
+    state: AtomicU8,
     rest: A,
 }
 
-// SAFETY: `used` gives each byte of `memory` to one caller only.
+// SAFETY: `state` gives the heap to one thread at a time, and the heap gives each byte of `memory` to one caller.
 unsafe impl<A: Sync> Sync for QuickStart<A> {}
 
 impl<A> QuickStart<A> {
-    /// Wraps an allocator. The result must not move while blocks are in use, so put it into a `static`.
+    /// Wraps an allocator.
+    ///
+    /// The result must not move after its first use, so put it into a `static`.
     pub const fn new(rest: A) -> QuickStart<A> {
-        QuickStart { memory: UnsafeCell::new(MaybeUninit::uninit()), used: AtomicUsize::new(0), rest }
+        let (memory, heap) = (UnsafeCell::new(MaybeUninit::uninit()), UnsafeCell::new(Heap::new(Manual)));
+        QuickStart { memory, heap, state: AtomicU8::new(OPEN), rest }
     }
 
     #[inline]
@@ -32,22 +54,45 @@ impl<A> QuickStart<A> {
         block.addr().wrapping_sub(self.memory.get().addr()) < SIZE
     }
 
+    /// Returns a block of the static memory, unless the heap is closed.
     #[inline]
     fn take(&self, layout: Layout) -> Option<*mut u8> {
-        if self.used.load(Ordering::Relaxed) == SIZE { None } else { self.take_next(layout) }
+        // SAFETY: `GlobalAlloc` is never asked for an empty block.
+        self.with_heap(|heap| unsafe { heap.try_allocate(layout) }.map(NonNull::as_ptr))
+    }
+
+    /// Calls `act` unless the heap is closed. Closes the heap if `act` fails, or if another thread is using it.
+    #[inline]
+    fn with_heap<R>(&self, act: impl FnOnce(&mut Heap) -> Option<R>) -> Option<R> {
+        if self.state.load(Ordering::Relaxed) == CLOSED { None } else { self.with_open_heap(act) }
     }
 
     #[cold]
-    fn take_next(&self, layout: Layout) -> Option<*mut u8> {
-        let memory = self.memory.get().cast::<u8>();
-        let begin = |used: usize| used + (memory.addr() + used).wrapping_neg() % layout.align();
-        let end = |used: usize| begin(used).saturating_add(layout.size());
-        let used = self.used.update(Ordering::Relaxed, Ordering::Relaxed, |used| end(used).min(SIZE));
-        (end(used) <= SIZE).then(|| memory.wrapping_add(begin(used)))
+    #[inline(never)]
+    fn with_open_heap<R>(&self, act: impl FnOnce(&mut Heap) -> Option<R>) -> Option<R> {
+        let locked = self.state.compare_exchange(OPEN, IN_USE, Ordering::Acquire, Ordering::Relaxed);
+        let result = locked.ok().and_then(|_| {
+            // SAFETY: only this thread has changed the state to `IN_USE`.
+            let heap = unsafe { &mut *self.heap.get() };
+            if !heap.is_metadata_established() {
+                // SAFETY: nothing else uses `memory`.
+                unsafe { heap.claim(self.memory.get().cast(), SIZE) }?;
+            }
+            act(heap)
+        });
+        if result.is_some() {
+            // This fails if another thread has closed the heap in the meantime.
+            _ = self.state.compare_exchange(IN_USE, OPEN, Ordering::Release, Ordering::Relaxed);
+        } else {
+            self.state.store(CLOSED, Ordering::Relaxed);
+            #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+            constructors::run_once();
+        }
+        result
     }
 }
 
-// SAFETY: blocks of `memory` are aligned and do not overlap, and `rest` gets back only its own blocks.
+// SAFETY: the heap and `rest` get back only their own blocks.
 unsafe impl<A: GlobalAlloc> GlobalAlloc for QuickStart<A> {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
@@ -71,9 +116,13 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for QuickStart<A> {
             if !self.owns(block) {
                 return self.rest.realloc(block, layout, size);
             }
+            if self.with_heap(|heap| Some(heap.try_realloc_in_place(block, layout, size))) == Some(true) {
+                return block;
+            }
             let new = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
             if !new.is_null() {
                 new.copy_from_nonoverlapping(block, layout.size().min(size));
+                self.dealloc(block, layout);
             }
             new
         }
@@ -81,7 +130,13 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for QuickStart<A> {
 
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        if !self.owns(block) {
+        if self.owns(block) {
+            self.with_heap(|heap| {
+                // SAFETY: the block came from the heap.
+                unsafe { heap.deallocate(block, layout) };
+                Some(())
+            });
+        } else {
             // SAFETY: the block came from `rest`.
             unsafe { self.rest.dealloc(block, layout) };
         }
@@ -118,6 +173,21 @@ mod tests {
         };
         let threads = [1, 2].map(|byte| std::thread::spawn(move || fill(byte)));
         let own: usize = threads.into_iter().map(|thread| thread.join().expect("its blocks are intact")).sum();
-        assert!((100..1200).contains(&own), "{own}");
+        assert!((1..1200).contains(&own), "{own}");
+    }
+
+    #[test]
+    fn static_memory_is_reused_until_a_block_does_not_fit() {
+        static ALLOCATOR: QuickStart<System> = QuickStart::new(System);
+        let is_static = |size: usize| {
+            let layout = Layout::array::<u8>(size).expect("it is valid");
+            // SAFETY: the block is freed with its layout.
+            unsafe {
+                let block = ALLOCATOR.alloc(layout);
+                ALLOCATOR.dealloc(block, layout);
+                ALLOCATOR.owns(block)
+            }
+        };
+        assert_eq!([SIZE / 2, SIZE / 2, SIZE / 2, SIZE, 1].map(is_static), [true, true, true, false, false]);
     }
 }
