@@ -35,7 +35,7 @@ mod execution;
 mod explain;
 mod guarantees;
 mod limits;
-mod lists;
+pub(crate) mod lists;
 mod memory;
 mod one_transaction;
 mod order;

@@ -96,7 +96,8 @@ pub(super) fn element_of(name: &Value) -> Option<(&Value, &Value)> {
     }
 }
 
-fn micro_operations<'a>(operation: Operation<'a>) -> Result<Vec<Micro<'a>>, ModelMismatch> {
+/// The accesses of a transaction. If its completion has no value, they come from its invocation.
+pub(crate) fn micro_operations<'a>(operation: Operation<'a>) -> Result<Vec<Micro<'a>>, ModelMismatch> {
     let wrong = |found: &Value| ModelMismatch {
         index: operation.index(),
         function: operation.function().to_owned(),

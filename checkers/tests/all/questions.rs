@@ -137,6 +137,21 @@ fn an_element_that_was_appended_twice_proves_no_wrong_order() {
 }
 
 #[test]
+fn appends_count_for_session_guarantees_if_their_completion_has_no_value() {
+    let lines = r#"0 invoke txn [["append","x",1]]
+        0 ok txn null
+        0 invoke txn [["append","x",2]]
+        0 ok txn null
+        1 invoke txn [["r","x",null]]
+        1 ok txn [["r","x",[1,2]]]
+        1 invoke txn [["r","x",null]]
+        1 ok txn [["r","x",[2,1]]]"#;
+    for level in [Level::MonotonicReads, Level::MonotonicWrites] {
+        assert_eq!(asked(lines, &of(Subject::Transactions(Workload::ListAppend), level)), "invalid", "{level:?}");
+    }
+}
+
+#[test]
 fn session_guarantees_on_lists_match_their_definitions() {
     let mut counts = [[0_u64; 2]; 2];
     for seed in 0..histories() {

@@ -1,12 +1,13 @@
 //! The elements that each read of a list shows, and the violations of session guarantees that only whole reads reveal.
 //!
-//! An element that several transactions appended to one list is left out: a read of it does not show which append it saw.
+//! An element that several transactions appended to one list is left out: a read does not show which append it saw.
 
 use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 
 use crate::History;
+use crate::causal::lists::micro_operations;
 use crate::history::{Operation, OperationId, Outcome, Value};
 use crate::verdict::Anomaly;
 
@@ -40,7 +41,7 @@ impl<'h> Observations<'h> {
         let mut numbers: FxHashMap<&Value, FxHashMap<&Value, usize>> = FxHashMap::default();
         for operation in history.operations() {
             let (writer, first) = (operation.id(), elements.len());
-            for (key, value) in accesses(operation, "append").filter(|_| operation.outcome() != Outcome::Fail) {
+            for (key, value) in appends(operation) {
                 let number = *numbers.entry(key).or_default().entry(value).or_insert(elements.len());
                 match elements.get_mut(number) {
                     Some(known) => known.has_other_writers |= known.writer != writer,
@@ -50,8 +51,8 @@ impl<'h> Observations<'h> {
             appended.push(first..elements.len());
         }
         let (mut reads, mut last_read) = (Vec::new(), vec![usize::MAX; elements.len()]);
-        for operation in history.operations().filter(|operation| operation.outcome() == Outcome::Ok) {
-            for (key, read) in accesses(operation, "r") {
+        for operation in history.operations() {
+            for (key, read) in recorded_reads(operation) {
                 let numbers = numbers.get(key);
                 let shown = items(read).iter().filter_map(|value| numbers?.get(value).copied());
                 let mut is_new =
@@ -159,11 +160,15 @@ fn items(list: &Value) -> &[Value] {
     if let Value::List(items) = list { items } else { &[] }
 }
 
-/// The keys and values of a transaction's accesses of one kind.
-fn accesses<'h>(operation: Operation<'h>, kind: &'static str) -> impl Iterator<Item = (&'h Value, &'h Value)> {
-    let list = if operation.outcome() == Outcome::Ok { operation.result() } else { operation.argument() };
-    items(list).iter().filter_map(move |access| match items(access) {
-        [Value::Text(word), key, value] if **word == *kind => Some((key, value)),
-        _ => None,
-    })
+/// The keys and elements that a transaction may have appended. Earlier checks have rejected malformed accesses.
+fn appends(operation: Operation<'_>) -> impl Iterator<Item = (&Value, &Value)> {
+    let accesses = micro_operations(operation).ok().filter(|_| operation.outcome() != Outcome::Fail);
+    accesses.into_iter().flatten().filter_map(|(is_append, key, value)| is_append.then_some((key, value)))
+}
+
+/// The keys and lists that a transaction is known to have read.
+fn recorded_reads(operation: Operation<'_>) -> impl Iterator<Item = (&Value, &Value)> {
+    let is_recorded = operation.outcome() == Outcome::Ok && *operation.result() != Value::Nil;
+    let accesses = micro_operations(operation).ok().filter(|_| is_recorded);
+    accesses.into_iter().flatten().filter_map(|(is_append, key, list)| (!is_append).then_some((key, list)))
 }
