@@ -70,8 +70,8 @@ pub(crate) struct Assembly {
     duplicate: Option<(u32, Place, u64)>,
     /// The number of lines without an event, and the first of them with its place.
     other_lines: (u64, Option<(Place, Box<str>, String)>),
-    /// The bytes of incomplete last lines that were left out.
-    ignored: usize,
+    /// The number of incomplete last lines that were left out, at most one for each file.
+    pub incomplete_lines: usize,
     /// The interned functions of the current batch.
     functions: Vec<Option<ValueId>>,
     order: Order,
@@ -118,7 +118,7 @@ impl Assembly {
             has_commit_order: false,
             duplicate: None,
             other_lines: (0, None),
-            ignored: 0,
+            incomplete_lines: 0,
             functions: Vec::new(),
             // The index of an access is the number of its transaction.
             order: if rules == FormatRules::KeysStartAtZero { Order::Lines } else { Order::Positions },
@@ -276,11 +276,6 @@ impl Assembly {
         }
     }
 
-    /// Records that an incomplete last line of this many bytes was left out.
-    pub fn note_ignored(&mut self, bytes: usize) {
-        self.ignored += bytes;
-    }
-
     /// Notes for the user on how the text was read.
     fn notes(&self) -> impl Iterator<Item = String> {
         let skipped = self.other_lines.1.as_ref().map(|(place, line, _)| {
@@ -290,10 +285,10 @@ impl Assembly {
             };
             format!("{count} no event and {verb} skipped; the first is line {}: `{line}`", place.line)
         });
-        let ignored = match self.ignored {
+        let ignored = match self.incomplete_lines {
             0 => None,
-            1 => Some("the last line is incomplete, so its only byte was ignored".to_owned()),
-            bytes => Some(format!("the last line is incomplete, so its {bytes} bytes were ignored")),
+            1 => Some("a last line was ignored: it has no line ending and may be incomplete".to_owned()),
+            lines => Some(format!("{lines} last lines were ignored: they have no line ending and may be incomplete")),
         };
         skipped.into_iter().chain(ignored).chain(self.clock.note())
     }

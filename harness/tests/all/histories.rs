@@ -51,7 +51,7 @@ fn partial_files_and_run_directories_can_be_checked() {
     assert_eq!(cut.status.code(), Some(2), "{}", text(&cut.stdout));
     let partial = output(folder.path(), &["check", "--partial", "run"]);
     assert_eq!(partial.status.code(), Some(1), "{}", text(&partial.stderr));
-    assert!(text(&partial.stdout).contains("note: the last line is incomplete"), "{}", text(&partial.stdout));
+    assert!(text(&partial.stdout).contains("note: a last line was ignored"), "{}", text(&partial.stdout));
     // Without its only line, nothing of this file would be left.
     let array = format!("[{}", whole.trim().replace('\n', ","));
     std::fs::write(folder.path().join("array.json"), &array[..array.len() - 20]).unwrap();

@@ -25,8 +25,8 @@ const HELD_BACK: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 pub(crate) struct Piece {
     pub number: u64,
     pub following: Following,
-    /// The length in bytes of an incomplete last line that was left out.
-    pub ignored: usize,
+    /// True if an incomplete last line was left out.
+    pub lost_line: bool,
 }
 
 /// The state of the source after a piece.
@@ -70,7 +70,7 @@ impl<R: Read> Pieces<R> {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Following::Later,
             Err(error) => Following::Broken(error),
         };
-        let mut ignored = 0;
+        let mut lost_line = false;
         match following {
             Following::More | Following::Later => {
                 // An incomplete line waits for the rest, unless it is very long.
@@ -89,7 +89,7 @@ impl<R: Read> Pieces<R> {
                 if self.whole_lines {
                     // If the last line began in an earlier piece, its brackets cannot be counted here, so it is kept.
                     if !self.is_inside_line || bytes.contains(&b'\n') {
-                        ignored = remove_incomplete_line(bytes);
+                        lost_line = remove_incomplete_line(bytes);
                     }
                     // A compressed file that ends early is still being written, too.
                     if matches!(&following, Following::Broken(error) if error.kind() == io::ErrorKind::UnexpectedEof) {
@@ -100,19 +100,19 @@ impl<R: Read> Pieces<R> {
         }
         let number = self.number;
         self.number += 1;
-        Some(Piece { number, following, ignored })
+        Some(Piece { number, following, lost_line })
     }
 }
 
-/// Removes an incomplete last line. Returns its length, not counting blanks around it.
-pub(crate) fn remove_incomplete_line(bytes: &mut Vec<u8>) -> usize {
+/// Removes an incomplete last line. Returns true if there was one that held more than blanks.
+pub(crate) fn remove_incomplete_line(bytes: &mut Vec<u8>) -> bool {
     let last = memrchr(b'\n', bytes).map_or(0, |newline| newline + 1);
     if is_whole(&bytes[last..]) {
-        return 0;
+        return false;
     }
-    let length = bytes[last..].trim_ascii().len();
+    let has_text = !bytes[last..].trim_ascii().is_empty();
     bytes.truncate(last);
-    length
+    has_text
 }
 
 /// True if a line without a line ending is complete: it closes all brackets that it opens.
