@@ -32,7 +32,12 @@ pub fn run_once() {
     let bytes = (&raw const __stop_deferred_constructors).addr() - start.addr();
     // SAFETY: the section holds only pointers to constructors, and nothing writes to it.
     let constructors = unsafe { std::slice::from_raw_parts(start, bytes / size_of::<Constructor>()) };
-    without_answers(|| constructors.iter().for_each(|constructor| constructor()));
+    without_answers(|| {
+        constructors.iter().for_each(|constructor| constructor());
+        // This block is too large for the static memory, so mimalloc reserves its first addresses now. Under `ulimit -v`,
+        // that may fail once other threads exist.
+        drop(std::hint::black_box(Vec::<u8>::with_capacity(super::SIZE)));
+    });
 }
 
 #[cfg(test)]
