@@ -1,5 +1,5 @@
-//! Tells the harness how it was optimised, so that a slow test can say what would speed it up, and sets how the binary is
-//! linked. The check of a short history spends most of its time starting the process, which these settings shorten.
+//! Tells the harness how it was optimised, so that a slow test can say what would speed it up. Also links the binary so
+//! that it starts fast, because a short check is mostly the start of the process.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,9 @@ fn main() {
     let has_glibc = setting("CARGO_CFG_TARGET_OS") == "linux" && setting("CARGO_CFG_TARGET_ENV") == "gnu";
     let has_64_bits = setting("CARGO_CFG_TARGET_POINTER_WIDTH") == "64";
     let is_static = setting("CARGO_CFG_TARGET_FEATURE").contains("crt-static");
-    if !has_glibc || !has_64_bits || is_static || setting("CARGO_FEATURE_COMMAND_LINE").is_empty() {
+    // GNU ld needs a quarter of a minute for the linker script, which is too long for each debug build.
+    let is_wanted = setting("PROFILE") == "release" && !setting("CARGO_FEATURE_COMMAND_LINE").is_empty();
+    if !has_glibc || !has_64_bits || is_static || !is_wanted {
         return;
     }
     let out = PathBuf::from(setting("OUT_DIR"));
@@ -20,7 +22,7 @@ fn main() {
     let arguments = [
         // The loader would relocate 26,000 pointers. The heap, the stack and the C library still have random addresses.
         "-no-pie",
-        // With its own copy of the unwinder, the binary need not load libgcc_s.
+        // With its own copy of the unwinder, the binary need not load libgcc_s. GNU ld keeps that library anyway.
         "-Wl,--push-state,--whole-archive,-lgcc_eh,--pop-state",
         // `shakedown_machine` has replacements for these, so the binary need not load libm.
         "-Wl,--wrap=exp,--wrap=hypot,--wrap=log,--wrap=log10,--wrap=pow",

@@ -20,13 +20,13 @@ const SIZE: usize = 1 << 20;
 
 type Heap = Talc<Manual, DefaultBinning>;
 
-// The states of the heap. It never opens again once it is closed.
+// The states of the heap. A closed heap never reopens.
 const OPEN: u8 = 0;
 const IN_USE: u8 = 1;
 const CLOSED: u8 = 2;
 
 /// A global allocator that starts with a megabyte of static memory. `A` takes over as soon as a block does not fit, or
-/// two threads allocate at the same moment.
+/// two threads use this memory at the same moment.
 ///
 /// mimalloc reads several files when it starts, and has the kernel clear huge pages for its first blocks. A short check
 /// needs neither. The static memory is reused, because the first access to each page costs a page fault.

@@ -267,7 +267,8 @@ struct Limits {
     at_once: usize,
     /// In bytes, for each file.
     memory: u64,
-    /// For each file. `None` for a short one: one thread reads it, and the check counts the cores only if it needs them.
+    /// For each file. `None` if the only file is short and complete: one thread reads it, and the check counts the
+    /// cores only if it needs them.
     threads: Option<usize>,
     /// For each file.
     time: Duration,

@@ -1,6 +1,7 @@
 //! Stands in for the functions of libm that the binary uses, so that it need not load that library.
 //!
 //! Only the binary is linked with `--wrap` for them (`harness/build.rs`). Other programs never call these definitions.
+//! The last bit of a result may differ from that of glibc. Plans round these results to far coarser integers.
 
 #[unsafe(no_mangle)]
 extern "C" fn __wrap_exp(x: f64) -> f64 {
