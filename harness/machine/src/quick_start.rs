@@ -151,27 +151,31 @@ mod tests {
 
     #[test]
     fn blocks_are_aligned_and_keep_their_bytes_on_both_sides_of_the_limit() {
-        static ALLOCATOR: QuickStart<System> = QuickStart::new(System);
-        let fill = |byte: u8| {
+        static ALONE: QuickStart<System> = QuickStart::new(System);
+        static SHARED: QuickStart<System> = QuickStart::new(System);
+        let fill = |allocator: &QuickStart<System>, byte: u8| {
             let layout = |nth: usize| Layout::from_size_align(1 + nth * 7, 1 << (nth % 9)).expect("it is valid");
             // SAFETY: each block is used within its size, and freed with its layout.
             unsafe {
-                let blocks: Vec<_> = (0..600).map(|nth| (ALLOCATOR.alloc_zeroed(layout(nth)), layout(nth))).collect();
+                let blocks: Vec<_> = (0..600).map(|nth| (allocator.alloc_zeroed(layout(nth)), layout(nth))).collect();
                 for (block, layout) in &blocks {
                     assert_eq!(block.addr() % layout.align(), 0);
                     assert!(std::slice::from_raw_parts(*block, layout.size()).iter().all(|known| *known == 0));
                     block.write_bytes(byte, layout.size());
                 }
-                let own = blocks.iter().filter(|(block, _)| ALLOCATOR.owns(*block)).count();
+                let own = blocks.iter().filter(|(block, _)| allocator.owns(*block)).count();
                 for (block, layout) in blocks {
-                    let block = ALLOCATOR.realloc(block, layout, 2 * layout.size());
+                    let block = allocator.realloc(block, layout, 2 * layout.size());
                     assert!(std::slice::from_raw_parts(block, layout.size()).iter().all(|known| *known == byte));
-                    ALLOCATOR.dealloc(block, Layout::from_size_align_unchecked(2 * layout.size(), layout.align()));
+                    allocator.dealloc(block, Layout::from_size_align_unchecked(2 * layout.size(), layout.align()));
                 }
                 own
             }
         };
-        let threads = [1, 2].map(|byte| std::thread::spawn(move || fill(byte)));
+        let own = fill(&ALONE, 3);
+        assert!((100..600).contains(&own), "{own}");
+        // Two threads may close the heap at any time after its first block.
+        let threads = [1, 2].map(|byte| std::thread::spawn(move || fill(&SHARED, byte)));
         let own: usize = threads.into_iter().map(|thread| thread.join().expect("its blocks are intact")).sum();
         assert!((1..1200).contains(&own), "{own}");
     }
