@@ -11,7 +11,7 @@ fn main() {
     let has_glibc = setting("CARGO_CFG_TARGET_OS") == "linux" && setting("CARGO_CFG_TARGET_ENV") == "gnu";
     let has_64_bits = setting("CARGO_CFG_TARGET_POINTER_WIDTH") == "64";
     let is_static = setting("CARGO_CFG_TARGET_FEATURE").contains("crt-static");
-    // GNU ld needs a quarter of a minute for the linker script, which is too long for each debug build.
+    // GNU ld needs about 15 s for the linker script, which is too long for each debug build.
     let is_wanted = setting("PROFILE") == "release" && !setting("CARGO_FEATURE_COMMAND_LINE").is_empty();
     if !has_glibc || !has_64_bits || is_static || !is_wanted {
         return;
@@ -51,7 +51,7 @@ fn linker_script() -> String {
     )
 }
 
-/// True if an empty program links with this argument. For example, gold and mold reject the linker script.
+/// True if an empty program links with this argument. For example, gold rejects the linker script.
 fn is_supported(argument: &str, out: &Path) -> bool {
     let source = out.join("empty.rs");
     fs::write(&source, "fn main() {}").expect("cargo provides this directory");

@@ -64,10 +64,10 @@ impl<'h> Observations<'h> {
         Observations { history, elements, appended, reads }
     }
 
-    /// Finds a read that misses an append, although its session has already seen another append of the same transaction.
+    /// Finds a read that misses an append, although its session has seen another append of the same transaction.
     pub fn missed(&self) -> Option<Anomaly> {
-        // For each session: the transactions that it has seen, with the last read of each, and the elements that it must
-        // see.
+        // For each session: the transactions that it has seen, with the last read of each, and the elements that it
+        // must see.
         let mut seen: FxHashMap<(u32, OperationId), OperationId> = FxHashMap::default();
         let mut required: FxHashMap<(u32, &Value), Vec<usize>> = FxHashMap::default();
         let mut is_shown = vec![false; self.elements.len()];

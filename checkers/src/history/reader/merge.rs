@@ -93,7 +93,7 @@ impl<'a, N: Notation> Merge<'a, N> {
         batch: &mut Batch,
     ) {
         self.bytes += bytes.len() as u64;
-        self.assembly.incomplete_lines += usize::from(piece.lost_line);
+        self.assembly.incomplete_lines += usize::from(piece.ignored_line);
         let merged = match reading.filter(|(guess, _)| self.is_between_events(*guess)) {
             Some((_, reading)) => self.merge(bytes, reading, batch),
             None => self.read_again(bytes, !matches!(piece.following, Following::Nothing), batch),

@@ -170,7 +170,7 @@ pub(crate) fn assemble(
         Layout::Whole(layout) => {
             let whole = Whole { origin, options };
             let mut text = whole_text(head, text, &whole)?;
-            let lost_line = options.whole_lines && text.starts_with(b"{") && remove_incomplete_line(&mut text);
+            let ignored_line = options.whole_lines && text.starts_with(b"{") && remove_incomplete_line(&mut text);
             let Converted { lines, time } = layout.events(&text, &whole)?;
             drop(text);
             let max_bytes = options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
@@ -178,7 +178,7 @@ pub(crate) fn assemble(
             // Entries of a log contain the events as they were. Operations have their new names already.
             let origin = if layout == WholeText::LogExport { origin } else { Origin::new(name) };
             let mut assembly = assemble(origin, &*lines, &left, size, None, known)?.with_times_like(time);
-            assembly.incomplete_lines += usize::from(lost_line);
+            assembly.incomplete_lines += usize::from(ignored_line);
             Ok(if layout == WholeText::Timestamped { assembly.in_order_of_commits() } else { assembly })
         }
     }

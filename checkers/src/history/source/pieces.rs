@@ -26,7 +26,7 @@ pub(crate) struct Piece {
     pub number: u64,
     pub following: Following,
     /// True if an incomplete last line was left out.
-    pub lost_line: bool,
+    pub ignored_line: bool,
 }
 
 /// The state of the source after a piece.
@@ -70,7 +70,7 @@ impl<R: Read> Pieces<R> {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Following::Later,
             Err(error) => Following::Broken(error),
         };
-        let mut lost_line = false;
+        let mut ignored_line = false;
         match following {
             Following::More | Following::Later => {
                 // An incomplete line waits for the rest, unless it is very long.
@@ -89,7 +89,7 @@ impl<R: Read> Pieces<R> {
                 if self.whole_lines {
                     // If the last line began in an earlier piece, its brackets cannot be counted here, so it is kept.
                     if !self.is_inside_line || bytes.contains(&b'\n') {
-                        lost_line = remove_incomplete_line(bytes);
+                        ignored_line = remove_incomplete_line(bytes);
                     }
                     // A compressed file that ends early is still being written, too.
                     if matches!(&following, Following::Broken(error) if error.kind() == io::ErrorKind::UnexpectedEof) {
@@ -100,11 +100,11 @@ impl<R: Read> Pieces<R> {
         }
         let number = self.number;
         self.number += 1;
-        Some(Piece { number, following, lost_line })
+        Some(Piece { number, following, ignored_line })
     }
 }
 
-/// Removes an incomplete last line. Returns true if there was one that held more than blanks.
+/// Removes an incomplete last line. Returns true if the removed line was not blank.
 pub(crate) fn remove_incomplete_line(bytes: &mut Vec<u8>) -> bool {
     let last = memrchr(b'\n', bytes).map_or(0, |newline| newline + 1);
     if is_whole(&bytes[last..]) {

@@ -34,8 +34,8 @@ pub fn run_once() {
     let constructors = unsafe { std::slice::from_raw_parts(start, bytes / size_of::<Constructor>()) };
     without_answers(|| {
         constructors.iter().for_each(|constructor| constructor());
-        // This block is too large for the static memory, so mimalloc reserves its first addresses now. Under `ulimit -v`,
-        // that may fail once other threads exist.
+        // This block is too large for the static memory, so mimalloc reserves its first addresses now. Under
+        // `ulimit -v`, a later reservation may fail because other threads have taken the address space.
         drop(std::hint::black_box(Vec::<u8>::with_capacity(super::SIZE)));
     });
 }
