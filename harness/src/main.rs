@@ -3,11 +3,11 @@
 use std::process::ExitCode;
 
 use mimalloc::MiMalloc;
-use shakedown_machine::{QuickStart, Unsimulated};
+use shakedown_machine::Unsimulated;
 
 /// A run allocates some 300,000 small blocks on a new thread. With the allocator of glibc, that is a fifth of a run's time.
 #[global_allocator]
-static ALLOCATOR: QuickStart<Unsimulated<MiMalloc>> = QuickStart::new(Unsimulated(MiMalloc));
+static ALLOCATOR: Unsimulated<MiMalloc> = Unsimulated(MiMalloc);
 
 fn main() -> ExitCode {
     shakedown::cli::main()

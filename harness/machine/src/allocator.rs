@@ -18,7 +18,7 @@ use crate::ANSWERS;
 pub struct Unsimulated<A>(pub A);
 
 #[inline]
-pub(crate) fn without_answers<R>(call: impl FnOnce() -> R) -> R {
+fn without_answers<R>(call: impl FnOnce() -> R) -> R {
     let answers = ANSWERS.take();
     let result = call();
     ANSWERS.set(answers);

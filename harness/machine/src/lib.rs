@@ -25,13 +25,12 @@ mod allocator;
 mod files;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod linux;
-#[cfg(feature = "quick-start")]
 mod quick_start;
 mod sockets;
 
 pub use allocator::Unsimulated;
 pub use files::{Access, Change, File, Files, Metadata};
-#[cfg(feature = "quick-start")]
+#[allow(deprecated)]
 pub use quick_start::QuickStart;
 pub use sockets::{Network, Socket};
 

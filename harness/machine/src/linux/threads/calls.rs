@@ -125,8 +125,6 @@ pub unsafe extern "C" fn pthread_create(
     argument: *mut c_void,
 ) -> c_int {
     type Create = unsafe extern "C" fn(*mut pthread_t, *const pthread_attr_t, Start, *mut c_void) -> c_int;
-    #[cfg(feature = "quick-start")]
-    crate::quick_start::constructors::run_once();
     let (Some(here), Some(answers)) = (here(), ANSWERS.get()) else {
         // SAFETY: the call is passed on unchanged.
         return unsafe { real!(c"pthread_create" as Create)(thread, attributes, start, argument) };
