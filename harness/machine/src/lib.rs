@@ -23,10 +23,17 @@ use std::time::Duration;
 
 mod allocator;
 mod files;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-mod linux;
 mod quick_start;
 mod sockets;
+
+// `--cfg shakedown_no_interception` selects the second branch on Linux too, so that CI compiles it.
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(shakedown_no_interception)))]
+mod linux;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(shakedown_no_interception)))]
+use linux as platform;
+#[cfg(not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(shakedown_no_interception))))]
+#[path = "elsewhere.rs"]
+mod platform;
 
 pub use allocator::Unsimulated;
 pub use files::{Access, Change, File, Files, Metadata};
@@ -35,7 +42,7 @@ pub use quick_start::QuickStart;
 pub use sockets::{Network, Socket};
 
 /// True if this platform supports the interception.
-pub const IS_SUPPORTED: bool = cfg!(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"));
+pub const IS_SUPPORTED: bool = platform::IS_SUPPORTED;
 
 /// The answers of a simulation. They are called from within C functions, where a panic aborts the program.
 #[derive(Debug)]
@@ -87,26 +94,18 @@ pub struct Simulating {
 
 /// Answers the system calls of this thread, and of the threads that it starts, from a simulation. Threads take turns.
 pub fn simulate(answers: &'static Answers) -> Simulating {
-    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-    {
-        linux::link();
-        linux::threads::begin(answers);
-    }
+    platform::begin(answers);
     Simulating { before: ANSWERS.replace(Some(answers)), here: PhantomData }
 }
 
 /// Lets the threads that this simulation started run until they wait. Call it at the end of each simulated step.
 pub fn run_threads() {
-    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-    linux::threads::run_others();
+    platform::run_others();
 }
 
 /// Runs code without simulating it, such as code that takes a lock which all simulations share. It must not panic.
 pub fn unsimulated<R>(act: impl FnOnce() -> R) -> R {
-    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-    return linux::threads::unsimulated(act);
-    #[cfg(not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")))]
-    act()
+    platform::unsimulated(act)
 }
 
 /// A value that a simulation shares with its threads.
@@ -114,40 +113,27 @@ pub type Shared = dyn Any + Send + Sync;
 
 /// Gives a value to the threads that this thread's simulation starts.
 pub fn share(value: Arc<Shared>) {
-    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-    linux::threads::share(value);
-    #[cfg(not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")))]
-    drop(value);
+    platform::share(value);
 }
 
 /// On a thread that a simulation has started: the value that it shares, and the machine to which the thread belongs.
 pub fn shared() -> Option<(Arc<Shared>, usize)> {
-    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-    return linux::threads::shared();
-    #[cfg(not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")))]
-    None
+    platform::shared()
 }
 
 /// Runs code that drops the tasks of a simulated machine. Their sockets are closed in the order in which they were opened.
 pub fn close_in_order<R>(stop: impl FnOnce() -> R) -> R {
-    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-    return linux::close_in_order(stop);
-    #[cfg(not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")))]
-    stop()
+    platform::close_in_order(stop)
 }
 
 /// Ends the threads of a simulated machine that crashed. Their values are not dropped.
 pub fn end_threads(owner: usize) {
-    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-    linux::threads::end_of(|known| known == owner);
-    #[cfg(not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")))]
-    let _ = owner;
+    platform::end_threads(owner);
 }
 
 impl Drop for Simulating {
     fn drop(&mut self) {
-        #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-        linux::finish();
+        platform::finish();
         ANSWERS.set(self.before);
     }
 }

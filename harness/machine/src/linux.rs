@@ -5,14 +5,31 @@
 //! the manual of the function permits its callers to expect. Calls that are not simulated go to the C library unchanged.
 
 mod clocks;
+mod errno;
 mod files;
 mod random;
 mod real;
 mod sockets;
 mod syscall;
-pub mod threads;
+mod threads;
 
 pub use sockets::close_in_order;
+pub use threads::{run_others, share, shared, unsimulated};
+
+use crate::{ANSWERS, Answers, Opened};
+
+pub const IS_SUPPORTED: bool = true;
+
+/// Begins a simulation on this thread.
+pub fn begin(answers: &'static Answers) {
+    link();
+    threads::begin(answers);
+}
+
+/// Ends the threads of one simulated machine.
+pub fn end_threads(owner: usize) {
+    threads::end_of(|known| known == owner);
+}
 
 /// Ends the threads of the current simulation, and closes the files that they left open.
 pub fn finish() {
@@ -22,8 +39,15 @@ pub fn finish() {
     threads::finish();
 }
 
+/// Tells the simulation about a real file or socket.
+fn report(opened: Opened<'_>) {
+    if let Some(answers) = ANSWERS.get() {
+        (answers.opens)(opened);
+    }
+}
+
 /// Refers to the definitions. The linker leaves out object files to which nothing refers.
-pub fn link() {
+fn link() {
     let defined = [
         clocks::clock_gettime as *const (),
         files::open64 as *const (),

@@ -15,13 +15,13 @@ mod status;
 
 use std::collections::BTreeMap;
 use std::ffi::{CStr, OsStr, c_char, c_int};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{sockets, threads};
-use crate::{ANSWERS, File, Files, Opened};
+use crate::{ANSWERS, File, Files};
 
 pub use descriptors::fcntl;
 pub use paths::open64;
@@ -85,13 +85,6 @@ fn simulated() -> Option<&'static dyn Files> {
     (ANSWERS.get()?.files)()
 }
 
-/// Tells the simulation about a real file or socket.
-pub fn report(opened: Opened<'_>) {
-    if let Some(answers) = ANSWERS.get() {
-        (answers.opens)(opened);
-    }
-}
-
 /// The path of a call, relative to the directory of a descriptor. Returns `None` if the operating system must resolve it.
 ///
 /// # Safety
@@ -106,42 +99,4 @@ unsafe fn path_at(directory: c_int, path: *const c_char) -> Option<PathBuf> {
         return Some(path.to_owned());
     }
     Some(file(directory)?.ok()?.path().join(path))
-}
-
-/// Converts a result to that of a C function: a number, or -1 and an error number.
-pub fn answer<N: Into<i64>>(result: io::Result<N>) -> i64 {
-    match result {
-        Ok(number) => number.into(),
-        Err(error) => {
-            // SAFETY: the address is that of this thread's error number.
-            unsafe { *libc::__errno_location() = number(&error) };
-            -1
-        }
-    }
-}
-
-pub fn done(result: io::Result<()>) -> c_int {
-    answer(result.map(|()| 0)) as c_int
-}
-
-pub fn number(error: &io::Error) -> c_int {
-    error.raw_os_error().unwrap_or(match error.kind() {
-        ErrorKind::NotFound => libc::ENOENT,
-        ErrorKind::AlreadyExists => libc::EEXIST,
-        ErrorKind::IsADirectory => libc::EISDIR,
-        ErrorKind::NotADirectory => libc::ENOTDIR,
-        ErrorKind::DirectoryNotEmpty => libc::ENOTEMPTY,
-        ErrorKind::PermissionDenied => libc::EBADF,
-        ErrorKind::InvalidInput => libc::EINVAL,
-        ErrorKind::StorageFull => libc::ENOSPC,
-        ErrorKind::FileTooLarge => libc::EFBIG,
-        ErrorKind::AddrInUse => libc::EADDRINUSE,
-        ErrorKind::AddrNotAvailable => libc::EADDRNOTAVAIL,
-        ErrorKind::BrokenPipe => libc::EPIPE,
-        ErrorKind::ConnectionRefused => libc::ECONNREFUSED,
-        ErrorKind::ConnectionReset => libc::ECONNRESET,
-        ErrorKind::NotConnected => libc::ENOTCONN,
-        ErrorKind::WouldBlock => libc::EAGAIN,
-        _ => libc::EIO,
-    })
 }

@@ -6,9 +6,10 @@ use std::slice;
 
 use libc::{iovec, off64_t, size_t, ssize_t};
 
+use super::super::errno::{answer, done, number};
 use super::super::real::real;
 use super::super::sockets;
-use super::{add, answer, done, file, remove};
+use super::{add, file, remove};
 
 fn length(result: io::Result<usize>) -> ssize_t {
     answer(result.map(|length| length as i64)) as ssize_t
@@ -212,7 +213,7 @@ fn allocate(descriptor: c_int, mode: c_int, offset: off64_t, length: off64_t) ->
 /// This function returns the error number.
 fn allocate_or_error(descriptor: c_int, offset: off64_t, length: off64_t) -> Option<c_int> {
     let extended = file(descriptor)?.and_then(|file| extend(&*file, offset, length));
-    Some(extended.map_or_else(|error| super::number(&error), |()| 0))
+    Some(extended.map_or_else(|error| number(&error), |()| 0))
 }
 
 /// Duplicates descriptors. Locks always succeed, because a simulated machine runs one process.

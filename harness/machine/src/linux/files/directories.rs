@@ -11,9 +11,10 @@ use std::sync::{Mutex, PoisonError};
 
 use libc::{DIR, dirent64};
 
+use super::super::errno::answer;
 use super::super::real::real;
 use super::super::threads::unsimulated;
-use super::{answer, file, remove, simulated};
+use super::{file, remove, simulated};
 use crate::{Access, Metadata};
 
 /// The listings of simulated directories, by the address that stands for each.

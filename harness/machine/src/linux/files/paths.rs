@@ -5,8 +5,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::super::errno::{answer, done};
 use super::super::real::real;
-use super::{add, answer, done, path_at, report, simulated};
+use super::super::report;
+use super::{add, path_at, simulated};
 use crate::{ANSWERS, Access, Change, Opened};
 
 type Open = unsafe extern "C" fn(*const c_char, c_int, c_uint) -> c_int;

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use libc::{stat64 as Status, statx as Statx, statx_timestamp};
 
+use super::super::errno::done;
 use super::super::real::{real, real_syscall};
 use super::directories::identity;
-use super::{done, file, path_at, simulated};
+use super::{file, path_at, simulated};
 use crate::Metadata;
 
 const BLOCK: u64 = 512;

@@ -10,8 +10,9 @@ use std::task::Context;
 
 use libc::{size_t, sockaddr, socklen_t, ssize_t};
 
-use super::super::files::{answer, done, report};
+use super::super::errno::{answer, done};
 use super::super::real::real;
+use super::super::report;
 use super::{Descriptor, Open, add, addresses, network, open_socket};
 use crate::{ANSWERS, Opened};
 
@@ -149,7 +150,7 @@ unsafe fn option(
 ) -> io::Result<i64> {
     let number = match (level, name) {
         (libc::SOL_SOCKET, libc::SO_ERROR) => {
-            open.set_error(None).map_or(0, |error| super::super::files::number(&error))
+            open.set_error(None).map_or(0, |error| super::super::errno::number(&error))
         }
         _ => 0,
     };

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use libc::epoll_event;
 
-use super::super::files::answer;
+use super::super::errno::answer;
 use super::super::real::real;
 use super::super::threads;
 use super::{Descriptor, FIRST, WAKER, add, find, network};

@@ -6,8 +6,8 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::files::report;
 use super::super::real::{real, real_syscall};
+use super::super::report;
 use super::shared_locks::PARKED;
 use super::signal::{RUN, STUCK, VANISH};
 use super::{Clocks, Event, HERE, Here, Known, READY, SIMULATION, Wait, unsimulated, value_at};

@@ -1,0 +1,29 @@
+//! The counterpart of `linux.rs` on platforms without interception. The operating system answers every call.
+
+use std::sync::Arc;
+
+use crate::{Answers, Shared};
+
+pub const IS_SUPPORTED: bool = false;
+
+pub fn begin(_: &'static Answers) {}
+
+pub fn finish() {}
+
+pub fn run_others() {}
+
+pub fn end_threads(_: usize) {}
+
+pub fn unsimulated<R>(act: impl FnOnce() -> R) -> R {
+    act()
+}
+
+pub fn close_in_order<R>(stop: impl FnOnce() -> R) -> R {
+    stop()
+}
+
+pub fn share(_: Arc<Shared>) {}
+
+pub fn shared() -> Option<(Arc<Shared>, usize)> {
+    None
+}

@@ -1,0 +1,42 @@
+//! Converts results to the convention of C functions: a number, or -1 and `errno`.
+
+use std::ffi::c_int;
+use std::io::{self, ErrorKind};
+
+/// Converts a result to that of a C function: a number, or -1 and an error number.
+pub fn answer<N: Into<i64>>(result: io::Result<N>) -> i64 {
+    match result {
+        Ok(number) => number.into(),
+        Err(error) => {
+            // SAFETY: the address is that of this thread's error number.
+            unsafe { *libc::__errno_location() = number(&error) };
+            -1
+        }
+    }
+}
+
+pub fn done(result: io::Result<()>) -> c_int {
+    answer(result.map(|()| 0)) as c_int
+}
+
+pub fn number(error: &io::Error) -> c_int {
+    error.raw_os_error().unwrap_or(match error.kind() {
+        ErrorKind::NotFound => libc::ENOENT,
+        ErrorKind::AlreadyExists => libc::EEXIST,
+        ErrorKind::IsADirectory => libc::EISDIR,
+        ErrorKind::NotADirectory => libc::ENOTDIR,
+        ErrorKind::DirectoryNotEmpty => libc::ENOTEMPTY,
+        ErrorKind::PermissionDenied => libc::EBADF,
+        ErrorKind::InvalidInput => libc::EINVAL,
+        ErrorKind::StorageFull => libc::ENOSPC,
+        ErrorKind::FileTooLarge => libc::EFBIG,
+        ErrorKind::AddrInUse => libc::EADDRINUSE,
+        ErrorKind::AddrNotAvailable => libc::EADDRNOTAVAIL,
+        ErrorKind::BrokenPipe => libc::EPIPE,
+        ErrorKind::ConnectionRefused => libc::ECONNREFUSED,
+        ErrorKind::ConnectionReset => libc::ECONNRESET,
+        ErrorKind::NotConnected => libc::ENOTCONN,
+        ErrorKind::WouldBlock => libc::EAGAIN,
+        _ => libc::EIO,
+    })
+}
