@@ -7,7 +7,7 @@ use std::sync::Arc;
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
 use shakedown_results::{PlantedBug, RunRecord, VerdictWord, cause, terminal};
-use shakedown_systems::system::{Family, ModeInfo, System, SystemInfo};
+use shakedown_system::{Family, ModeInfo, System, SystemInfo};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::judge;

@@ -20,7 +20,7 @@ use shakedown_checkers::{Claim, Level, Operation, Outcome, Value};
 use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord, ServiceRecord, TimelineRecord};
 use shakedown_results::spans::SpanKind;
 use shakedown_results::{AnomalyRecord, RunRecord, VerdictWord};
-use shakedown_systems::system::{ComparedUnder, ModeInfo, SystemInfo};
+use shakedown_system::{ComparedUnder, ModeInfo, SystemInfo};
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::chance::Seed;

@@ -19,8 +19,8 @@ pub mod world;
 
 use shakedown_checkers::Claim;
 use shakedown_results::VerdictWord;
-use shakedown_systems::system::explored::Explored;
-use shakedown_systems::system::{Family, ModeInfo, System, SystemInfo};
+use shakedown_system::explored::Explored;
+use shakedown_system::{Family, ModeInfo, System, SystemInfo};
 use shakedown_systems::{QuorumCache, RaftKv, Sagas, TwoPhaseCommit};
 use shakedown_workloads::Invoke;
 

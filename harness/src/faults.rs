@@ -255,7 +255,7 @@ families! {
 
 #[cfg(test)]
 mod tests {
-    use shakedown_systems::system::FaultName;
+    use shakedown_system::FaultName;
 
     use super::FaultKind;
 

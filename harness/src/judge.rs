@@ -15,7 +15,7 @@ use shakedown_results::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, OrderRecord, Outcomes, RUN_SCHEMA,
     RefusalRecord, RuledOut, RunRecord, VerdictWord, ZoneRecord,
 };
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 use shakedown_workloads::{Check, Workload};
 
 use crate::plan::Plan;

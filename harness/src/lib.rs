@@ -64,9 +64,9 @@ pub use shakedown_machine::Unsimulated;
 pub use shakedown_results::{self as results, RunRecord};
 /// The name of [`system`] in version 0.1.
 #[doc(hidden)]
-pub use shakedown_systems::system as door;
-pub use shakedown_systems::system::{
-    self, Client, Defect, Family, Invariant, Mode, Node, Observation, System, Violation,
+pub use shakedown_system as door;
+pub use shakedown_system::{
+    self as system, Client, Defect, Family, Invariant, Mode, Node, Observation, System, Violation,
 };
 pub use shakedown_workloads::{
     self as workloads, Append, Bank, Cart, Check, Comments, Counter, Invocation, Invoke, Kv, ListAppend, LongFork,

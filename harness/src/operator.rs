@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
-use shakedown_systems::system::{Client, Command};
+use shakedown_system::{Client, Command};
 
 use crate::clients::{Phase, Shared};
 use crate::untyped::Cluster;

@@ -328,8 +328,8 @@ struct Head {
 
 #[cfg(all(test, feature = "systems"))]
 mod tests {
+    use shakedown_system::SystemInfo;
     use shakedown_systems::RaftKv;
-    use shakedown_systems::system::SystemInfo;
 
     use super::*;
     use crate::scenario::Scenario;

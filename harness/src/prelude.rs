@@ -7,7 +7,7 @@ pub use shakedown_checkers::Level::{
     Causal, Eventual, Linearizable, ReadCommitted, Sequential, Serializable, SnapshotIsolation, StrictSerializable,
 };
 pub use shakedown_checkers::{Claim, Level, Rule};
-pub use shakedown_systems::system::{
+pub use shakedown_system::{
     Address, Client, Command, Failure, FaultName, Invariant, Node, Observation, Properties, Recovery, System, Violation,
 };
 pub use shakedown_workloads::{Check, Invocation, Invoke, Kv, Look, Outcome, Requests, Workload};

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use shakedown_checkers::history::EventPosition;
 use shakedown_results::Phases;
-use shakedown_systems::system::{Clock, System};
+use shakedown_system::{Clock, System};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::chance::Seed;

@@ -13,7 +13,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_results::Place;
-use shakedown_systems::system::{ModeInfo, Recovery, SystemInfo};
+use shakedown_system::{ModeInfo, Recovery, SystemInfo};
 use shakedown_workloads::{OpenLoad, Workload};
 
 use crate::chance::Seed;

@@ -9,7 +9,7 @@ mod object_store;
 
 use std::sync::Arc;
 
-use shakedown_systems::system::{Client, Command, Failure, Invariant, Local, Node, Properties, System};
+use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Properties, System};
 
 #[cfg(feature = "cache")]
 pub use cache::Cache;

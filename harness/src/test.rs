@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use shakedown_checkers::{Claim, Level};
 use shakedown_results::{Place, RunRecord};
-use shakedown_systems::system::{System, SystemInfo};
+use shakedown_system::{System, SystemInfo};
 use shakedown_workloads::{Check, Invoke, OpenLoad, Workload};
 
 use crate::catalogue::pair_with;

@@ -5,7 +5,7 @@ use std::any::Any;
 use std::rc::Rc;
 
 use shakedown_checkers::Value;
-use shakedown_systems::system::{Client, Command, Failure, Invariant, Local, Node, Recovery, System};
+use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Recovery, System};
 use shakedown_workloads::{Invocation, Invoke, Look, Outcome, Workload};
 
 /// A planned operation of any workload.
@@ -19,11 +19,11 @@ pub trait Cluster {
     fn has_operator(&self) -> bool;
     /// True if the system may stop answering and still be correct.
     fn may_block(&self) -> bool;
-    /// See [`Properties::stand_ins`](shakedown_systems::system::Properties::stand_ins).
+    /// See [`Properties::stand_ins`](shakedown_system::Properties::stand_ins).
     fn stand_ins(&self) -> Vec<String>;
-    /// See [`Properties::versions`](shakedown_systems::system::Properties::versions).
+    /// See [`Properties::versions`](shakedown_system::Properties::versions).
     fn versions(&self) -> u32;
-    /// See [`Properties::shares_runtime`](shakedown_systems::system::Properties::shares_runtime).
+    /// See [`Properties::shares_runtime`](shakedown_system::Properties::shares_runtime).
     fn shares_runtime(&self) -> bool;
     /// See [`System::operate`].
     fn operate(&self, client: Client, command: Command) -> Local<'static, Result<(), Failure>>;

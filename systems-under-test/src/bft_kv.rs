@@ -23,6 +23,8 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::{MOST_NODES, NodeId};
 use crate::parts::store::call::{self, Options};
@@ -30,9 +32,7 @@ use crate::parts::store::client::StoreClient;
 use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
-use crate::system::{
-    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed, defects,
-};
+use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
 
 use client::EqualAnswers;
 use message::{ClientRequest, Packet};

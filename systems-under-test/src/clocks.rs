@@ -20,10 +20,12 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    self, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, System, boxed, defects,
+    self, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, System,
 };
 
 use client::Client;

@@ -30,12 +30,14 @@ use shakedown_checkers::locks::{FENCED, ONE_SIDE_LIVES, SUCCESSOR_WAITS, TOKENS_
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft::DRIFT_BOUND;
 use crate::system::{
     Address, Client, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery,
-    System, boxed, defects,
+    System,
 };
 
 use client::LockClient;

@@ -24,16 +24,16 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use shakedown_workloads::set::WRITES_KEPT;
 
+use crate::parts::boxed::boxed;
 use crate::parts::cells::Holds;
 use crate::parts::cells::call;
 use crate::parts::cells::client::{CellClient, Options};
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
-use crate::system::{
-    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed, defects,
-};
+use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
 use message::Packet;

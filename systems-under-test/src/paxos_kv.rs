@@ -19,6 +19,8 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::store::call::{self, Options};
@@ -28,8 +30,7 @@ use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
-    defects,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
 };
 
 use invariants::Agreement;

@@ -23,6 +23,8 @@ use std::sync::Arc;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::store::call::{self, Options};
@@ -34,7 +36,6 @@ use crate::raft_kv::invariants::{
 };
 use crate::system::{
     Client, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
-    boxed, defects,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};

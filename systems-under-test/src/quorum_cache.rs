@@ -41,10 +41,11 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;

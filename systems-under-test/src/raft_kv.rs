@@ -26,9 +26,10 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
 };
 
 use crate::parts::packet;

@@ -25,11 +25,11 @@ use shakedown_checkers::Claim;
 use shakedown_workloads::saga::SAGAS_WHOLE;
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
-use crate::system::{
-    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed, defects,
-};
+use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
 
 use client::SagaClient;
 use message::Packet;

@@ -33,11 +33,12 @@ use shakedown_checkers::requests::{BREAKER_OPENS, DEADLINE_KEPT, ISOLATED, RECOV
 use shakedown_workloads::requests::CHARGED_ONCE;
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
+use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
-    defects,
+    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
 };
 
 use client::User;

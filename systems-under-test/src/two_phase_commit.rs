@@ -44,12 +44,11 @@ use std::future::Future;
 
 use strum::VariantNames;
 
+use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft;
-use crate::system::{
-    Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System, boxed,
-};
+use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
 
 use client::TwoPhaseCommitClient;
 use defects::Bug;

@@ -2,7 +2,7 @@
 
 use shakedown_checkers::Claim;
 use shakedown_checkers::levels::Level;
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 use shakedown_systems::{
     BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, ServiceTiers,
     TwoPhaseCommit,

@@ -8,7 +8,7 @@ use clap::Args;
 use shakedown_checkers::parallel;
 use shakedown_results::comparison::{COMPARISON_SCHEMA, Comparison, ModeRecord};
 use shakedown_results::directory;
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 
 use crate::campaign::{self, Campaign, Job};
 use crate::catalogue::{Pairing, pairings};

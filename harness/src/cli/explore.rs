@@ -6,7 +6,7 @@ use clap::Args;
 use comfy_table::{Table, presets};
 use serde_json::json;
 use shakedown_results::directory;
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 
 use crate::campaign;
 use crate::explore::scope::Scope;

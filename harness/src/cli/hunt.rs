@@ -13,7 +13,7 @@ use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::parallel;
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_systems::system::DefectInfo;
+use shakedown_system::DefectInfo;
 
 use crate::campaign::{self, Campaign, Job};
 use crate::catalogue::{Pairing, pairings};

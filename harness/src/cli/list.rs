@@ -10,7 +10,7 @@ use shakedown_checkers::levels::Level;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Claim, ModelName, Rule};
 use shakedown_results::terminal::listed;
-use shakedown_systems::system::{DefectInfo, ModeInfo, SystemInfo};
+use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
 use crate::catalogue::{Pairing, pairings};
 use crate::faults::Group;

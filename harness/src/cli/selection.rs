@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use shakedown_systems::system::{DefectInfo, ModeInfo, SystemInfo};
+use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
 use crate::catalogue::Pairing;
 use crate::faults::Group;

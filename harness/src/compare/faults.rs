@@ -3,7 +3,7 @@
 
 use rand::RngExt;
 use rand::seq::SliceRandom;
-use shakedown_systems::system::{ComparedUnder, ModeInfo};
+use shakedown_system::{ComparedUnder, ModeInfo};
 use shakedown_workloads::OpenLoad;
 
 use crate::chance::Seed;

@@ -9,7 +9,7 @@
 
 use rand::seq::IndexedRandom;
 use shakedown_checkers::Operation;
-use shakedown_systems::system::{ComparedUnder, ModeInfo};
+use shakedown_system::{ComparedUnder, ModeInfo};
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::chance::Seed;

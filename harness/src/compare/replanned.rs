@@ -1,6 +1,6 @@
 //! Runs a system under other plans than it usually gets.
 
-use shakedown_systems::system::SystemInfo;
+use shakedown_system::SystemInfo;
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::plan::{Plan, PlanError};

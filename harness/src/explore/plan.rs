@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value as Json;
-use shakedown_systems::system::explored::{Explored, Party};
+use shakedown_system::explored::{Explored, Party};
 
 use crate::faults::{CLIENTS, ClockDrift, ClockJump, Crash, FaultKind, LateMessage, Partition, Wipe};
 use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use shakedown_checkers::{Budget, Claim, Consistency, Level, Question, Verdict, check};
-use shakedown_systems::system::explored::{Explored, Party};
+use shakedown_system::explored::{Explored, Party};
 use shakedown_workloads::{Check, Workload};
 
 pub use super::scope::Bounds;

@@ -2,7 +2,7 @@
 
 use shakedown_checkers::history::NEVER;
 use shakedown_checkers::{History, OperationId, Value};
-use shakedown_systems::system::explored::{Explored, Party};
+use shakedown_system::explored::{Explored, Party};
 
 use shakedown_workloads::{Invocation, Workload};
 

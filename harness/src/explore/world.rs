@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use shakedown_checkers::history::{Event, EventType, History, HistoryBuilder, Process};
-use shakedown_systems::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
+use shakedown_system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
 use shakedown_workloads::{Invocation, Outcome, Workload};
 use xxhash_rust::xxh3::Xxh3;
 

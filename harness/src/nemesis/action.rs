@@ -1,6 +1,6 @@
 //! The actions that the nemesis asks the runner to perform.
 
-use shakedown_systems::system::Command;
+use shakedown_system::Command;
 
 use crate::faults::{DiskFault, DiskLoss};
 use crate::simulation::host::Host;

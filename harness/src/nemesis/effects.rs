@@ -1,6 +1,6 @@
 //! Begins, repeats and ends the effect of each fault.
 
-use shakedown_systems::system::Command;
+use shakedown_system::Command;
 
 use crate::faults::{ClockFault, DiskLoss, Effect};
 use crate::plan::Fault;

@@ -1,6 +1,6 @@
 //! Checks that a plan makes sense, in itself and for its system. Errors name the position and the alternatives.
 
-use shakedown_systems::system::{ModeInfo, SystemInfo};
+use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
 use crate::faults::{Group, LateMessage, THERE, is_of_clients};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History};
 use shakedown_results::{FaultRecord, Messages, Phases, TraceLine};
-use shakedown_systems::system::Invariant;
+use shakedown_system::Invariant;
 
 use super::observers::Observers;
 use super::trace_file::TraceFile;

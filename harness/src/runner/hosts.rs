@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use shakedown_systems::system::{Chance, Client, Clock, Disk, Local, Node};
+use shakedown_system::{Chance, Client, Clock, Disk, Local, Node};
 
 use crate::chance::Seed;
 use crate::clients::{self, Shared, Step, Task};

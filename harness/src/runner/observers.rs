@@ -1,7 +1,7 @@
 //! Feeds the events of nodes and clients to the system's own invariants.
 
 use shakedown_checkers::Claim;
-use shakedown_systems::system::{Invariant, Observation};
+use shakedown_system::{Invariant, Observation};
 
 use super::{Finding, host_name};
 use crate::simulation::host_context::TraceEvent;

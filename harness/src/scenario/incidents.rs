@@ -11,7 +11,7 @@ mod list;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 
 use self::act::{Act, Incident, Suits, Target, What};
 use self::list::{FAILOVERS, INCIDENTS};

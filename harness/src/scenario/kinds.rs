@@ -2,7 +2,7 @@
 
 use rand::seq::{IndexedRandom, IteratorRandom};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 
 use super::Scenario;
 use crate::faults::Group;

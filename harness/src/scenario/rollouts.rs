@@ -14,7 +14,7 @@
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_systems::system::{ModeInfo, SystemInfo};
+use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
 use super::Scenario;

@@ -21,7 +21,7 @@ use std::time::Duration;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_systems::system::{ModeInfo, Recovery};
+use shakedown_system::{ModeInfo, Recovery};
 use shakedown_workloads::OpenLoad;
 
 use super::Scenario;

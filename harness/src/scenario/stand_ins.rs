@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 use shakedown_workloads::OpenLoad;
 
 use super::Scenario;

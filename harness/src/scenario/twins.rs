@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 use rand::seq::IteratorRandom;
-use shakedown_systems::system::ModeInfo;
+use shakedown_system::ModeInfo;
 
 use super::{Scenario, schedule};
 use crate::chance::Seed;

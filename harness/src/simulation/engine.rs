@@ -14,7 +14,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use shakedown_results::spans::SpanId;
-use shakedown_systems::system::{Backend, Local, Socket};
+use shakedown_system::{Backend, Local, Socket};
 use turmoil::{Builder, Protocol, Segment, SentRef, Sim};
 
 use super::fabric::{Carriage, Due, Fabric};

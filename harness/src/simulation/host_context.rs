@@ -19,7 +19,7 @@ use serde::Serialize;
 use tracing::Dispatch;
 use tracing::subscriber::DefaultGuard;
 
-use shakedown_systems::system::Local;
+use shakedown_system::Local;
 
 use super::host::{Exit, Host, KILLED, NOBODY, ProcessExit};
 use super::time;

@@ -18,7 +18,7 @@ use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_machine::{Answers, simulate};
 use shakedown_results::trace::START_SECONDS;
-use shakedown_systems::system::Clock;
+use shakedown_system::Clock;
 
 use super::host::NOBODY;
 use super::real_resources::opens;

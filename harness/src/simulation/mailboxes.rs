@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use rustc_hash::FxHashMap;
 use shakedown_results::spans::{SpanContext, SpanId};
-use shakedown_systems::system::{Address, Datagrams, Sent, Socket};
+use shakedown_system::{Address, Datagrams, Sent, Socket};
 
 use super::fabric::{Due, Fabric};
 use super::host::{Host, Instance, LinkRules};

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use redis_protocol::resp2::decode::decode;
 use redis_protocol::resp2::encode::encode;
 use redis_protocol::resp2::types::{OwnedFrame as Frame, Resp2Frame};
-use shakedown_systems::system::{Failure, Local, Node};
+use shakedown_system::{Failure, Local, Node};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};

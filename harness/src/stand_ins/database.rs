@@ -18,7 +18,7 @@ mod values;
 
 use std::rc::Rc;
 
-use shakedown_systems::system::{Failure, Local, Node};
+use shakedown_system::{Failure, Local, Node};
 use sqlparser::ast::Statement;
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::parser::Parser;

@@ -14,7 +14,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use shakedown_systems::system::{Failure, Local, Node};
+use shakedown_system::{Failure, Local, Node};
 use tokio::io::AsyncWriteExt;
 use tokio::sync::Mutex;
 use xxhash_rust::xxh3::xxh3_128;

@@ -9,9 +9,9 @@ use serde_json::json;
 use shakedown::catalogue::pair_of;
 use shakedown::scenario::Scenario;
 use shakedown_checkers::{Claim, Level};
+use shakedown_system::Family;
 use shakedown_systems::QuorumCache;
 use shakedown_systems::quorum_cache::Settings;
-use shakedown_systems::system::Family;
 use shakedown_workloads::{Registers, Workload};
 
 use crate::defect_search::serving;

@@ -117,7 +117,7 @@ impl Invariant for CommitsKept {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     fn judge(mut invariant: impl Invariant, events: &[TestEvent]) -> bool {
         events.iter().all(|event| invariant.observe(event).is_ok())

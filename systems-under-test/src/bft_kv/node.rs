@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::parts::alarm::Alarm;
 use crate::parts::journal::{self, Corruption, Journal, Opened};
 use crate::parts::link::Link;
+use crate::parts::packet;
 use crate::parts::process::NodeId;
 use crate::parts::store::message::{Reply, Request};
 use crate::pbft::{self, Output, PbftEvent, Replica, Size, Start};
@@ -85,7 +86,7 @@ impl Driver {
         let now = self.node.clock.monotonic();
         match packet {
             Packet::Node(message) => {
-                if let Some(sender) = from.position_among(&self.peers) {
+                if let Some(sender) = packet::sender_among(&self.peers, from) {
                     self.replica.handle(sender as NodeId, message, now, out);
                 }
             }

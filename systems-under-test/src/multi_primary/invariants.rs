@@ -213,7 +213,7 @@ impl Invariant for Staleness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     fn observe(invariant: &mut dyn Invariant, events: &[TestEvent]) -> Vec<bool> {
         events.iter().map(|event| invariant.observe(event).is_ok()).collect()

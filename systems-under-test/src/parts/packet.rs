@@ -1,5 +1,7 @@
 //! Datagrams with a checksum. A corrupted datagram is dropped, like a lost one.
 
+use std::sync::Arc;
+
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::system::{Address, Socket};
@@ -35,6 +37,13 @@ pub fn decode<P: DeserializeOwned>(bytes: &[u8]) -> Option<P> {
         return None;
     }
     postcard::from_bytes(body).ok()
+}
+
+/// The position of the first peer on the host of a sender.
+pub(crate) fn sender_among(peers: &[Address], from: &Address) -> Option<usize> {
+    // The runner shares one `Arc` for each name, which saves comparing the text.
+    let same = peers.iter().position(|peer| Arc::ptr_eq(&peer.host, &from.host));
+    same.or_else(|| peers.iter().position(|peer| peer.host == from.host))
 }
 
 #[cfg(test)]

@@ -55,8 +55,8 @@ impl<I: Invariant, const HEARD: bool> Invariant for OfOneProcess<I, HEARD> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::parts::events::TestEvent;
     use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads};
-    use crate::system::TestEvent;
 
     fn holds(mut invariant: impl Invariant, events: &[TestEvent]) -> bool {
         events.iter().all(|event| invariant.observe(event).is_ok())

@@ -138,7 +138,7 @@ impl Invariant for Agreement {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     /// A node, an event, a slot, a ballot and a value. The value 0 changes the members.
     type Event = (&'static str, &'static str, u64, u64, u64);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::link::Link;
+use crate::parts::packet;
 use crate::parts::store::message::Command;
 use crate::paxos::{self, Ballot, Memory, Message, NodeId, PaxosEvent, Record, Start, Value};
 use crate::raft::Time;
@@ -92,7 +93,7 @@ impl Driver {
         let time = time_of(&self.node);
         match packet {
             Packet::Node(message) => {
-                let Some(sender) = from.position_among(&self.peers) else { return };
+                let Some(sender) = packet::sender_among(&self.peers, &from) else { return };
                 self.server.message(sender as NodeId, message, time, out);
             }
             Packet::Request(request) => self.server.request(from, request, time, out),

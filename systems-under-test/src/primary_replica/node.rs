@@ -134,7 +134,7 @@ impl Driver {
 
     fn handle(&mut self, from: Address, packet: Packet, out: &mut Vec<Output>) {
         let time = Time { now: self.node.clock.monotonic(), wall: self.node.clock.now() };
-        let sender = from.position_among(&self.peers).map(|peer| peer as NodeId);
+        let sender = packet::sender_among(&self.peers, &from).map(|peer| peer as NodeId);
         match (packet, sender) {
             (Packet::Request(request), _) => self.replica.request(from, request, time, out),
             (Packet::Append(append), Some(sender)) => self.replica.append(sender, append, out),

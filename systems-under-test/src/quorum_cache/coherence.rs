@@ -41,7 +41,7 @@ impl Invariant for CacheCoherence {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     #[test]
     fn a_value_invalidated_during_its_read_is_not_served() {

@@ -1,7 +1,7 @@
 //! The planted defects of the store. Each is checked in a single place.
 
 use crate::parts::cells::Flaw;
-use crate::system::defects;
+use crate::parts::defects::defects;
 
 defects! {
     RepairWithFirstAnswer, "repair-with-first-answer" in "abd", 1:

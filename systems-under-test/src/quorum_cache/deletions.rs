@@ -35,7 +35,7 @@ impl Invariant for Deletions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     #[test]
     fn a_deleted_value_does_not_return() {

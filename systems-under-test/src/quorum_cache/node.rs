@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
 use crate::parts::journal::{self, Corruption, Journal, Opened};
+use crate::parts::packet;
 use crate::system::{Address, Failure, Node};
 
 use super::defects::Bug;
@@ -97,7 +98,7 @@ impl Driver {
     fn handle_packet(&mut self, from: Address, packet: Packet, time: Time, out: &mut Vec<Output>) {
         match packet {
             Packet::Node(envelope) => {
-                let Some(peer) = from.position_among(&self.peers) else { return };
+                let Some(peer) = packet::sender_among(&self.peers, &from) else { return };
                 self.server.receive(peer as NodeId, envelope, time, out);
             }
             Packet::Request(request) => self.server.request(from, request, time, out),

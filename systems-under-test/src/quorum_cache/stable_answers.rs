@@ -134,7 +134,7 @@ impl Invariant for StableAnswers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     #[test]
     fn a_restored_disk_has_the_writes_that_counted_it() {

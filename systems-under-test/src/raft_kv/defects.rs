@@ -1,8 +1,8 @@
 //! The planted defects of the store. Each is checked in a single place.
 
+use crate::parts::defects::defects;
 use crate::parts::{journal, store};
 use crate::raft;
-use crate::system::defects;
 
 /// Declares the defects, and maps those of the protocol, the store or the journal to their names there.
 macro_rules! defects_of_parts {

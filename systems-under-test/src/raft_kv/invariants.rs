@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_checkers::{Claim, Rule};
 use smallvec::SmallVec;
 
+use crate::parts::events::numbers_of;
 use crate::system::{Invariant, Observation, Violation};
 
 mod application;
@@ -98,7 +99,9 @@ impl Invariant for LogMatching {
                 _ => Ok(()),
             };
         }
-        let Some([index, term, chain]) = seen.numbers_of("appended", ["index", "term", "chain"]) else { return Ok(()) };
+        let Some([index, term, chain]) = numbers_of(seen, "appended", ["index", "term", "chain"]) else {
+            return Ok(());
+        };
         let at = index as usize;
         if self.logs.len() <= at {
             self.logs.resize_with(at + 1, SmallVec::new);
@@ -232,7 +235,7 @@ impl Invariant for LeaderCompleteness {
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         self.logs.observe(seen);
-        if let Some([index, chain]) = seen.numbers_of("applied", ["index", "chain"])
+        if let Some([index, chain]) = numbers_of(seen, "applied", ["index", "chain"])
             && index > self.committed.0
         {
             self.committed = (index, chain);
@@ -289,7 +292,7 @@ impl Invariant for StateMachineSafety {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        if let Some([from, commit]) = seen.numbers_of("log-truncated", ["from", "commit"]) {
+        if let Some([from, commit]) = numbers_of(seen, "log-truncated", ["from", "commit"]) {
             if from > commit {
                 return Ok(());
             }
@@ -298,7 +301,7 @@ impl Invariant for StateMachineSafety {
                 "{node} truncated its log from index {from} on, although it was committed up to index {commit}"
             )));
         }
-        if let Some([index, commit]) = seen.numbers_of("snapshot-installed", ["index", "commit"])
+        if let Some([index, commit]) = numbers_of(seen, "snapshot-installed", ["index", "commit"])
             && index <= commit
         {
             let node = seen.node();
@@ -306,7 +309,7 @@ impl Invariant for StateMachineSafety {
                 "{node} replaced its log with a snapshot up to index {index}, although it was committed up to index {commit}"
             )));
         }
-        let Some([index, term, chain]) = seen.numbers_of("applied", ["index", "term", "chain"]) else { return Ok(()) };
+        let Some([index, term, chain]) = numbers_of(seen, "applied", ["index", "term", "chain"]) else { return Ok(()) };
         let at = index as usize;
         if self.applied.len() <= at {
             self.applied.resize_with(at + 1, || None);

@@ -122,7 +122,7 @@ impl Driver {
         let time = time_of(&self.node);
         match packet::decode(bytes) {
             Some(Packet::Node(message)) => {
-                let Some(peer) = from.position_among(&self.peers) else { return };
+                let Some(peer) = packet::sender_among(&self.peers, &from) else { return };
                 self.server.message(peer as NodeId, message, time, out);
             }
             Some(Packet::Request(request)) => self.server.request(from, request, time, out),
@@ -130,7 +130,7 @@ impl Driver {
             Some(Packet::Ask(_, Ask::Flag(_)) | Packet::AskToAgree | Packet::Agrees(_)) if self.node.version == 1 => {}
             Some(Packet::RequireAgreement) if self.node.version == 1 => out.push(Output::Exit(Unfit::Cluster)),
             Some(packet @ (Packet::AskToAgree | Packet::Agrees(_) | Packet::RequireAgreement)) => {
-                let Some(peer) = from.position_among(&self.peers) else { return };
+                let Some(peer) = packet::sender_among(&self.peers, &from) else { return };
                 match packet {
                     Packet::Agrees(life) => self.server.agrees(peer as NodeId, life),
                     _ => out.push(Output::Agree(peer as NodeId)),

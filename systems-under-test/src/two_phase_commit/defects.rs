@@ -1,6 +1,6 @@
 //! The defects that can be planted. Each one is a flag that changes a single branch.
 
-use crate::system::defects;
+use crate::parts::defects::defects;
 
 defects! {
     AbortAfterYes, "abort-after-yes" in "presumed-abort", 1:

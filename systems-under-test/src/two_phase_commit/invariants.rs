@@ -7,6 +7,7 @@ use shakedown_checkers::Claim;
 use shakedown_checkers::invariants::atomic_commitment::{self, CommitmentEvent, Entry};
 use shakedown_checkers::invariants::staleness::Distribution;
 
+use crate::parts::events::numbers_of;
 use crate::system::{Invariant, Observation, Violation};
 
 use super::ATOMIC_COMMITMENT;
@@ -257,7 +258,7 @@ impl Invariant for LocksKept {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        match seen.numbers_of("lock-broken", ["key", "prepared"]) {
+        match numbers_of(seen, "lock-broken", ["key", "prepared"]) {
             Some([key, prepared]) => Err(Violation(format!(
                 "{} granted the lock of key {key}, which prepared transaction {prepared} still has to write",
                 seen.node()

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use shakedown_systems::system::SystemInfo;
+use shakedown_system::SystemInfo;
 use shakedown_systems::{QuorumCache, RaftKv};
 
 use super::*;

@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 
-use shakedown_systems::system::{Files, Sent};
+use shakedown_system::{Files, Sent};
 
 use super::SimulatedDisk;
 

@@ -1,4 +1,4 @@
-use shakedown_systems::system::Files;
+use shakedown_system::Files;
 
 use super::*;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use redis_protocol::resp2::types::OwnedFrame as Frame;
 use shakedown_results::trace::START_SECONDS;
-use shakedown_systems::system::Clock;
+use shakedown_system::Clock;
 
 pub type Key = Vec<u8>;
 

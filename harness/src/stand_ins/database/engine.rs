@@ -10,7 +10,7 @@ use std::io;
 use std::time::Duration;
 
 use shakedown_results::trace::START_SECONDS;
-use shakedown_systems::system::Node;
+use shakedown_system::Node;
 use tokio::sync::{Mutex, Notify};
 
 use super::log::Log;

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use shakedown_systems::system::Chance;
+use shakedown_system::Chance;
 
 use super::statements::Select;
 use super::values::{Result, Type, Value, fail, unsupported};

@@ -2,6 +2,7 @@
 
 use shakedown_checkers::Claim;
 
+use crate::parts::events::numbers_of;
 use crate::system::{Invariant, Observation, Violation};
 
 use super::{Logs, WRITES_KEPT, leads};
@@ -125,7 +126,7 @@ impl Invariant for Commitment {
         if let Some(term) = leads(seen) {
             return self.observe_leader(node, term, voters());
         }
-        if let Some([from, in_force]) = seen.numbers_of("configuration-truncated", ["from", "in_force"])
+        if let Some([from, in_force]) = numbers_of(seen, "configuration-truncated", ["from", "in_force"])
             && in_force >= from
         {
             return Err(Violation(format!(

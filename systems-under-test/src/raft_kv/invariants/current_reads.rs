@@ -45,7 +45,7 @@ impl Invariant for CurrentReads {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     #[test]
     fn a_read_waits_for_what_was_applied_before_it_arrived() {

@@ -43,7 +43,7 @@ impl Invariant for FeaturesKnown {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     #[test]
     fn every_node_must_know_a_feature_before_it_is_used() {

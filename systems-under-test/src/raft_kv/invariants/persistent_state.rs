@@ -98,7 +98,7 @@ impl Invariant for PersistentState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::system::TestEvent;
+    use crate::parts::events::TestEvent;
 
     #[test]
     fn acknowledged_entries_survive_a_restart() {

@@ -13,16 +13,6 @@ pub struct Address {
     pub port: u16,
 }
 
-#[cfg(feature = "built-in")]
-impl Address {
-    /// The position of the first peer on the same host.
-    pub(crate) fn position_among(&self, peers: &[Address]) -> Option<usize> {
-        // The runner shares one `Arc` for each name, which saves comparing the text.
-        let same = peers.iter().position(|peer| Arc::ptr_eq(&peer.host, &self.host));
-        same.or_else(|| peers.iter().position(|peer| peer.host == self.host))
-    }
-}
-
 /// A datagram socket. Datagrams can be lost, duplicated and reordered. Only the fault `corrupt` alters their content.
 pub struct Socket(Box<dyn Datagrams>);
 

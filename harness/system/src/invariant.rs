@@ -18,23 +18,6 @@ pub trait Observation {
     fn text(&self, field: &str) -> Option<&str>;
 }
 
-#[cfg(feature = "built-in")]
-impl dyn Observation + '_ {
-    /// Returns integer fields, if this is the event with that name and it has all of them. Every invariant sees every
-    /// event, so it pays to compare the name before any field is looked up.
-    #[inline]
-    pub(crate) fn numbers_of<const N: usize>(&self, event: &str, fields: [&str; N]) -> Option<[u64; N]> {
-        if self.event() != event {
-            return None;
-        }
-        let mut numbers = [0; N];
-        for (number, field) in numbers.iter_mut().zip(fields) {
-            *number = self.number(field)?;
-        }
-        Some(numbers)
-    }
-}
-
 /// A property of a system that is checked at every event.
 pub trait Invariant {
     /// The name, as in the literature.
@@ -79,32 +62,5 @@ pub struct Violation(pub String);
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
-    }
-}
-
-/// An event for tests of invariants: the node, the name and the integer fields.
-#[cfg(test)]
-pub struct TestEvent(pub &'static str, pub &'static str, pub &'static [(&'static str, u64)]);
-
-#[cfg(test)]
-impl Observation for TestEvent {
-    fn node(&self) -> &str {
-        self.0
-    }
-
-    fn at(&self) -> u64 {
-        0
-    }
-
-    fn event(&self) -> &str {
-        self.1
-    }
-
-    fn number(&self, field: &str) -> Option<u64> {
-        self.2.iter().find(|(name, _)| *name == field).map(|(_, value)| *value)
-    }
-
-    fn text(&self, _: &str) -> Option<&str> {
-        None
     }
 }

@@ -100,13 +100,14 @@ impl Clock {
     }
 
     /// Converts a duration on this clock to true time.
-    pub(crate) fn true_time(&self, duration: Duration) -> Duration {
+    #[doc(hidden)]
+    pub fn true_time(&self, duration: Duration) -> Duration {
         true_time(duration, self.state().rate)
     }
 
     /// Completes when the clock is next set or changes its rate. `None` if its sleeps are not those of tokio.
-    #[cfg(feature = "built-in")]
-    pub(crate) fn next_change(&self) -> Option<tokio::sync::futures::OwnedNotified> {
+    #[doc(hidden)]
+    pub fn next_change(&self) -> Option<tokio::sync::futures::OwnedNotified> {
         self.0.sleep.is_none().then(|| Arc::clone(&self.0.changed).notified_owned())
     }
 

@@ -14,7 +14,7 @@ pub type Failure = Box<dyn Error>;
 /// defaults.
 ///
 /// ```
-/// use shakedown_systems::system::{Address, Client, Failure, Node, System};
+/// use shakedown_system::{Address, Client, Failure, Node, System};
 /// use shakedown_workloads::{Invoke, Kv, Outcome, kv::KvOperation};
 ///
 /// /// Answers every read with nothing.

@@ -7,7 +7,7 @@ use super::Recovery;
 /// The declared facts about a system. All of them are optional:
 ///
 /// ```
-/// use shakedown_systems::system::{FaultName, Properties, Recovery};
+/// use shakedown_system::{FaultName, Properties, Recovery};
 ///
 /// let properties = Properties {
 ///     roles: &["leader"],

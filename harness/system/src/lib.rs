@@ -33,12 +33,8 @@ pub use chance::Chance;
 pub use client::Client;
 pub use clock::Clock;
 pub use contract::{Failure, Recovery, System};
-#[cfg(feature = "built-in")]
-pub(crate) use defect::defects;
 pub use defect::{Defect, DefectInfo};
 pub use disk::{Disk, Files};
-#[cfg(test)]
-pub use invariant::TestEvent;
 pub use invariant::{Invariant, Observation, Violation};
 pub use mode::{Family, Mode, ModeInfo, SystemInfo};
 pub use network::{Address, Datagrams, Socket};
@@ -51,10 +47,3 @@ pub type Local<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 
 /// A future that can be sent to other threads.
 pub type Sent<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
-/// Boxes the future of a built-in node. Its code is then compiled in this package, with the functions that it calls,
-/// and not again in each package that runs the system.
-#[cfg(feature = "built-in")]
-pub(crate) fn boxed<T>(node: impl Future<Output = T> + Send + 'static) -> Sent<'static, T> {
-    Box::pin(node)
-}
