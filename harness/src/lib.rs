@@ -15,51 +15,27 @@
 //! To test your own service, start with [`test`](fn@test), which has an example, and [`prelude`]. To learn how the
 //! harness works, read [`plan`], [`runner`], [`nemesis`] and [`simulation`], in that order.
 
-pub mod catalogue;
-#[cfg(feature = "systems")]
-#[doc(hidden)]
-pub mod explore;
-pub mod faults;
-pub mod fs;
-mod operator;
-pub mod plan;
 pub mod prelude;
-pub mod scenario;
-mod shell;
-pub mod stand_ins;
-mod test;
 
-#[doc(hidden)]
-pub mod campaign;
-#[doc(hidden)]
-pub mod chance;
-#[cfg(feature = "command-line")]
-#[doc(hidden)]
-pub mod cli;
-#[doc(hidden)]
-pub mod clients;
-#[cfg(feature = "command-line")]
-#[doc(hidden)]
-pub mod compare;
-#[doc(hidden)]
-pub mod determinism;
-#[doc(hidden)]
-pub mod judge;
-#[doc(hidden)]
-pub mod nemesis;
-#[doc(hidden)]
-pub mod runner;
-#[doc(hidden)]
-pub mod shrink;
-#[doc(hidden)]
-pub mod simulation;
-#[cfg(feature = "command-line")]
-#[doc(hidden)]
-pub mod turning;
-#[doc(hidden)]
-pub mod untyped;
+/// Pairs a system with a workload that its clients serve: draws plans for the pair, runs them and judges them.
+pub mod catalogue {
+    #[cfg(feature = "systems")]
+    pub use shakedown_built_in::pairings;
+    pub use shakedown_engine::catalogue::*;
+}
+
+/// Services that the tested one depends on, such as an object store or a cache. Each runs as a node with faults of its own.
+pub mod stand_ins {
+    pub use shakedown_engine::stand_ins::StandIn;
+    #[cfg(any(feature = "cache", feature = "database", feature = "object-store"))]
+    pub use shakedown_stand_ins::*;
+}
 
 pub use shakedown_checkers::{self as checkers, Claim, Level, Rule};
+#[doc(inline)]
+pub use shakedown_engine::{
+    ClaimFor, Recovers, Schedules, Summary, Test, TestFailure, faults, fs, net, plan, scenario, test, traceparent,
+};
 pub use shakedown_machine::Unsimulated;
 pub use shakedown_results::{self as results, RunRecord};
 /// The name of [`system`] in version 0.1.
@@ -73,12 +49,16 @@ pub use shakedown_workloads::{
     Look, OpenLoad, Outcome, Registers, RequestOperation, Requests, RwRegister, Saga, Set, Workload, WriteSkew, append,
     bank, cart, comments, counter, kv, long_fork, registers, requests, saga, set, txn, write_skew,
 };
-pub use simulation::machine::Schedules;
-pub use simulation::spans::traceparent;
-pub use test::{ClaimFor, Recovers, Summary, Test, TestFailure, test};
-/// Simulated TCP and UDP: use these in a service in place of `tokio::net`.
-pub mod net {
-    pub use crate::simulation::streams::{OwnedReadHalf, OwnedWriteHalf, TcpListener, TcpStream};
-    pub use turmoil::net::{UdpSocket, lookup_host};
-}
 pub use {serde_json, tokio, tracing};
+
+// Internals that release 0.2.0 offered without documentation.
+#[cfg(feature = "systems")]
+#[doc(hidden)]
+pub use shakedown_built_in::explore;
+#[cfg(feature = "command-line")]
+#[doc(hidden)]
+pub use shakedown_cli::{self as cli, compare, turning};
+#[doc(hidden)]
+pub use shakedown_engine::{
+    campaign, chance, clients, determinism, judge, nemesis, runner, shrink, simulation, untyped,
+};

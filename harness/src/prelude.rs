@@ -13,5 +13,4 @@ pub use shakedown_system::{
 pub use shakedown_workloads::{Check, Invocation, Invoke, Kv, Look, Outcome, Requests, Workload};
 
 pub use crate::scenario::{Rollout, Scenario};
-pub use crate::simulation::machine::Schedules;
-pub use crate::test::{Recovers, Test, test};
+pub use crate::{Recovers, Schedules, Test, test};

@@ -1,0 +1,164 @@
+//! Tries every order of events in a small cluster, up to a bound: `shakedown explore`.
+//!
+//! ```text
+//!   Explored (a system as pure steps) ──► world    the state of a cluster, its messages and clients; one move at a time
+//!                                           │
+//!                                         search   breadth-first by disturbances; merges equal states; judges each history
+//!                                           │
+//!                                         scope    combinations of disturbances that are small enough for a complete search
+//! ```
+//!
+//! Random runs repeat the frequent orders. A violation that needs three events in an exact order is found here, or
+//! excluded up to the bound.
+
+mod plan;
+pub mod scope;
+pub mod search;
+mod story;
+pub mod world;
+
+use shakedown_checkers::Claim;
+use shakedown_engine::catalogue::{JudgedRun, pair};
+use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::scenario::Scenario;
+use shakedown_results::VerdictWord;
+use shakedown_system::explored::Explored;
+use shakedown_system::{Family, ModeInfo, System, SystemInfo};
+use shakedown_systems::{QuorumCache, RaftKv, Sagas, TwoPhaseCommit};
+use shakedown_workloads::Invoke;
+
+use scope::{SCOPES, Scope, Variant};
+use search::{Coverage, Found, Judges, begun, search};
+use world::World;
+
+/// A system that can be explored.
+pub trait Explorer: Sync {
+    fn system(&self) -> &SystemInfo;
+    /// True if a mode can be explored: single steps can break its claims, and its nodes store what the small workload
+    /// writes.
+    fn explores(&self, mode: &ModeInfo) -> bool;
+    /// Searches a scope, up to a number of states.
+    fn explore(&self, mode: &str, defect: Option<&str>, scope: &Scope, states: usize) -> Coverage;
+    /// Runs a counterexample in the simulated network, with different random timeouts, until it fails there too.
+    fn replay(&self, mode: &str, defect: Option<&str>, scope: &Scope, found: &Found) -> Option<JudgedRun>;
+}
+
+struct OfFamily<F> {
+    info: SystemInfo,
+    explores: fn(&ModeInfo) -> bool,
+    family: std::marker::PhantomData<fn() -> F>,
+}
+
+pub fn explorers() -> Vec<Box<dyn Explorer>> {
+    // Sets, siblings and counters do not store the registers that the search uses.
+    let holds_registers =
+        |mode: &ModeInfo| mode.claims.iter().any(|claim| claim.level().is_some()) && mode.name != "crdt";
+    // The other modes do not claim that all participants decide alike when messages are late.
+    let is_atomic = |mode: &ModeInfo| !["heuristic", "three-phase"].contains(&mode.name.as_str());
+    vec![
+        explorer::<RaftKv>(|_| true),
+        explorer::<QuorumCache>(holds_registers),
+        explorer::<TwoPhaseCommit>(is_atomic),
+        explorer::<Sagas>(|_| true),
+    ]
+}
+
+fn explorer<F>(explores: fn(&ModeInfo) -> bool) -> Box<dyn Explorer>
+where
+    F: Family + Explored,
+    F::Workload: Send + Sync,
+    <F as System>::Client: Invoke<F::Workload>,
+{
+    Box::new(OfFamily::<F> { info: SystemInfo::of_family::<F>(), explores, family: std::marker::PhantomData })
+}
+
+/// Number of runs in which to reproduce a counterexample. Random timeouts decide who leads and for how long.
+const RUNS: u64 = 60;
+
+impl<F> OfFamily<F>
+where
+    F: Family + Explored,
+{
+    fn system_in(mode: &str, defect: Option<&str>) -> (F, &'static [Claim]) {
+        let mode = F::MODES.iter().find(|known| known.name == mode).unwrap_or(&F::MODES[0]);
+        let defect = F::DEFECTS.iter().find(|known| Some(known.info.name) == defect);
+        (F::new(mode.value, defect.map(|defect| defect.bug)), mode.claims)
+    }
+
+    fn beginning(system: &F, scope: &Scope, (seed, slow): Variant) -> World<F> {
+        let mut world = begun(system, World::new(system, scope.nodes, 2 * scope.nodes, seed), 1);
+        if let Some((slow, bound)) = slow {
+            world.drift(slow, bound);
+        }
+        world
+    }
+}
+
+impl<F> Explorer for OfFamily<F>
+where
+    F: Family + Explored,
+    F::Workload: Send + Sync,
+    <F as System>::Client: Invoke<F::Workload>,
+{
+    fn system(&self) -> &SystemInfo {
+        &self.info
+    }
+
+    fn explores(&self, mode: &ModeInfo) -> bool {
+        (self.explores)(mode)
+    }
+
+    fn explore(&self, mode: &str, defect: Option<&str>, scope: &Scope, states: usize) -> Coverage {
+        let (system, claims) = Self::system_in(mode, defect);
+        let mut judges = Judges::new(&system.workload(), claims);
+        let mut all = Coverage { is_complete: true, ..Coverage::default() };
+        for variant in scope.variants(system.properties().drift_bound) {
+            let world = Self::beginning(&system, scope, variant);
+            let left = states.saturating_sub(all.worlds);
+            let mut one = search(&system, &world, scope.bounds, &mut judges, (scope.nodes, scope.clients), left);
+            if let Some(found) = &mut one.found {
+                found.variant = variant;
+            }
+            let is_over = one.found.is_some() || !one.is_complete;
+            all.add(one);
+            if is_over {
+                break;
+            }
+        }
+        all
+    }
+
+    fn replay(&self, mode: &str, defect: Option<&str>, scope: &Scope, found: &Found) -> Option<JudgedRun> {
+        let (system, _) = Self::system_in(mode, defect);
+        let pairing = pair::<F, F::Workload>(system.workload());
+        let scenario = Scenario {
+            defect: defect.map(str::to_owned),
+            nodes: Some(scope.nodes.into()),
+            clients: 2 * u32::from(scope.nodes),
+            operations: Some(1),
+            faults: Some(Vec::new()),
+            ..Scenario::new(F::NAME, mode)
+        };
+        (0..RUNS).find_map(|seed| {
+            let mut plan = pairing.draw(&scenario, seed).ok()?;
+            plan::write_first(&system, &mut plan).ok()?;
+            let first = pairing.run(plan.clone().sealed()).ok()?;
+            let ended = first.execution.history.operations().next()?.completed_at()? / MILLISECOND;
+            plan::write(&system, Self::beginning(&system, scope, found.variant), found, ended, &mut plan).ok()?;
+            let run = pairing.run(plan.sealed()).ok()?;
+            (run.record.verdict == VerdictWord::Invalid).then_some(run)
+        })
+    }
+}
+
+/// The claims of a mode that the search can judge. `eventual` needs the end of a run.
+pub fn judged(claims: &[Claim]) -> Vec<&'static str> {
+    let levels = claims.iter().filter_map(|claim| claim.level());
+    levels.filter(|level| *level != shakedown_checkers::Level::Eventual).map(|level| level.name()).collect()
+}
+
+/// All scopes that apply to a mode.
+pub fn scopes(mode: &ModeInfo) -> impl Iterator<Item = &'static Scope> {
+    let endures_lost_disks = mode.endures.contains(&"wipe") && !mode.excludes.contains(&"wipe");
+    SCOPES.iter().filter(move |scope| scope.bounds.replaced == 0 || endures_lost_disks)
+}

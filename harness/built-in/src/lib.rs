@@ -1,0 +1,8 @@
+//! Connects the built-in systems to the engine: which workloads each one serves, and the exploration of small clusters.
+//! The generic code of the engine is compiled for these systems here, once.
+
+#[doc(hidden)]
+pub mod explore;
+mod pairings;
+
+pub use pairings::pairings;

@@ -1,0 +1,115 @@
+//! The built-in systems and their workloads: everything that has a name on the command line.
+
+use shakedown_checkers::Claim;
+use shakedown_checkers::levels::Level;
+use shakedown_engine::catalogue::{Pairing, pair, pair_in};
+use shakedown_system::ModeInfo;
+use shakedown_systems::{
+    BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, ServiceTiers,
+    TwoPhaseCommit,
+};
+use shakedown_workloads::set::WRITES_KEPT;
+use shakedown_workloads::{
+    Append, Bank, Cart, Comments, Counter, Kv, ListAppend, LongFork, Registers, Requests, RwRegister, Saga, Set,
+    WriteSkew,
+};
+
+/// Lists each built-in system with each workload that it serves.
+pub fn pairings() -> Vec<Box<dyn Pairing>> {
+    // Sequential consistency can always be decided if each value is written only once. Workloads that write values
+    // several times leave out the modes that claim it, since their verdicts could stay undecided.
+    let decided = |mode: &ModeInfo| !mode.claims.contains(&Claim::Level(Level::Sequential));
+    // Only workloads that count writes can judge `writes-kept`. The set workload judges it, `eventual` and
+    // `linearizable`, but no level in between.
+    let keeps = |claim: &Claim| *claim == Claim::Rule(WRITES_KEPT);
+    let of_registers = move |mode: &ModeInfo| !mode.claims.iter().any(keeps);
+    let converges = |claim: &Claim| *claim == Claim::Level(Level::Eventual);
+    let of_sets = move |mode: &ModeInfo| mode.claims.iter().all(|claim| keeps(claim) || converges(claim));
+    let only_converges = |mode: &ModeInfo| mode.claims == [Claim::Level(Level::Eventual)];
+    vec![
+        pair::<RaftKv, _>(Kv::default()),
+        pair_in::<RaftKv, _>(Kv::register(), decided),
+        pair_in::<RaftKv, _>(Append::default(), decided),
+        pair_in::<RaftKv, _>(Set, decided),
+        pair::<RaftKv, _>(Bank::default()),
+        pair::<PaxosKv, _>(Kv::default()),
+        pair::<PaxosKv, _>(Kv::register()),
+        pair::<PaxosKv, _>(Append::default()),
+        pair::<PaxosKv, _>(Set),
+        pair::<PaxosKv, _>(Bank::default()),
+        pair::<BftKv, _>(Kv::default()),
+        pair::<BftKv, _>(Kv::register()),
+        pair::<BftKv, _>(Append::default()),
+        pair::<BftKv, _>(Set),
+        pair::<BftKv, _>(Bank::default()),
+        pair::<PrimaryReplica, _>(Kv::default()),
+        pair_in::<PrimaryReplica, _>(Kv::register(), decided),
+        pair_in::<PrimaryReplica, _>(Append::default(), decided),
+        pair_in::<PrimaryReplica, _>(Set, decided),
+        pair::<PrimaryReplica, _>(Bank::default()),
+        pair_in::<QuorumCache, _>(Registers::default(), of_registers),
+        pair_in::<QuorumCache, _>(Registers::with_deletes(), |mode| mode.name == "abd" || only_converges(mode)),
+        pair_in::<QuorumCache, _>(Kv::default(), |mode| mode.name == "abd"),
+        // The final reads cover some parts of the threads too rarely to judge eventual consistency.
+        pair_in::<QuorumCache, _>(Comments::default(), move |mode| {
+            of_registers(mode) && !mode.claims.iter().any(converges)
+        }),
+        // Carts merged from siblings bring back removed items (Dynamo §4.4), and counters cannot be merged from
+        // siblings.
+        pair_in::<QuorumCache, _>(Cart::default(), |mode| mode.name == "crdt" || only_converges(mode)),
+        pair_in::<QuorumCache, _>(Counter::default(), |mode| mode.name == "crdt" || only_converges(mode)),
+        pair_in::<QuorumCache, _>(Set, of_sets),
+        // The first workload serves all modes, so that comparisons can count the elements that each one loses.
+        pair::<MultiPrimary, _>(Set),
+        pair::<MultiPrimary, _>(Counter::default()),
+        pair::<MultiPrimary, _>(Cart::default()),
+        // Concurrent writes of a register cannot merge.
+        pair_in::<MultiPrimary, _>(Registers::default(), |mode| mode.name != "crdt"),
+        pair_in::<MultiPrimary, _>(Registers::with_deletes(), |mode| matches!(&*mode.name, "lww" | "certify")),
+        pair_in::<MultiPrimary, _>(Comments::default(), |mode| mode.name == "causal"),
+        pair_in::<MultiPrimary, _>(Kv::default(), |mode| mode.name == "certify"),
+        pair::<TwoPhaseCommit, _>(ListAppend::default()),
+        pair::<TwoPhaseCommit, _>(RwRegister::default()),
+        pair::<TwoPhaseCommit, _>(Bank::default()),
+        pair::<TwoPhaseCommit, _>(WriteSkew::default()),
+        pair::<TwoPhaseCommit, _>(LongFork::default()),
+        pair::<Sagas, _>(Saga::default()),
+        pair::<ServiceTiers, _>(Requests::default()),
+        pair::<LockService, _>(Set),
+        pair::<Clocks, _>(Registers::default()),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_engine::catalogue::plan_text;
+    use shakedown_engine::plan::Plan;
+    use shakedown_engine::scenario::Scenario;
+
+    #[test]
+    fn formatting_keeps_the_plan() {
+        for pairing in pairings() {
+            let system = pairing.system();
+            let scenario = Scenario::new(&system.name, &system.modes[0].name);
+            let drawn = pairing.draw(&scenario, 3).unwrap();
+            let text = plan_text(&drawn);
+            let plan: Plan = serde_json::from_str(&text).unwrap();
+            assert!(plan == drawn && !plan.is_edited());
+            assert!(plan_text(&plan) == text, "the text differs");
+            assert!(text.lines().count() > plan.operations());
+        }
+    }
+
+    #[test]
+    fn pairings_have_unique_names() {
+        let mut names: Vec<String> = Vec::new();
+        for pairing in pairings() {
+            names.push(format!("{}/{}", pairing.system().name, pairing.workload()));
+        }
+        let before = names.len();
+        names.sort_unstable();
+        names.dedup();
+        assert_eq!(names.len(), before);
+    }
+}

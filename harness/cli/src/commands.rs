@@ -1,0 +1,198 @@
+//! The command line: arguments, output and exit statuses. Each subcommand has a module.
+
+mod check;
+mod ci;
+mod compare;
+mod doctor;
+mod durations;
+mod ending;
+mod explore;
+mod hunt;
+mod interrupts;
+mod learn;
+mod list;
+mod merge;
+mod output;
+mod progress;
+mod replay;
+mod report;
+mod run;
+mod selection;
+mod shrink;
+mod suite;
+
+use std::fmt;
+use std::process::ExitCode;
+
+use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
+use shakedown_engine::shell::quoted;
+
+use self::output::{inert, print, print_command};
+
+/// The exit status of the process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    /// All claims held.
+    Held = 0,
+    /// An anomaly breaks a claim.
+    Broken = 1,
+    /// The usage is wrong, or a file cannot be read or written.
+    Bad = 2,
+    /// A budget ran out before a verdict was reached.
+    Undecided = 3,
+    /// A replayed run differs from the recorded one.
+    Differs = 4,
+}
+
+/// An error message for the user.
+#[derive(Debug)]
+pub struct CliError(String);
+
+impl<E: fmt::Display> From<E> for CliError {
+    fn from(error: E) -> CliError {
+        CliError(error.to_string())
+    }
+}
+
+/// Tests distributed systems under injected faults, and decides which consistency guarantees held
+#[derive(Parser)]
+#[command(name = "shakedown", version, max_term_width = 100)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    /// Output format: text, or one JSON object per line
+    #[arg(long, global = true, value_enum, default_value_t = Format::Text)]
+    format: Format,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Format {
+    Text,
+    Json,
+}
+
+// `defer` builds only the arguments of the command that runs, which shortens the start.
+#[derive(Subcommand)]
+#[command(defer = true)]
+enum Command {
+    /// Run a system under faults and judge it; without SYSTEM, run the default suite
+    Run(run::RunArguments),
+    /// Decide which guarantees recorded histories satisfy: linearizable, serializable, causal …
+    Check(check::CheckArguments),
+    /// Run a recorded plan again, and compare the result byte for byte
+    Replay(replay::ReplayArguments),
+    /// Run several modes and systems under the same plans, and compare guarantees and costs
+    Compare(compare::CompareArguments),
+    /// Reduce a failing run to a minimal reproduction
+    Shrink(shrink::ShrinkArguments),
+    /// Write the page of a run again, or export runs for other tools
+    Report(report::ReportArguments),
+    /// Merge the results of several machines that each ran one --shard
+    Merge(merge::MergeArguments),
+    /// Print a job for GitHub, GitLab, Slurm or Kubernetes that runs a campaign in shards and merges them
+    Ci(ci::CiArguments),
+    /// Measure how quickly planted defects are found, and with which plans
+    Hunt(hunt::HuntArguments),
+    /// Try every order of messages, losses and restarts in a small cluster, up to a bound
+    Explore(explore::ExploreArguments),
+    /// Explain an idea of distributed systems with a command that shows it, or give exercises
+    Learn(learn::LearnArguments),
+    /// Check that runs are deterministic, and name the first event that differs
+    Doctor(doctor::DoctorArguments),
+    /// Print a shell completion script: `shakedown completions bash > /etc/bash_completion.d/shakedown`
+    Completions {
+        /// The shell
+        #[arg(value_enum)]
+        shell: clap_complete::Shell,
+    },
+    /// Print the manual page: `shakedown man | man -l -`
+    Man,
+    /// List the available systems, modes, workloads, faults, models, consistency levels, defects and marks
+    List(list::ListArguments),
+}
+
+/// Runs the command that the arguments of this process name.
+pub fn main() -> ExitCode {
+    let arguments = match Arguments::try_parse() {
+        Ok(arguments) => arguments,
+        Err(error) => {
+            let _ = error.print();
+            return ExitCode::from(if error.use_stderr() { Status::Bad as u8 } else { Status::Held as u8 });
+        }
+    };
+    let json = arguments.format == Format::Json;
+    let done = match arguments.command {
+        Command::Run(arguments) => run::run(&arguments, json),
+        Command::Check(arguments) => check::check(&arguments, json),
+        Command::Replay(arguments) => replay::replay(&arguments, json),
+        Command::Compare(arguments) => compare::compare(&arguments, json),
+        Command::Shrink(arguments) => shrink::run(&arguments, json),
+        Command::Report(arguments) => report::report(&arguments),
+        Command::Merge(arguments) => merge::merge(&arguments, json),
+        Command::Ci(arguments) => ci::ci(&arguments),
+        Command::Hunt(arguments) => hunt::hunt(&arguments, json),
+        Command::Explore(arguments) => explore::explore(&arguments, json),
+        Command::Learn(arguments) => learn::learn(&arguments),
+        Command::Doctor(arguments) => doctor::doctor(&arguments, json),
+        Command::Completions { shell } => {
+            let mut text = Vec::new();
+            clap_complete::generate(shell, &mut Arguments::command(), "shakedown", &mut text);
+            print(String::from_utf8_lossy(&text).trim_end());
+            Ok(Status::Held)
+        }
+        Command::Man => manual(),
+        Command::List(arguments) => list::list(&arguments, json),
+    };
+    let written = output::first_error().map_or(Ok(()), |error| Err(CliError(format!("standard output: {error}"))));
+    match done.and_then(|status| written.map(|()| status)) {
+        Ok(status) => ExitCode::from(status as u8),
+        Err(CliError(trouble)) => {
+            anstream::eprintln!("error: {}", inert(&trouble));
+            ExitCode::from(Status::Bad as u8)
+        }
+    }
+}
+
+/// The manual page, with a section for each subcommand.
+fn manual() -> Result<Status, CliError> {
+    let mut text = Vec::new();
+    let program = Arguments::command();
+    clap_mangen::Man::new(program.clone()).render(&mut text)?;
+    for command in program.get_subcommands().filter(|command| command.get_name() != "help") {
+        clap_mangen::Man::new(command.clone()).render_synopsis_section(&mut text)?;
+        clap_mangen::Man::new(command.clone()).render_options_section(&mut text)?;
+    }
+    print(String::from_utf8_lossy(&text).trim_end());
+    Ok(Status::Held)
+}
+
+/// The command that calls this program, for users to copy: `cargo run` if cargo started it.
+fn program() -> &'static str {
+    if std::env::var_os("CARGO_MANIFEST_DIR").is_some() { "cargo run --release --" } else { "shakedown" }
+}
+
+/// The current command line, for users to copy.
+fn command() -> String {
+    let typed = std::env::args_os().skip(1).map(|argument| quoted(&argument.to_string_lossy()));
+    format!("{} {}", program(), typed.collect::<Vec<_>>().join(" "))
+}
+
+/// The error for an unknown name, with the known ones.
+fn unknown(what: &str, name: &str, known: &[&str]) -> CliError {
+    CliError(format!("there is no {what} {name:?}; {}", shakedown_engine::plan::offered(name, known)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// With `defer`, a doc comment on a struct of arguments would replace the help text of its command.
+    #[test]
+    fn arguments_do_not_replace_the_description_of_their_command() {
+        let (lazy, mut built) = (Arguments::command(), Arguments::command());
+        built.build();
+        for (lazy, built) in lazy.get_subcommands().zip(built.get_subcommands()) {
+            assert_eq!((lazy.get_about(), lazy.get_long_about()), (built.get_about(), built.get_long_about()));
+        }
+    }
+}

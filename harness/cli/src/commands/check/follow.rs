@@ -1,0 +1,135 @@
+//! `shakedown check --follow`: judges a history while it is being written.
+//!
+//! The events read so far are judged when the file has not grown for a moment, or when their number has doubled.
+//! Operations that cannot affect later verdicts are then dropped. For registers these are nearly all operations; for
+//! other objects none, so the memory limit bounds the length of the history.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use bytesize::ByteSize;
+use shakedown_checkers::history::{Next, ReadOptions, SoFar};
+use shakedown_checkers::{History, Level};
+
+use super::file_result::FileResult;
+use super::operation_counts::OperationCounts;
+use super::request::CheckRequest;
+use super::{CliError, Limits, Status};
+use crate::commands::interrupts::on_interrupt;
+
+/// Minimum number of new events before a growing file is judged.
+const MIN_EVENTS: u64 = 200_000;
+/// The interval between progress messages.
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Judges a file until a violation is final, the file stops growing, or the user interrupts.
+pub(super) fn follow(
+    request: &CheckRequest,
+    limits: &Limits,
+    file: &Path,
+    idle: Option<Duration>,
+) -> Result<FileResult, CliError> {
+    on_interrupt(|| {
+        if INTERRUPTED.swap(true, Ordering::SeqCst) {
+            std::process::exit(130);
+        }
+    });
+    let begun = Instant::now();
+    let mut following = Following {
+        request,
+        limits,
+        file,
+        before: OperationCounts::default(),
+        judged: 0,
+        due: MIN_EVENTS,
+        took: Duration::ZERO,
+        last: begun,
+        reported: begun,
+        broken: None,
+    };
+    // Judging copies the events, so reading may use only half of the memory.
+    let options = ReadOptions { threads: 1, max_bytes: Some(limits.memory / 2), deadline: None, whole_lines: true };
+    let is_over = |rested: Duration| INTERRUPTED.load(Ordering::SeqCst) || idle.is_some_and(|idle| rested >= idle);
+    let rest = request.renaming().follow_file(file, &options, &is_over, &mut |so_far| following.advance(so_far));
+    let Following { before, broken, .. } = following;
+    let mut result = match broken {
+        Some(result) => result,
+        None => super::judged(request, limits, file, rest, Instant::now(), &before)?,
+    };
+    // The complete file explains a violation better than the operations still in memory.
+    if result.status() == Status::Broken && (file.is_file() || file.is_dir()) {
+        let whole = super::answer(request, &Limits { partial: true, ..*limits }, file);
+        result = whole.ok().filter(|whole| whole.status() != Status::Undecided).unwrap_or(result);
+    }
+    result.seconds = begun.elapsed().as_secs_f64();
+    Ok(result)
+}
+
+struct Following<'a> {
+    request: &'a CheckRequest,
+    limits: &'a Limits,
+    file: &'a Path,
+    /// Operations that were dropped.
+    before: OperationCounts,
+    /// Number of events judged so far.
+    judged: u64,
+    /// Number of events at which to judge again, even if the file is still growing.
+    due: u64,
+    /// The duration and the end of the last judgement.
+    took: Duration,
+    last: Instant,
+    reported: Instant,
+    broken: Option<FileResult>,
+}
+
+impl Following<'_> {
+    fn advance(&mut self, so_far: &SoFar<'_>) -> Next {
+        if INTERRUPTED.load(Ordering::SeqCst) {
+            return Next::Enough;
+        }
+        let events = so_far.events();
+        // If the file pauses often, judging the same events again takes at most a tenth of the time.
+        let may_judge = so_far.is_at_rest() && events > self.judged && self.last.elapsed() >= 9 * self.took;
+        if !may_judge && events < self.due {
+            return Next::GoOn;
+        }
+        let begun = Instant::now();
+        let history = so_far.history();
+        let held = u64::from(history.event_count());
+        let (next, left) = self.judge(history);
+        (self.judged, self.due) = (events, events + left.unwrap_or(held).max(MIN_EVENTS));
+        (self.last, self.took) = (Instant::now(), begun.elapsed());
+        if self.broken.is_none() && self.reported.elapsed() >= REPORT_INTERVAL {
+            self.reported = self.last;
+            let written = self.file.metadata().map_or(0, |file| file.len());
+            let behind = ByteSize(written.saturating_sub(so_far.bytes()));
+            anstream::eprintln!("{events} events judged, no violation so far; {behind} behind");
+        }
+        next
+    }
+
+    /// Judges the events in memory. If some can be dropped, returns the number of events that remain.
+    fn judge(&mut self, history: History) -> (Next, Option<u64>) {
+        let droppable = self.request.droppable(&history);
+        let budget = self.limits.budget(&history, Instant::now());
+        // A history that does not fit yet may fit later. If it never does, the final judgement reports it.
+        let Ok(result) = self.request.answer(self.file, history, &self.before, budget) else {
+            return (Next::GoOn, None);
+        };
+        match droppable {
+            _ if result.status() == Status::Broken && self.request.is_final(&result) => {
+                self.broken = Some(result);
+                (Next::Enough, None)
+            }
+            Some((droppable, counts)) if result.answer.fingerprint().holds(Level::Linearizable) => {
+                self.before = std::mem::take(&mut self.before).and(&counts);
+                let stay = droppable.iter().filter(|droppable| !**droppable).count();
+                (Next::Forget(droppable), Some(2 * stay as u64))
+            }
+            _ => (Next::GoOn, None),
+        }
+    }
+}

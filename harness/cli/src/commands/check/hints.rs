@@ -1,0 +1,183 @@
+//! Suggests causes of a violation other than a bug in the system: errors in the recording, or missing options.
+
+use std::collections::HashSet;
+
+use shakedown_checkers::check::{Question, check};
+use shakedown_checkers::transactions::Workload;
+use shakedown_checkers::{Answer, Budget, History, ModelName, Operation, Outcome, Subject, Value, Verdict};
+use shakedown_engine::shell::quoted;
+
+use super::typed_value::typed;
+
+/// Number of operations up to which checking a second time is cheap.
+const SHORT: usize = 200_000;
+
+/// Number of possible initial values to try.
+const TRIED: usize = 3;
+
+/// Returns a sentence for each possible cause.
+pub(super) fn hints(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
+    let anomalies = answer.verdict().anomalies();
+    let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
+    let mut hints = Vec::new();
+    if anomalies.is_empty() {
+        return hints;
+    }
+    let is_valid = |history: &History, question: &Question| {
+        check(history, question, budget).is_ok_and(|again| *again.verdict() == Verdict::Valid)
+    };
+    let doubtful = shown().find_map(|operation| {
+        let error = operation.error().filter(|_| operation.outcome() == Outcome::Fail)?.to_string();
+        leaves_open(&error).then_some((operation, error))
+    });
+    if doubtful.is_none() && history.len() <= SHORT && question.initial.is_none() {
+        let starting_at = |initial: &Value| Question { initial: Some(initial.clone()), ..question.clone() };
+        let found = beginnings(history, question).into_iter().find(|initial| is_valid(history, &starting_at(initial)));
+        // If any initial value makes the history valid, the cause is that reads returned nil because their results were
+        // not recorded.
+        let is_nil_the_cause = |_: &Value| is_valid(history, &starting_at(&Value::text("a value that nobody read")));
+        if let Some(initial) = found.filter(|initial| !is_nil_the_cause(initial)) {
+            let typed = quoted(&typed(&initial));
+            hints.push(format!("the history is valid if the initial value is {initial}: --initial {typed}"));
+        }
+    }
+    let returned_nil = |operation: Operation<'_>| {
+        operation.function() == "read" && operation.outcome() == Outcome::Ok && *operation.result() == Value::Nil
+    };
+    if hints.is_empty() && history.len() <= SHORT && is_about_registers(question) && shown().any(returned_nil) {
+        let recorded = history.clone().forgetting(|id| returned_nil(history.operation(id)));
+        if is_valid(&recorded, question) {
+            let hint =
+                "the history is valid if nil means that a read was not recorded, as in Knossos; here nil is a value";
+            hints.push(hint.to_owned());
+        }
+    }
+    if let Some((operation, error)) = doubtful {
+        hints.push(format!(
+            "operation #{} is recorded as `fail` with the error {error}: without an answer the outcome is unknown, and must be recorded as `info`",
+            operation.index()
+        ));
+    }
+    hints
+}
+
+fn is_about_registers(question: &Question) -> bool {
+    matches!(question.subject, Subject::Objects(model) if model.is_register())
+}
+
+/// True if the error says that the outcome is unknown.
+fn leaves_open(error: &str) -> bool {
+    let error = error.to_ascii_lowercase();
+    let words = [
+        "timeout",
+        "timed out",
+        "time-out",
+        "timed-out",
+        "deadline",
+        "connection",
+        "disconnected",
+        "reset",
+        "closed",
+        "eof",
+        "unknown",
+        "indeterminate",
+        "interrupted",
+    ];
+    // A refused connection means that the operation never started.
+    words.iter().any(|word| error.contains(word)) && !error.contains("refused")
+}
+
+/// An access to a register: its key, and the value that was read, expected or written.
+enum Access {
+    Observed(Value, Value),
+    Written(Value, Value),
+}
+
+/// Values that were read or expected before any write that could explain them. They may be initial values.
+fn beginnings(history: &History, question: &Question) -> Vec<Value> {
+    let accesses: fn(Operation<'_>) -> Vec<Access> = match question.subject {
+        Subject::Objects(model) if model.is_register() => of_register,
+        Subject::Objects(ModelName::Counter) => return sum_before_first_read(history).into_iter().collect(),
+        Subject::Transactions(Workload::RwRegister) => of_transaction,
+        _ => return Vec::new(),
+    };
+    let mut written: HashSet<(Value, Value)> = HashSet::new();
+    let mut values: Vec<Value> = Vec::new();
+    // Keys with their values, and the end of the operation: a write that begins before may still explain them.
+    let mut open: Vec<((Value, Value), u32)> = Vec::new();
+    let add = |values: &mut Vec<Value>, value: Value| {
+        if !values.contains(&value) {
+            values.push(value);
+        }
+    };
+    for operation in history.operations().filter(|operation| operation.outcome() != Outcome::Fail) {
+        let (begun, ended) = (operation.invoked(), operation.completed());
+        open.extract_if(.., |(_, ended)| *ended < begun).for_each(|((_, value), _)| add(&mut values, value));
+        if values.len() >= TRIED {
+            break;
+        }
+        let mut observed = Vec::new();
+        for access in accesses(operation) {
+            match access {
+                Access::Written(key, value) => _ = written.insert((key, value)),
+                // What the operation itself writes does not explain what it read before.
+                Access::Observed(key, value) => {
+                    let access = (key, value);
+                    if access.1 != Value::Nil && !written.contains(&access) {
+                        observed.push((access, ended));
+                    }
+                }
+            }
+        }
+        open.retain(|(access, _)| !written.contains(access));
+        open.extend(observed.into_iter().filter(|_| operation.outcome() == Outcome::Ok));
+    }
+    open.into_iter().for_each(|((_, value), _)| add(&mut values, value));
+    values.truncate(TRIED);
+    values
+}
+
+fn of_register(operation: Operation<'_>) -> Vec<Access> {
+    let key = operation.key().cloned().unwrap_or_default();
+    match (operation.function(), operation.argument().as_pair()) {
+        ("cas", Some((expected, new))) => {
+            vec![Access::Observed(key.clone(), expected.clone()), Access::Written(key, new.clone())]
+        }
+        ("read", _) => vec![Access::Observed(key, operation.result().clone())],
+        ("write", _) => vec![Access::Written(key, operation.argument().clone())],
+        _ => Vec::new(),
+    }
+}
+
+fn of_transaction(operation: Operation<'_>) -> Vec<Access> {
+    let steps = if operation.outcome() == Outcome::Ok { operation.result() } else { operation.argument() };
+    let Value::List(steps) = steps else { return Vec::new() };
+    let access = |step: &Value| match step {
+        Value::List(parts) => match &**parts {
+            [Value::Text(word), key, value] if **word == *"r" => Some(Access::Observed(key.clone(), value.clone())),
+            [Value::Text(word), key, value] if **word == *"w" => Some(Access::Written(key.clone(), value.clone())),
+            _ => None,
+        },
+        _ => None,
+    };
+    steps.iter().filter_map(access).collect()
+}
+
+/// The initial value of a counter according to its first read, if nothing changed the counter at the same time.
+fn sum_before_first_read(history: &History) -> Option<Value> {
+    let is_answered = |one: &Operation<'_>| one.function() == "read" && one.outcome() == Outcome::Ok;
+    let read = history.operations().find(is_answered)?;
+    let Value::Int(mut initial) = *read.result() else { return None };
+    let before = history.operations().take_while(|one| one.invoked() < read.completed());
+    for change in before.filter(|one| one.function() != "read" && one.outcome() != Outcome::Fail) {
+        let amount = match (change.function(), change.argument()) {
+            ("add" | "increment", Value::Int(amount)) => *amount,
+            ("decrement", Value::Int(amount)) => -amount,
+            ("increment", Value::Nil) => 1,
+            ("decrement", Value::Nil) => -1,
+            _ => return None,
+        };
+        initial = initial.checked_sub(amount)?;
+    }
+    Some(Value::Int(initial))
+}

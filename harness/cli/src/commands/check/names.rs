@@ -1,0 +1,343 @@
+//! Maps the function and workload names of other tools to those of the models.
+//!
+//! A history keeps its own names if a model knows them. Synonyms are tried only if none does.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_checkers::history::Item;
+use shakedown_checkers::invariants::Invariant;
+use shakedown_checkers::transactions::Workload;
+use shakedown_checkers::{Consistency, History, ModelName, Operation, Outcome, Subject, Value};
+use shakedown_engine::shell::quoted;
+
+/// Pairs of a synonym and the name that the models use.
+const SYNONYMS: [(&str, &str); 25] = [
+    ("broadcast", "add"),
+    ("get", "read"),
+    ("load", "read"),
+    ("r", "read"),
+    ("put", "write"),
+    ("set", "write"),
+    ("store", "write"),
+    ("w", "write"),
+    ("compare-and-set", "cas"),
+    ("compare-and-swap", "cas"),
+    ("compareAndSet", "cas"),
+    ("enq", "enqueue"),
+    ("offer", "enqueue"),
+    ("deq", "dequeue"),
+    ("lock", "acquire"),
+    ("unlock", "release"),
+    ("inc", "increment"),
+    ("incr", "increment"),
+    ("dec", "decrement"),
+    ("decr", "decrement"),
+    ("transaction", "txn"),
+    ("tx", "txn"),
+    ("del", "write"),
+    ("delete", "write"),
+    ("remove", "write"),
+];
+
+/// Functions that leave nil in a register, as long as they have no argument but the key.
+const DELETES: [&str; 3] = ["del", "delete", "remove"];
+
+/// Maps the workload names of Maelstrom.
+pub(super) fn of_maelstrom(name: &str) -> Option<Subject> {
+    Some(match name {
+        "broadcast" | "g-set" => Subject::Invariant(Invariant::SetFull),
+        "g-counter" | "pn-counter" => Subject::Invariant(Invariant::Counter),
+        "lin-kv" | "seq-kv" | "lww-kv" => Subject::Objects(ModelName::Kv),
+        "txn-list-append" => Subject::Transactions(Workload::ListAppend),
+        "txn-rw-register" => Subject::Transactions(Workload::RwRegister),
+        _ => return None,
+    })
+}
+
+/// True for the workloads of Maelstrom whose counters need not be exact before the last reads.
+pub(super) fn converges(name: &str) -> bool {
+    matches!(name, "g-counter" | "pn-counter")
+}
+
+/// True for a counter with reads that are marked `final?`, which only workloads of converging replicas have.
+pub(super) fn is_converging_counter(history: &History, subject: Subject) -> bool {
+    subject == Subject::Objects(ModelName::Counter) && history.operations().any(Operation::is_final)
+}
+
+/// Renames the functions of a history to names that the models know. Also returns the subject, if the original names
+/// imply one. *Cost:* almost none if the models know the names already.
+pub(super) fn known(
+    history: History,
+    asked: Option<Subject>,
+    consistency: Option<Consistency>,
+) -> (History, Option<Subject>) {
+    let history = in_lower_case(history);
+    if holds_transactions(&history) {
+        let names: BTreeSet<&str> = history.operations().map(|operation| operation.function()).collect();
+        let names: Vec<_> = names.into_iter().map(|name| (name.to_owned(), "txn".to_owned())).collect();
+        return (history.renamed(&names), asked);
+    }
+    let is_there = |name: &str| history.id_of(&Value::text(name)).is_some();
+    let is_wanted = |other: &str, usual: &str| match asked {
+        Some(Subject::Objects(model)) => !model.functions().contains(&other) && model.functions().contains(&usual),
+        _ => true,
+    };
+    let writes_nil = |name: &str| {
+        let mut deletes = history.operations().filter(|operation| operation.function() == name);
+        !DELETES.contains(&name) || deletes.all(|operation| *operation.argument() == Value::Nil)
+    };
+    let found =
+        SYNONYMS.iter().filter(|(other, usual)| is_there(other) && is_wanted(other, usual) && writes_nil(other));
+    let found: Vec<_> = found.map(|(other, usual)| ((*other).to_owned(), (*usual).to_owned())).collect();
+    let is_known = || asked.is_none() && Subject::guess(&history, consistency).is_ok() && !is_of_other_values(&history);
+    if found.is_empty() || is_known() {
+        return (history, asked);
+    }
+    // A gossiped value must become visible on all nodes, but not immediately.
+    let is_broadcast = asked.is_none() && consistency.is_none() && is_there("broadcast");
+    (history.renamed(&found), asked.or(is_broadcast.then_some(Subject::Invariant(Invariant::SetFull))))
+}
+
+/// Rewrites the argument of `cas` as `[expected new]` where it is an object such as `{"old":1,"new":2}`.
+pub(super) fn with_pairs(history: History) -> History {
+    let is_named = |one: Operation<'_>| one.function() == "cas" && matches!(one.argument(), Value::Map(_));
+    if history.id_of(&Value::text("cas")).is_none() || !history.operations().any(is_named) {
+        return history;
+    }
+    history.with_values(|value| {
+        let Value::Map(fields) = value else { return value.clone() };
+        let field = |names: &[&str]| {
+            let is_one =
+                |name: &Value| matches!(name, Value::Text(name) if names.contains(&&*name.to_ascii_lowercase()));
+            fields.iter().find(|(name, _)| is_one(name)).map(|(_, value)| value.clone())
+        };
+        match (field(&["old", "expected", "expect", "from", "current"]), field(&["new", "to", "desired", "value"])) {
+            (Some(old), Some(new)) if fields.len() == 2 => Value::pair(old, new),
+            _ => value.clone(),
+        }
+    })
+}
+
+/// Rewrites the answer of a `cas` or a lock that is an object around a truth value, `{"swapped":false}`, as that value.
+pub(super) fn with_truths(history: History) -> History {
+    const ANSWER: [&str; 3] = ["cas", "acquire", "release"];
+    let functions: Vec<_> = ANSWER.iter().filter_map(|name| history.id_of(&Value::text(name))).collect();
+    let is_object = |one: &Operation<'_>| {
+        functions.contains(&one.function_id()) && matches!(history.item(one.result_id()), Item::Map(_))
+    };
+    if functions.is_empty() {
+        return history;
+    }
+    let truth_in = |value: &Value| {
+        let Value::Map(fields) = value else { return None };
+        let mut truths = fields.iter().filter(|(_, value)| matches!(value, Value::Bool(_)));
+        truths.next().filter(|_| truths.next().is_none()).map(|(_, truth)| truth.clone())
+    };
+    let answers: BTreeMap<Value, Value> = history
+        .operations()
+        .filter(is_object)
+        .filter_map(|one| Some((one.result().clone(), truth_in(one.result())?)))
+        .collect();
+    if answers.is_empty() {
+        return history;
+    }
+    history.with_values(|value| answers.get(value).unwrap_or(value).clone())
+}
+
+/// The initial value as the history spells it. A shell removes the quotes of `--initial "0"`, so the number 0 may
+/// stand for the text.
+pub(super) fn spelled(initial: &Value, history: &History) -> Value {
+    let is_read = |value: &Value| {
+        let id = history.id_of(value);
+        id.is_some() && history.operations().any(|one| one.function() == "read" && Some(one.result_id()) == id)
+    };
+    let other = match initial {
+        Value::Int(number) => Value::text(&number.to_string()),
+        Value::Text(text) => text.parse().map_or(Value::Nil, Value::Int),
+        _ => return initial.clone(),
+    };
+    if other != Value::Nil && !is_read(initial) && is_read(&other) { other } else { initial.clone() }
+}
+
+/// Tells how a history of unknown functions can be judged: by names that a model knows, or as transactions.
+pub(super) fn way_on(history: &History) -> String {
+    if grows_lists(history) {
+        let example = r#""f":"txn","value":[["append",KEY,VALUE]]"#;
+        return format!("lists are judged as transactions: {example}, and [[\"r\",KEY,LIST]] for reads");
+    }
+    match renaming(history) {
+        Some(renaming) => format!("if these read and write: {renaming}"),
+        None => "--rename OLD=NEW maps a function to a name that a model knows".to_owned(),
+    }
+}
+
+/// True if some read returns a list of appended values.
+fn grows_lists(history: &History) -> bool {
+    let appended: BTreeSet<&Value> =
+        history.operations().filter(|one| one.function() == "append").map(|one| one.argument()).collect();
+    let is_list =
+        |value: &Value| matches!(value, Value::List(items) if items.iter().any(|item| appended.contains(item)));
+    !appended.is_empty() && history.operations().any(|one| is_list(one.result()))
+}
+
+/// The option that makes a history of unknown functions one of a known model: those with an answer alone read, and, if
+/// that is not enough, those with an argument write.
+fn renaming(history: &History) -> Option<String> {
+    const MOST: usize = 4;
+    let mut found: BTreeMap<&str, &str> = BTreeMap::new();
+    for operation in history.operations().filter(|one| one.outcome() == Outcome::Ok) {
+        let usual = match (operation.argument(), operation.result()) {
+            (Value::Nil, _) => "read",
+            _ => "write",
+        };
+        let function = operation.function();
+        if !ModelName::CasRegister.functions().contains(&function) {
+            let known = found.entry(function).or_insert(usual);
+            if usual == "write" {
+                *known = usual;
+            }
+        }
+        if found.len() > MOST {
+            return None;
+        }
+    }
+    let all: Vec<_> = found.iter().map(|(old, new)| ((*old).to_owned(), (*new).to_owned())).collect();
+    let reads: Vec<_> = all.iter().filter(|(_, new)| new == "read").cloned().collect();
+    let fits = |names: &Vec<(String, String)>| {
+        let is_plain = names.iter().all(|(old, _)| !old.is_empty() && !old.contains([',', '=']));
+        is_plain && !names.is_empty() && Subject::guess(&history.clone().renamed(names), None).is_ok()
+    };
+    let names = [reads, all].into_iter().find(fits)?;
+    let pairs: Vec<String> = names.iter().map(|(old, new)| format!("{old}={new}")).collect();
+    Some(format!("--rename {}", quoted(&pairs.join(","))))
+}
+
+/// Renames functions such as `GET` and `Read` to lower case, if the models know them so.
+fn in_lower_case(history: History) -> History {
+    let usual = ["read", "write", "cas", "add", "enqueue", "dequeue", "push", "pop", "acquire", "release", "append"];
+    let names = usual.into_iter().chain(SYNONYMS.iter().map(|(other, _)| *other));
+    let spellings = names.flat_map(|name| {
+        let (first, rest) = name.split_at(1);
+        [name.to_ascii_uppercase(), first.to_ascii_uppercase() + rest].map(|other| (other, name.to_owned()))
+    });
+    let found: Vec<_> = spellings.filter(|(other, _)| history.id_of(&Value::text(other)).is_some()).collect();
+    if found.is_empty() { history } else { history.renamed(&found) }
+}
+
+/// True if `put` writes a value that is not a string. Such a `put` belongs to a register, not to a string that can be
+/// appended to.
+fn is_of_other_values(history: &History) -> bool {
+    let mut written = history.operations().filter(|one| one.function() == "put").map(|one| one.argument());
+    written.find(|value| **value != Value::Nil).is_some_and(|value| !matches!(value, Value::Text(_)))
+}
+
+/// True if all operations are lists of micro-operations such as `[[w 7 1]]` under a name such as `write`, and the
+/// history is not one of the long-fork workload.
+fn holds_transactions(history: &History) -> bool {
+    let is_micro = |item: Item<'_>| match item {
+        Item::List(parts) => {
+            matches!(parts.iter().next(), Some(Item::Text("r" | "w" | "append"))) && matches!(parts.len(), 2 | 3)
+        }
+        _ => false,
+    };
+    let is_transaction = |operation: Operation<'_>| match history.item(operation.argument_id()) {
+        Item::List(items) => !items.is_empty() && items.iter().all(is_micro),
+        _ => false,
+    };
+    let first = history.operations().next();
+    first.is_some_and(|first| first.function() != "txn")
+        && history.operations().all(is_transaction)
+        && Invariant::guess_before_models(history).is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_checkers::history::read;
+
+    fn functions(events: &[(&str, &str)], asked: Option<Subject>) -> (Vec<String>, Option<Subject>) {
+        let line = |(function, value): &(&str, &str)| {
+            ["invoke", "ok"]
+                .map(|kind| format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"value\":{value}}}\n"))
+                .concat()
+        };
+        let text: String = events.iter().map(line).collect();
+        let (history, subject) = known(read("h", text.as_bytes()).expect("it is a history"), asked, None);
+        (history.operations().map(|operation| operation.function().to_owned()).collect(), subject)
+    }
+
+    #[test]
+    fn a_cas_may_name_its_values() {
+        let text = r#"{"process":0,"type":"invoke","f":"cas","value":{"expected":1,"new":2}}"#;
+        let history = with_pairs(read("h", text.as_bytes()).expect("it is a history"));
+        let cas = history.operations().next().expect("there is an operation");
+        assert_eq!(*cas.argument(), Value::pair(Value::Int(1), Value::Int(2)));
+    }
+
+    #[test]
+    fn a_cas_may_answer_with_an_object() {
+        let text = "{\"process\":0,\"type\":\"invoke\",\"f\":\"cas\",\"value\":[1,2]}\n\
+                    {\"process\":0,\"type\":\"ok\",\"f\":\"cas\",\"value\":{\"swapped\":false,\"revision\":7}}";
+        let history = with_truths(read("h", text.as_bytes()).expect("it is a history"));
+        let cas = history.operations().next().expect("there is an operation");
+        assert_eq!(*cas.result(), Value::Bool(false));
+    }
+
+    #[test]
+    fn an_initial_number_may_stand_for_text() {
+        let event = |kind: &str, value: &str| {
+            format!("{{\"process\":1,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{value}}}\n")
+        };
+        let text = [event("invoke", "null"), event("ok", "\"0\"")].concat();
+        let history = read("h", text.as_bytes()).expect("it is a history");
+        assert_eq!(spelled(&Value::Int(0), &history), Value::text("0"));
+        assert_eq!(spelled(&Value::Int(1), &history), Value::Int(1));
+    }
+
+    #[test]
+    fn a_renaming_is_suggested_that_makes_registers() {
+        let event = |kind: &str, function: &str, value: &str| {
+            format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"value\":{value}}}\n")
+        };
+        let text = [event("invoke", "save", "1"), event("ok", "save", "1"), event("invoke", "fetch", "null")].concat();
+        let history = read("h", (text + &event("ok", "fetch", "1")).as_bytes()).expect("it is a history");
+        assert_eq!(renaming(&history).as_deref(), Some("--rename fetch=read,save=write"));
+    }
+
+    #[test]
+    fn sets_and_lists_are_not_taken_for_registers() {
+        let way_on = |events: &[(&str, &str)]| {
+            let line = |(function, value): &(&str, &str)| {
+                let asked = if value.starts_with('[') { "null" } else { value };
+                [("invoke", asked), ("ok", value)].map(|(kind, value)| {
+                    format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"value\":{value}}}\n")
+                })
+            };
+            let text: String = events.iter().flat_map(line).collect();
+            way_on(&read("h", text.as_bytes()).expect("it is a history"))
+        };
+        assert_eq!(way_on(&[("add", "1"), ("members", "[1]")]), "if these read and write: --rename members=read");
+        assert!(way_on(&[("append", "1"), ("read", "[1]")]).starts_with("lists are judged as transactions"));
+    }
+
+    #[test]
+    fn synonyms_apply_only_to_unknown_names() {
+        let string_kv = Some(Subject::Objects(ModelName::StringKv));
+        for (events, asked, names) in [
+            ([("put", "1"), ("get", "1")], None, ["write", "read"]),
+            ([("PUT", "1"), ("Get", "1")], None, ["write", "read"]),
+            ([("put", "\"a\""), ("get", "\"a\"")], None, ["put", "get"]),
+            ([("put", "1"), ("get", "1")], string_kv, ["put", "get"]),
+            ([("put", "\"a\""), ("get", "\"a\"")], Some(Subject::Objects(ModelName::Kv)), ["write", "read"]),
+            ([("lock", "null"), ("unlock", "null")], None, ["acquire", "release"]),
+            ([("del", "null"), ("get", "null")], None, ["write", "read"]),
+            ([("del", "7"), ("get", "null")], None, ["del", "read"]),
+            ([("write", "[[\"w\",7,1],[\"w\",8,1]]"), ("read", "[[\"r\",7,1]]")], None, ["txn", "txn"]),
+            ([("write", "\"get\""), ("read", "\"get\"")], None, ["write", "read"]),
+        ] {
+            assert_eq!(functions(&events, asked), (names.map(str::to_owned).to_vec(), asked), "{events:?}");
+        }
+        let (names, subject) = functions(&[("broadcast", "1"), ("read", "[1]")], None);
+        assert_eq!((names.concat(), subject), ("addread".to_owned(), Some(Subject::Invariant(Invariant::SetFull))));
+    }
+}

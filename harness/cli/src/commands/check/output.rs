@@ -1,0 +1,87 @@
+//! Additional output of `shakedown check`: the operations that prove a violation, and histories in another format.
+
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use shakedown_checkers::history::{write_edn, write_json_lines};
+use shakedown_checkers::{Answer, History};
+
+use super::reduction;
+use crate::commands::CliError;
+
+#[derive(Args, Clone, Default)]
+pub(in crate::commands) struct OutputArguments {
+    /// Order transactions as the database reported: by commit, each with the snapshot taken at its start
+    #[arg(long, value_name = "ORDER")]
+    pub order_by: Option<Order>,
+    /// List every wrong operation in the order of time, not only the first
+    #[arg(long)]
+    pub all: bool,
+    /// Write the operations that prove the first violation to this file, as a small history
+    #[arg(long, value_name = "OUT")]
+    pub reduce: Option<PathBuf>,
+    /// The format of --reduce; without --reduce, convert the whole history and print it to standard output
+    #[arg(id = "as", long = "as", value_name = "FORMAT")]
+    pub format: Option<Format>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(in crate::commands) enum Order {
+    /// Transactions committed in the order in which they ended
+    Commit,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(in crate::commands) enum Format {
+    /// JSON Lines
+    #[default]
+    Jsonl,
+    /// EDN, as Jepsen writes it
+    Edn,
+}
+
+impl OutputArguments {
+    /// The requested format, or the one that the file name implies.
+    fn format_of(&self, file: &Path) -> Format {
+        let by_name = if file.extension().is_some_and(|end| end == "edn") { Format::Edn } else { Format::Jsonl };
+        self.format.unwrap_or(by_name)
+    }
+
+    /// Converts the whole history, if requested.
+    pub fn converted(&self, history: &History) -> Result<Option<String>, CliError> {
+        let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
+        let mut text = Vec::new();
+        write(history, format, &mut text)?;
+        Ok(Some(String::from_utf8_lossy(&text).trim_end().to_owned()))
+    }
+
+    /// Writes the operations that prove the first violation, if requested. Returns a sentence that names the file.
+    /// `anomalies_of` judges a part of the history.
+    pub fn reduce(
+        &self,
+        history: &History,
+        answer: &Answer,
+        anomalies_of: impl Fn(&History) -> Vec<&'static str>,
+    ) -> Result<Option<String>, CliError> {
+        let Some(out) = &self.reduce else { return Ok(None) };
+        let mut anomalies = answer.verdict().anomalies().iter();
+        let Some(anomaly) = anomalies.find(|anomaly| !anomaly.proof.is_empty()) else {
+            return Ok(Some("there is no violation: --reduce wrote no history".to_owned()));
+        };
+        let part = reduction::proving(history, anomaly, anomalies_of);
+        let trouble = |error: io::Error| CliError(format!("--reduce {}: {error}", out.display()));
+        let mut file = BufWriter::new(File::create(out).map_err(trouble)?);
+        write(&part, self.format_of(out), &mut file).map_err(trouble)?;
+        Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))
+    }
+}
+
+fn write(history: &History, format: Format, out: &mut impl Write) -> io::Result<()> {
+    match format {
+        Format::Jsonl => write_json_lines(history, out)?,
+        Format::Edn => write_edn(history, out)?,
+    }
+    out.flush()
+}

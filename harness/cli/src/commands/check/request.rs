@@ -1,0 +1,392 @@
+//! The request of `shakedown check`: model, guarantee and options. It applies to every file of the command.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use shakedown_checkers::check::{DoesNotFit, Unclear, all_wrong, with_last_reads_only};
+use shakedown_checkers::history::Renaming;
+use shakedown_checkers::invariants::{self, Invariant};
+use shakedown_checkers::transactions::{self, Workload};
+use shakedown_checkers::{Answer, Budget, Consistency, History, Level, ModelName, Subject, Value, Verdict, check};
+
+use super::file_result::FileResult;
+use super::hints::hints;
+use super::operation_counts::{OperationCounts, without_written_values};
+use super::output::{Order, OutputArguments};
+use super::stricter;
+use super::typed_value::value;
+use super::{micro_operations, names};
+use crate::commands::check::CheckArguments;
+use crate::commands::{CliError, unknown};
+
+/// The time to look for the first violation after one was found.
+const SEARCH_FOR_THE_FIRST: Duration = Duration::from_secs(10);
+
+// Options of invariants.
+#[derive(Args)]
+pub(in crate::commands) struct InvariantArguments {
+    /// For bank: the total of all accounts [default: the total of most reads]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    total: Option<i64>,
+    /// For bank: allow negative balances
+    #[arg(long)]
+    negative_balances: bool,
+    /// For set-full: elements must be visible at once; for monotonic: check in real time, not only within processes;
+    /// for bank: one order of the transfers must explain all reads
+    #[arg(long)]
+    linearizable: bool,
+    /// For queue: elements may be dequeued more often than they were enqueued; for set: reads may contain duplicates
+    #[arg(long)]
+    duplicates: bool,
+    /// For staleness: the number of versions that a read may be behind
+    #[arg(long, value_name = "N")]
+    max_versions: Option<u64>,
+    /// For staleness: the number of milliseconds for which the value read may have been overwritten
+    #[arg(long, value_name = "MS")]
+    max_staleness: Option<u64>,
+    /// For set and set-full: the number of acknowledged elements that may be lost, for example by a failover
+    #[arg(long, value_name = "N")]
+    pub(super) max_lost: Option<u64>,
+}
+
+pub(super) struct CheckRequest {
+    subject: Option<Subject>,
+    consistency: Option<Consistency>,
+    initial: Option<Value>,
+    transactions: transactions::Options,
+    invariants: invariants::Options,
+    /// The number of acknowledged elements that may be lost.
+    max_lost: Option<u64>,
+    /// The least number of operations that must have succeeded for a valid verdict.
+    at_least: usize,
+    /// True if the user named the model and the guarantee, and no least number.
+    is_named: bool,
+    /// True if only the last reads count, as for the counters of Maelstrom.
+    converges: bool,
+    renaming: Renaming,
+    /// True if `--rename` was given.
+    pub renames: bool,
+    output: OutputArguments,
+}
+
+impl CheckRequest {
+    pub fn of(arguments: &CheckArguments) -> Result<CheckRequest, CliError> {
+        // A linearizable set loses nothing, so a number of losses only suits the rule of the workload.
+        let rule = arguments.invariants.max_lost.map(|_| Consistency::Invariant);
+        let consistency = arguments.consistency.as_deref().map(consistency).transpose()?.or(rule);
+        let subject = arguments.model.as_deref().map(|name| subject(name, consistency)).transpose()?;
+        let options = &arguments.invariants;
+        let request = CheckRequest {
+            subject,
+            consistency,
+            initial: arguments.initial.as_deref().map(value),
+            renaming: Renaming::new(&arguments.rename),
+            renames: !arguments.rename.is_empty(),
+            output: arguments.output.clone(),
+            at_least: arguments.at_least.unwrap_or(1),
+            is_named: subject.is_some() && arguments.consistency.is_some() && arguments.at_least.is_none(),
+            converges: arguments.model.as_deref().is_some_and(names::converges),
+            max_lost: options.max_lost,
+            transactions: transactions::Options {
+                linearizable_keys: arguments.linearizable_keys,
+                sequential_keys: arguments.sequential_keys,
+                wfr_keys: arguments.wfr_keys,
+            },
+            invariants: invariants::Options {
+                initial: arguments.initial.as_deref().and_then(|number| number.parse().ok()),
+                total: options.total,
+                accounts: None,
+                negative_balances: options.negative_balances,
+                linearizable: options.linearizable,
+                duplicates: options.duplicates,
+                max_versions: options.max_versions,
+                max_nanoseconds: options.max_staleness.map(|milliseconds| milliseconds.saturating_mul(1_000_000)),
+            },
+        };
+        if request.output.reduce.is_some() && (arguments.files.len() != 1 || arguments.follow) {
+            return Err(CliError("--reduce: expected one file, and no --follow".to_owned()));
+        }
+        let real = |path: &Path| path.canonicalize().ok();
+        let reduced = request.output.reduce.as_deref().and_then(real);
+        if reduced.is_some() && arguments.files.iter().any(|file| real(file) == reduced) {
+            return Err(CliError("--reduce would overwrite the history: expected another file".to_owned()));
+        }
+        if let Some(subject) = subject {
+            request.about(subject, true).check().map_err(|error| misfit(&error))?;
+            request.suits(subject)?;
+        }
+        Ok(request)
+    }
+
+    /// The new names of functions, columns and fields, for reading.
+    pub fn renaming(&self) -> &Renaming {
+        &self.renaming
+    }
+
+    /// Says which parts of the request had to be guessed.
+    pub fn guessed(&self) -> Option<&'static str> {
+        match (self.subject, self.consistency) {
+            (None, None) => Some("guessed from the operations"),
+            (None, Some(_)) => Some("the model is guessed from the operations"),
+            (_, None) => Some("the consistency is guessed"),
+            _ => None,
+        }
+    }
+
+    /// True if the user named neither the model nor the level.
+    fn guessed_all(&self) -> bool {
+        self.subject.is_none() && self.consistency.is_none()
+    }
+
+    /// The name of the model, if the user gave one.
+    pub fn model(&self) -> Option<&'static str> {
+        self.subject.map(Subject::name)
+    }
+
+    /// The requested guarantee, or the usual one for the model.
+    pub fn consistency(&self) -> Consistency {
+        let usual = self.subject.map_or(Consistency::Level(Level::Linearizable), |subject| subject.usual(true));
+        self.consistency.unwrap_or(usual)
+    }
+
+    /// The question for the checkers, about a subject.
+    fn about(&self, subject: Subject, has_real_time: bool) -> check::Question {
+        check::Question {
+            initial: self.initial.clone(),
+            transactions: self.transactions,
+            invariants: self.invariants.clone(),
+            ..check::Question::new(subject, self.consistency.unwrap_or(subject.usual(has_real_time)))
+        }
+    }
+
+    /// Rejects options that do not apply to the subject and would be ignored.
+    fn suits(&self, subject: Subject) -> Result<(), CliError> {
+        let given = &self.invariants;
+        let of = |invariants: &[Invariant]| matches!(subject, Subject::Invariant(one) if invariants.contains(&one));
+        let of_registers = subject == Subject::Transactions(Workload::RwRegister);
+        let of_transactions = matches!(subject, Subject::Transactions(_));
+        let holds_something = match subject {
+            Subject::Objects(model) => {
+                let others = [ModelName::Semaphore, ModelName::MultiRegister, ModelName::Counter];
+                model.is_register() || others.contains(&model)
+            }
+            Subject::Invariant(one) => matches!(one, Invariant::Counter | Invariant::Staleness),
+            // `--initial` has its own error message for these.
+            Subject::Transactions(_) => true,
+        };
+        let options = [
+            (
+                "--initial",
+                self.initial.is_some(),
+                holds_something,
+                "kv, register, cas-register, semaphore, multi-register, counter, rw-register or staleness",
+            ),
+            ("--total", given.total.is_some(), of(&[Invariant::Bank]), "bank"),
+            ("--negative-balances", given.negative_balances, of(&[Invariant::Bank]), "bank"),
+            (
+                "--linearizable",
+                given.linearizable,
+                of(&[Invariant::SetFull, Invariant::Monotonic, Invariant::Bank]),
+                "set-full, monotonic or bank",
+            ),
+            (
+                "--duplicates",
+                given.duplicates,
+                of(&[Invariant::Queue, Invariant::Set]),
+                "queue or set with --consistency invariant",
+            ),
+            ("--max-versions", given.max_versions.is_some(), of(&[Invariant::Staleness]), "staleness"),
+            ("--max-staleness", given.max_nanoseconds.is_some(), of(&[Invariant::Staleness]), "staleness"),
+            (
+                "--max-lost",
+                self.max_lost.is_some(),
+                of(&[Invariant::Set, Invariant::SetFull]),
+                "set or set-full with --consistency invariant",
+            ),
+            ("--linearizable-keys", self.transactions.linearizable_keys, of_transactions, "rw-register"),
+            ("--sequential-keys", self.transactions.sequential_keys, of_transactions, "rw-register"),
+            ("--wfr-keys", self.transactions.wfr_keys, of_registers, "rw-register"),
+        ];
+        match options.into_iter().find(|(_, is_asked, suits, _)| *is_asked && !suits) {
+            None => Ok(()),
+            Some((option, .., models)) => {
+                Err(CliError(format!("{option} does not apply to {}: expected --model {models}", subject.name())))
+            }
+        }
+    }
+
+    /// Decides the question. A valid verdict that would mean little becomes unknown.
+    fn decide(
+        &self,
+        history: &History,
+        question: &check::Question,
+        counts: &OperationCounts,
+        budget: &Budget,
+    ) -> Result<Answer, DoesNotFit> {
+        let mut answer = match self.output.order_by {
+            Some(Order::Commit) => check::check_by_commits(history, question)?,
+            // If the database recorded the start and commit of transactions, use them. Some levels do not depend on
+            // them and are checked as usual.
+            None if history.has_commit_order() => {
+                check::check_by_commits(history, question).or_else(|_| check::check(history, question, budget))?
+            }
+            None => check::check(history, question, budget)?,
+        };
+        if let Some(most) = self.max_lost {
+            answer = answer.with_losses_allowed(most);
+        }
+        if let (Verdict::Valid, Some(missing)) = (answer.verdict(), counts.missing(self.at_least, self.is_named)) {
+            answer = Answer::undecided(missing);
+        }
+        if self.guessed_all()
+            && *answer.verdict() == Verdict::Valid
+            && let Some(doubt) = stricter::doubt(history, question.subject, budget)
+        {
+            answer = Answer::undecided(doubt);
+        }
+        if let Some(missing) = without_written_values(history) {
+            answer = Answer::undecided(missing);
+        }
+        let soon = Instant::now() + SEARCH_FOR_THE_FIRST;
+        let brief = Budget { deadline: Some(budget.deadline.map_or(soon, |end| end.min(soon))), ..*budget };
+        Ok(answer.from_the_first(history, question, &brief))
+    }
+
+    /// Judges a history. `before` counts operations that were judged earlier and dropped.
+    pub fn answer(
+        &self,
+        file: &Path,
+        history: History,
+        before: &OperationCounts,
+        budget: Budget,
+    ) -> Result<FileResult, CliError> {
+        let name = file.display();
+        let trouble = |CliError(error)| CliError(format!("{name}: {error}"));
+        let history = micro_operations::as_lists(history);
+        let (history, subject) = names::known(history, self.subject, self.consistency);
+        let history = names::with_truths(names::with_pairs(history));
+        let guessed = || {
+            let found = Subject::guess(&history, self.consistency);
+            found.map_err(|error| trouble(unclear(&error, &names::way_on(&history))))
+        };
+        let subject = subject.map_or_else(guessed, Ok)?;
+        self.suits(subject).map_err(trouble)?;
+        let converges = self.converges || self.guessed_all() && names::is_converging_counter(&history, subject);
+        let subject = if converges { Subject::Invariant(Invariant::Counter) } else { subject };
+        let all = history.len();
+        let history = if converges { with_last_reads_only(&history) } else { history };
+        let mut question = self.about(subject, history.has_real_time());
+        question.initial = question.initial.map(|initial| names::spelled(&initial, &history));
+        let counts = OperationCounts::of(&history, subject, |_| true).and(before);
+        let answer = self.decide(&history, &question, &counts, &budget).map_err(|error| trouble(misfit(&error)))?;
+        let mut hints = hints(&history, &question, &answer, &budget);
+        if history.len() < all {
+            let earlier = match all - history.len() {
+                1 => "1 read was".to_owned(),
+                more => format!("{more} reads were"),
+            };
+            hints.push(format!(
+                "{earlier} not judged: replicas of such a counter may lag, so only the last reads count"
+            ));
+        }
+        let anomalies_of = |part: &History| match check::check(part, &question, &budget) {
+            Ok(again) => again.verdict().anomalies().iter().map(|anomaly| anomaly.name).collect(),
+            Err(_) => Vec::new(),
+        };
+        hints.extend(self.output.reduce(&history, &answer, anomalies_of)?);
+        let all_wrong = self.output.all.then(|| all_wrong(&history, &question, &answer, &budget));
+        Ok(FileResult {
+            counts,
+            hints,
+            all_wrong,
+            converted: self.output.converted(&history)?,
+            file: name.to_string(),
+            history,
+            model: Some(subject.name()),
+            consistency: question.consistency,
+            guessed: self.guessed(),
+            answer,
+            seconds: 0.0,
+        })
+    }
+}
+
+impl CheckRequest {
+    /// True if a violation cannot disappear when the history grows. This holds for levels with real-time order, where
+    /// later operations cannot explain earlier answers.
+    pub fn is_final(&self, result: &FileResult) -> bool {
+        let is_of_time =
+            matches!(result.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
+        is_of_time && result.history.has_real_time()
+    }
+
+    /// The operations that cannot affect later verdicts of a growing history, provided that it is valid so far, and
+    /// their outcomes.
+    pub fn droppable(&self, history: &History) -> Option<(Vec<bool>, OperationCounts)> {
+        let subject = self.subject.map_or_else(|| Subject::guess(history, self.consistency).ok(), Some)?;
+        let consistency = self.consistency.unwrap_or(subject.usual(true));
+        let (Subject::Objects(model), Consistency::Level(Level::Linearizable)) = (subject, consistency) else {
+            return None;
+        };
+        let droppable = check::settled(history, model, self.initial.as_ref()).ok()?;
+        let counts = OperationCounts::of(history, subject, |id| droppable[id.row()]);
+        Some((droppable, counts))
+    }
+}
+
+fn misfit(error: &DoesNotFit) -> CliError {
+    CliError(match error {
+        DoesNotFit::NotDecided(subject, consistency) => {
+            let (name, found) = (subject.name(), consistency.name());
+            format!("cannot check {found} for {name}: expected --consistency {}", subject.decided())
+        }
+        DoesNotFit::Initial(workload) => {
+            format!("--initial: the lists of {} are always empty at first", workload.name())
+        }
+        error => error.to_string(),
+    })
+}
+
+fn unclear(error: &Unclear, way_on: &str) -> CliError {
+    CliError(match error {
+        Unclear::Invariant => {
+            let names: Vec<&str> = Invariant::ALL.iter().map(|invariant| invariant.name()).collect();
+            format!("{error}: expected --model {}", names.join(", "))
+        }
+        Unclear::Transactions => format!("{error}: expected --model list-append or rw-register"),
+        Unclear::Objects(_) => format!("{error}; {way_on}"),
+    })
+}
+
+fn consistency(name: &str) -> Result<Consistency, CliError> {
+    Consistency::from_name(name).ok_or_else(|| unknown("consistency", name, &Consistency::names()))
+}
+
+/// Resolves the name of a model. Some names are ambiguous without the requested guarantee: a set is both an object and
+/// an invariant.
+fn subject(name: &str, consistency: Option<Consistency>) -> Result<Subject, CliError> {
+    if let Some(subject) = names::of_maelstrom(name) {
+        return Ok(subject);
+    }
+    let workload = || Workload::from_name(name).map(Subject::Transactions);
+    let objects = || ModelName::from_name(name).map(Subject::Objects);
+    let invariant = || Invariant::from_name(name).map(Subject::Invariant);
+    let found = match consistency {
+        Some(Consistency::Invariant) => invariant().or_else(workload).or_else(objects),
+        _ => workload().or_else(objects).or_else(invariant),
+    };
+    found.ok_or_else(|| {
+        let objects = ModelName::ALL.iter().map(|model| model.name());
+        let others = Workload::ALL.iter().map(|workload| workload.name());
+        let invariants = Invariant::ALL.iter().map(|invariant| invariant.name());
+        let mut names: Vec<&str> = Vec::new();
+        for name in objects.chain(others).chain(invariants) {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        names.extend([super::requests::MODEL, super::locks::MODEL]);
+        unknown("model", name, &names)
+    })
+}

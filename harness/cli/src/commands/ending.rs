@@ -1,0 +1,291 @@
+//! The end of a campaign: writes the index page and the summary files, and prints the last lines. It serves `run` and
+//! `merge`.
+
+use std::collections::{BTreeMap, HashSet};
+use std::io::{ErrorKind, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use shakedown_engine::campaign::{self, cause};
+use shakedown_results::index::{self, Again};
+use shakedown_results::saturation::Saturation;
+use shakedown_results::terminal::{self, Overview};
+use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal};
+
+use super::{CliError, Status, print, print_command, program};
+
+pub(super) struct Ending<'a> {
+    pub runs: &'a Tally,
+    /// Shrunk versions of failing runs.
+    pub smaller: &'a [RunRecord],
+    /// Number of planned runs.
+    pub planned: usize,
+    /// True if the user stopped the campaign.
+    pub interrupted: bool,
+    pub took: Duration,
+    /// The directory of the kept runs, if any.
+    pub out: Option<&'a Path>,
+    pub again: Again,
+    /// States that at least one run must have reached.
+    pub marks: &'a [String],
+    pub against: Option<&'a EarlierCampaign>,
+    /// Print a table of all modes instead of a short overview.
+    pub verbose: bool,
+    /// Texts on failing runs whose files were not kept, by name of the run.
+    pub findings: &'a BTreeMap<String, String>,
+    /// Advice that is printed if all claims held.
+    pub advice: Option<String>,
+}
+
+impl Ending<'_> {
+    /// Writes the files and prints the summary.
+    pub fn report(&self, json: bool) -> Result<Status, CliError> {
+        let summary = Summary::of(self);
+        let since = self.against.map(|earlier| earlier.differences(&summary));
+        let unwritten = self.out.and_then(|out| self.write(out, &summary).err());
+        report_to_ci(self.runs, since.as_deref(), json)?;
+        if json {
+            print(serde_json::to_string(&summary)?);
+        } else {
+            let out = self.out.filter(|_| unwritten.is_none());
+            let since = since.as_deref().zip(self.against.map(|earlier| earlier.path.as_path()));
+            match self.verbose {
+                true => summary.print(self.runs, since, out),
+                false => self.print(&summary, since, out),
+            }
+        }
+        let mut status = summary.status();
+        for mark in self.marks.iter().filter(|mark| summary.reach.get(mark.as_str()).is_none_or(|times| *times == 0)) {
+            anstream::eprintln!("error: no run reached {mark}, which --require-reach demands");
+            status = if status == Status::Held { Status::Undecided } else { status };
+        }
+        if let Some(CliError(error)) = unwritten {
+            anstream::eprintln!("error: {error}");
+            status = if status == Status::Held { Status::Bad } else { status };
+        }
+        Ok(status)
+    }
+
+    /// Prints the first failure, and the results in short.
+    fn print(&self, summary: &Summary<'_>, since: Option<(&[String], &Path)>, out: Option<&Path>) {
+        let failures = self.failures();
+        let finding = failures.first().map(|first| self.finding(first));
+        let mut notes = Vec::new();
+        if let Some((differences, earlier)) = since {
+            let earlier = earlier.display();
+            notes.push(match differences {
+                [] => format!("No changes since {earlier}"),
+                _ => format!("Since {earlier}:"),
+            });
+            notes.extend(differences.iter().take(CHANGES).map(|line| format!("  {line}")));
+            let more = differences.len().saturating_sub(CHANGES);
+            notes.extend((more > 0).then(|| format!("  {more} more with --verbose")));
+        }
+        notes.extend(summary.interruption(out.is_some()));
+        notes.extend(self.advice.clone().filter(|_| summary.status() == Status::Held));
+        notes.extend(out.map(|out| format!("Report  {}", out.join("index.html").display())));
+        let repeated =
+            |run: &RunRecord| RunRecord { replay: replay(run).replacen("shakedown", program(), 1), ..run.clone() };
+        let failures: Vec<RunRecord> = failures.iter().map(repeated).collect();
+        let failures: Vec<&RunRecord> = failures.iter().collect();
+        let overview = Overview { runs: self.runs, failures: &failures, finding: finding.as_deref(), notes: &notes };
+        print(overview.text());
+    }
+
+    /// Returns a run for each cause of failure, the shrunk one if there is one. Undecided runs come last.
+    fn failures(&self) -> Vec<RunRecord> {
+        let mut causes = Vec::new();
+        let mut failures = Vec::new();
+        for verdict in [VerdictWord::Invalid, VerdictWord::Unknown] {
+            for run in self.runs.listed().iter().filter(|run| run.verdict == verdict) {
+                let cause = cause(run);
+                if causes.contains(&cause) {
+                    continue;
+                }
+                causes.push(cause);
+                let is_of = |smaller: &&RunRecord| smaller.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == run.run);
+                failures.push(self.smaller.iter().find(is_of).unwrap_or(run).clone());
+            }
+        }
+        failures
+    }
+
+    /// Describes a failure with its operations, which are in the run's directory.
+    fn finding(&self, run: &RunRecord) -> String {
+        if let Some(finding) = self.findings.get(&run.run) {
+            return finding.clone();
+        }
+        let folder = run.directory.as_ref().map(PathBuf::from);
+        let events = folder.as_deref().and_then(|folder| directory::read_events(folder).ok());
+        let record = RunRecord { replay: replay(run), ..run.clone() };
+        terminal::finding(&record, events.as_ref().map(|(history, trace)| (history, &trace[..])), program())
+    }
+
+    fn write(&self, out: &Path, summary: &Summary<'_>) -> Result<(), CliError> {
+        let names: HashSet<&str> = self.runs.listed().iter().chain(self.smaller).map(|run| run.run.as_str()).collect();
+        let mut earlier = journal::earlier(out, |run| names.contains(run));
+        earlier.retain(|run| !self.runs.may_be_unlisted(run));
+        directory::write_file(out, "index.html", &index::render_tally(self.runs, self.smaller, &earlier, &self.again))?;
+        directory::write_file(out, "summary.json", &serde_json::to_string(summary)?)?;
+        directory::write_file(out, "junit.xml", &export::junit_of(self.runs))?;
+        Ok(())
+    }
+}
+
+/// Number of changes since an earlier campaign that are printed without `--verbose`.
+const CHANGES: usize = 4;
+
+pub(super) fn counted(count: usize, what: &str) -> String {
+    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
+}
+
+#[derive(Serialize)]
+struct Summary<'a> {
+    schema: &'static str,
+    planned: usize,
+    runs: usize,
+    valid: usize,
+    invalid: usize,
+    undecided: usize,
+    interrupted: bool,
+    operations: usize,
+    simulated_seconds: f64,
+    seconds: f64,
+    reach: BTreeMap<&'a str, u64>,
+    causes: BTreeMap<String, usize>,
+    saturation: Option<Saturation>,
+}
+
+impl<'a> Summary<'a> {
+    fn of(ending: &Ending<'a>) -> Summary<'a> {
+        let (tally, totals) = (ending.runs, ending.runs.totals());
+        let mut causes: BTreeMap<String, usize> = BTreeMap::new();
+        for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict == VerdictWord::Invalid) {
+            *causes.entry(cause(record)).or_default() += runs;
+        }
+        Summary {
+            schema: "shakedown/summary/1",
+            planned: ending.planned,
+            runs: totals.runs,
+            valid: tally.with_verdict(VerdictWord::Valid),
+            invalid: tally.with_verdict(VerdictWord::Invalid),
+            undecided: tally.with_verdict(VerdictWord::Unknown),
+            interrupted: ending.interrupted,
+            operations: totals.operations,
+            simulated_seconds: totals.simulated_seconds,
+            seconds: ending.took.as_secs_f64(),
+            reach: tally.reach().into_iter().map(|(mark, reached)| (mark, reached.times)).collect(),
+            causes,
+            saturation: tally.saturation(),
+        }
+    }
+
+    fn status(&self) -> Status {
+        match (self.invalid, self.undecided) {
+            (0, 0) if !self.interrupted && self.runs > 0 => Status::Held,
+            (0, _) => Status::Undecided,
+            _ => Status::Broken,
+        }
+    }
+
+    fn interruption(&self, is_saved: bool) -> Option<String> {
+        let rest = if is_saved { "; finished runs are saved, and --resume continues with the rest" } else { "" };
+        self.interrupted.then(|| format!("interrupted after {} of {} runs{rest}", self.runs, self.planned))
+    }
+
+    fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, out: Option<&Path>) {
+        print(terminal::table_of(runs));
+        print("");
+        let reached: Vec<String> = self.reach.iter().map(|(mark, times)| format!("{mark} {times}")).collect();
+        if !reached.is_empty() {
+            print(terminal::listed("reached ", 9, &reached.join(", ")));
+        }
+        if let Some((differences, earlier)) = since {
+            let earlier = earlier.display();
+            match differences {
+                [] => print(format_args!("no changes since {earlier}")),
+                differences => print(format_args!("since {earlier}:\n  {}", differences.join("\n  "))),
+            }
+        }
+        if let Some(interruption) = self.interruption(out.is_some()) {
+            print(interruption);
+        }
+        let rate = self.runs as f64 / self.seconds.max(0.001);
+        let place = out.map(|out| format!("; {}", out.join("index.html").display())).unwrap_or_default();
+        print(format_args!(
+            "{}, {} failing ({}), {} undecided, {:.1} s, {rate:.1} runs/s{place}",
+            counted(self.runs, "run"),
+            self.invalid,
+            counted(self.causes.len(), "cause"),
+            self.undecided,
+            self.seconds,
+        ));
+    }
+}
+
+/// The part of an earlier campaign that is compared.
+#[derive(Deserialize)]
+pub(super) struct EarlierCampaign {
+    #[serde(skip)]
+    path: PathBuf,
+    causes: BTreeMap<String, usize>,
+    reach: BTreeMap<String, u64>,
+}
+
+impl EarlierCampaign {
+    /// Reads a `summary.json`, or the one in a directory. A missing file gives a note instead of an error, so that the
+    /// first nightly run passes.
+    pub fn read(path: &Path) -> Result<Option<EarlierCampaign>, CliError> {
+        let file =
+            if path.extension().is_some_and(|is| is == "json") { path.to_owned() } else { path.join("summary.json") };
+        let trouble = |error: &dyn std::fmt::Display| CliError(format!("--against {}: {error}", file.display()));
+        match std::fs::read(&file) {
+            Ok(bytes) => {
+                let earlier: EarlierCampaign = serde_json::from_slice(&bytes).map_err(|error| trouble(&error))?;
+                Ok(Some(EarlierCampaign { path: path.to_owned(), ..earlier }))
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                anstream::eprintln!("{} does not exist yet: there is nothing to compare with", file.display());
+                Ok(None)
+            }
+            Err(error) => Err(trouble(&error)),
+        }
+    }
+
+    /// Lists new causes, causes that disappeared, and states that are no longer reached.
+    fn differences(&self, now: &Summary<'_>) -> Vec<String> {
+        let new = now.causes.iter().filter(|(cause, _)| !self.causes.contains_key(*cause));
+        let new = new.map(|(cause, runs)| format!("new: {cause} ({})", counted(*runs, "run")));
+        let gone = self.causes.keys().filter(|cause| !now.causes.contains_key(*cause));
+        let gone = gone.map(|cause| format!("gone: {cause}"));
+        let is_lost = |mark: &str| now.reach.get(mark).is_none_or(|times| *times == 0);
+        let lost = self.reach.iter().filter(|(mark, times)| **times > 0 && is_lost(mark));
+        let lost = lost.map(|(mark, _)| format!("no longer reached: {mark}"));
+        new.chain(gone).chain(lost).collect()
+    }
+}
+
+/// On GitHub Actions, adds the failures to the job summary and to the annotations.
+fn report_to_ci(runs: &Tally, since: Option<&[String]>, json: bool) -> Result<(), CliError> {
+    if let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") {
+        let place = Path::new(&file).display().to_string();
+        let changes: Vec<String> =
+            since.into_iter().flatten().map(|line| format!("- {}\n", export::in_markdown(line))).collect();
+        let text = export::markdown_of(runs) + "\n" + &changes.concat();
+        let opened = std::fs::OpenOptions::new().create(true).append(true).open(&file);
+        let written = opened.and_then(|mut file| file.write_all(text.as_bytes()));
+        written.map_err(|error| CliError(format!("{place}: {error}")))?;
+    }
+    if std::env::var_os("GITHUB_ACTIONS").is_some() && !json {
+        export::annotations(runs.listed()).into_iter().for_each(print_command);
+    }
+    Ok(())
+}
+
+/// Returns the command that repeats a run, with its name alone if it is in the default directory.
+fn replay(run: &RunRecord) -> String {
+    let replay =
+        run.directory.as_ref().map_or_else(|| run.replay.clone(), |folder| campaign::replay(Path::new(folder)));
+    replay.replacen("replay results/runs/", "replay ", 1)
+}

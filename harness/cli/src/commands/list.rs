@@ -1,0 +1,316 @@
+//! `shakedown list`: lists everything that has a name on the command line.
+
+use std::ffi::OsStr;
+
+use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
+use clap::{Arg, Args, Command, ValueEnum};
+use serde_json::json;
+use shakedown_built_in::pairings;
+use shakedown_checkers::invariants::Invariant;
+use shakedown_checkers::levels::Level;
+use shakedown_checkers::transactions::Workload;
+use shakedown_checkers::{Claim, ModelName, Rule};
+use shakedown_engine::catalogue::Pairing;
+use shakedown_engine::faults::Group;
+use shakedown_engine::plan::FaultKind;
+use shakedown_results::terminal::listed;
+use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
+
+use super::selection::nodes_for_defect;
+use super::{CliError, Status, print, unknown};
+
+#[derive(Args)]
+pub(super) struct ListArguments {
+    /// The kind of names to list, or a system for all its names [default: the kinds, with the number of names] [possible
+    /// values: systems, modes, workloads, faults, models, consistency, rules, defects, marks]
+    #[arg(value_name = "KIND", value_parser = KindOrSystem, hide_possible_values = true)]
+    what: Option<String>,
+    /// Only the names of this system
+    #[arg(value_name = "SYSTEM")]
+    system: Option<String>,
+    /// List the names of all kinds
+    #[arg(long, short)]
+    verbose: bool,
+}
+
+/// Accepts every text, since [`selection`] knows better what to suggest. Shells complete the names of kinds.
+#[derive(Clone)]
+struct KindOrSystem;
+
+impl TypedValueParser for KindOrSystem {
+    type Value = String;
+
+    fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<String, clap::Error> {
+        StringValueParser::new().parse_ref(command, argument, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(What::value_variants().iter().filter_map(What::to_possible_value)))
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum What {
+    Systems,
+    Modes,
+    Workloads,
+    Faults,
+    Models,
+    Consistency,
+    Rules,
+    Defects,
+    Marks,
+}
+
+struct Item {
+    what: &'static str,
+    name: String,
+    summary: String,
+}
+
+/// Returns the kind and the system to list. Both may be given in any order.
+fn selection(arguments: &ListArguments) -> Result<(Option<What>, Option<String>), CliError> {
+    let systems: Vec<String> = items(What::Systems).into_iter().map(|item| item.name).collect();
+    let systems: Vec<&str> = systems.iter().map(String::as_str).collect();
+    let kinds: Vec<String> = What::value_variants().iter().map(What::name).collect();
+    let kinds: Vec<&str> = kinds.iter().map(String::as_str).collect();
+    let is_system = |name: Option<&str>| name.is_some_and(|name| systems.contains(&name));
+    let (kind, system) = match (arguments.what.clone(), arguments.system.clone()) {
+        (first, second) if is_system(first.as_deref()) => (second, first),
+        given => given,
+    };
+    let kind = match kind {
+        None => None,
+        Some(name) => {
+            let known = What::from_str(&name, false).ok();
+            let all = if system.is_none() { [&kinds[..], &systems[..]].concat() } else { kinds };
+            Some(known.ok_or_else(|| unknown("kind", &name, &all))?)
+        }
+    };
+    match system {
+        Some(name) if !systems.contains(&&*name) => Err(unknown("system", &name, &systems)),
+        system => Ok((kind, system)),
+    }
+}
+
+pub(super) fn list(arguments: &ListArguments, json: bool) -> Result<Status, CliError> {
+    let all = What::value_variants();
+    let (kind, system) = selection(arguments)?;
+    let is_wanted = |item: &Item| {
+        let is_of = |wanted: &str| match item.what {
+            // The summary of a rule ends with the systems that claim it.
+            "rules" => item
+                .summary
+                .rsplit_once(" (")
+                .is_some_and(|(_, systems)| systems.trim_end_matches(')').split(", ").any(|system| system == wanted)),
+            _ => item.name.split(' ').next() == Some(wanted),
+        };
+        system.as_deref().is_none_or(is_of)
+    };
+    if kind.is_none() && system.is_none() && !json && !arguments.verbose {
+        for what in all {
+            let items = items(*what);
+            print(format_args!(
+                "{:<12} {:>3}  {}",
+                items.first().map_or("", |item| item.what),
+                items.len(),
+                what.meaning()
+            ));
+        }
+        print("\n`shakedown list KIND` lists the names of a kind, `shakedown list SYSTEM` those of a system");
+        return Ok(Status::Held);
+    }
+    let wanted = kind.map_or(all.to_vec(), |what| vec![what]);
+    for what in wanted {
+        let items: Vec<Item> = items(what).into_iter().filter(is_wanted).collect();
+        if let (Some(system), Some(_), []) = (&system, kind, &items[..]) {
+            return Err(CliError(format!(
+                "{system} has no names of this kind: expected modes, workloads, defects or marks"
+            )));
+        }
+        if json {
+            for item in items {
+                let line = json!({"schema": "shakedown/list/1", "kind": item.what, "name": item.name, "summary": item.summary});
+                print(line);
+            }
+            continue;
+        }
+        if let Some(first) = items.first() {
+            print(first.what);
+        }
+        let width = items.iter().map(|item| item.name.len()).max().unwrap_or(0);
+        for item in items {
+            print(listed(&format!("  {:width$} ", item.name), width + 4, &item.summary));
+        }
+    }
+    Ok(Status::Held)
+}
+
+impl What {
+    fn name(&self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+
+    fn meaning(self) -> &'static str {
+        match self {
+            What::Systems => "built-in systems to test",
+            What::Modes => "variants of the systems, each with its own claims",
+            What::Workloads => "operations that clients invoke",
+            What::Faults => "faults to inject, for --faults",
+            What::Models => "sequential specifications, for `check --model`",
+            What::Consistency => "guarantees, for `check --consistency`",
+            What::Rules => "other guarantees, which modes claim and runs are judged by",
+            What::Defects => "bugs to plant, for `run --defect`",
+            What::Marks => "states that a run can reach, for `run --require-reach`",
+        }
+    }
+}
+
+fn items(what: What) -> Vec<Item> {
+    let pairings = pairings();
+    let systems = systems(&pairings);
+    match what {
+        What::Systems => systems.iter().map(|system| item("systems", &system.name, &system.summary)).collect(),
+        What::Modes => modes(&pairings).into_iter().map(mode_item).collect(),
+        What::Workloads => pairings
+            .iter()
+            .map(|p| item("workloads", &format!("{} {}", p.system().name, p.workload()), p.workload_summary()))
+            .collect(),
+        What::Faults => FaultKind::ALL.iter().map(|(name, summary)| fault_item(name, summary)).collect(),
+        What::Models => models(),
+        What::Consistency => {
+            Level::ALL.iter().map(|level| item("consistency", level.name(), level.summary())).collect()
+        }
+        What::Rules => rules(&systems),
+        What::Defects => systems
+            .iter()
+            .flat_map(|system| system.defects.iter().map(|defect| defect_item(&system.name, defect)))
+            .collect(),
+        What::Marks => marks(&systems),
+    }
+}
+
+fn item(what: &'static str, name: &str, summary: &str) -> Item {
+    Item { what, name: name.to_owned(), summary: summary.to_owned() }
+}
+
+fn mode_item((system, mode, workloads): (&str, &ModeInfo, Vec<&'static str>)) -> Item {
+    let claims: Vec<&str> = mode.claims.iter().map(|claim| claim.name()).collect();
+    let mut unless: Vec<String> = mode.excludes.iter().map(|kind| (*kind).to_owned()).collect();
+    let drift = |bound| format!("clock-drift beyond {:.0} %, clock-freeze", bound * 100.0);
+    unless.extend(mode.drift_bound.map(drift));
+    let unless = match unless.as_slice() {
+        [] => String::new(),
+        kinds => format!("; no claims under {}", kinds.join(", ")),
+    };
+    let (claims, workloads) = (claims.join(", "), workloads.join(", "));
+    let summary = format!("{} (claims {claims}{unless}; workloads {workloads})", mode.summary);
+    item("modes", &format!("{system} {}", mode.name), &summary)
+}
+
+fn fault_item(name: &str, summary: &str) -> Item {
+    let group = Group::ALL.iter().find(|(_, group)| FaultKind::group(name) == Some(*group));
+    let group = group.map_or("", |(group, _)| group);
+    let beyond = if FaultKind::is_beyond_most(name) { "; only for systems that support it" } else { "" };
+    item("faults", name, &format!("{summary} ({group}{beyond})"))
+}
+
+/// Everything that `check --model` accepts.
+fn models() -> Vec<Item> {
+    let objects = ModelName::ALL.iter().map(|model| item("models", model.name(), model.summary()));
+    let transactions = Workload::ALL.iter().map(|workload| item("models", workload.name(), workload.summary()));
+    // Some rules are listed among the objects already.
+    let is_rule = |rule: &&Invariant| ModelName::from_name(rule.name()).is_none();
+    let rules = Invariant::ALL.iter().filter(is_rule).map(|rule| item("models", rule.name(), rule.summary()));
+    let requests = item("models", "requests", "logs of requests, judged by the rules for retries and overload");
+    let locks = item("models", "locks", "logs of locks, judged by the rules for leases and fencing tokens");
+    objects.chain(transactions).chain(rules).chain([requests, locks]).collect()
+}
+
+fn defect_item(system: &str, defect: &DefectInfo) -> Item {
+    let nodes = nodes_for_defect(defect.name).map(|least| format!(", at least {least} nodes"));
+    let summary = format!(
+        "{} (in {}, difficulty {}{}; {})",
+        defect.wrong,
+        defect.mode,
+        defect.difficulty,
+        nodes.unwrap_or_default(),
+        defect.source
+    );
+    item("defects", &format!("{system} {}", defect.name), &summary)
+}
+
+/// Each mark once, even if several modes have it.
+fn marks(systems: &[&SystemInfo]) -> Vec<Item> {
+    let mut marks: Vec<Item> = Vec::new();
+    for system in systems {
+        for (name, summary) in system.modes.iter().flat_map(|mode| mode.marks) {
+            let mark = item("marks", &format!("{} {name}", system.name), summary);
+            if marks.iter().all(|known| known.name != mark.name) {
+                marks.push(mark);
+            }
+        }
+    }
+    marks
+}
+
+/// The guarantees that some mode claims and that are no consistency levels, each with the systems that claim it.
+fn rules(systems: &[&SystemInfo]) -> Vec<Item> {
+    let mut rules: Vec<(Rule, Vec<&str>)> = Vec::new();
+    for system in systems {
+        for claim in system.modes.iter().flat_map(|mode| &mode.claims) {
+            let Claim::Rule(rule) = claim else { continue };
+            match rules.iter_mut().find(|(known, _)| known == rule) {
+                Some((_, names)) if names.contains(&&*system.name) => {}
+                Some((_, names)) => names.push(&system.name),
+                None => rules.push((*rule, vec![&system.name])),
+            }
+        }
+    }
+    let item = |(rule, systems): (Rule, Vec<&str>)| Item {
+        what: "rules",
+        name: rule.name.to_owned(),
+        summary: format!("{} ({})", rule.summary, systems.join(", ")),
+    };
+    rules.into_iter().map(item).collect()
+}
+
+fn systems(pairings: &[Box<dyn Pairing>]) -> Vec<&SystemInfo> {
+    let mut systems: Vec<&SystemInfo> = Vec::new();
+    for system in pairings.iter().map(|pairing| pairing.system()) {
+        if systems.iter().all(|known| known.name != system.name) {
+            systems.push(system);
+        }
+    }
+    systems
+}
+
+/// Each mode with its system and its workloads.
+fn modes(pairings: &[Box<dyn Pairing>]) -> Vec<(&str, &ModeInfo, Vec<&'static str>)> {
+    let mut modes: Vec<(&str, &ModeInfo, Vec<&'static str>)> = Vec::new();
+    for pairing in pairings {
+        for mode in &pairing.system().modes {
+            let name = pairing.system().name.as_str();
+            match modes.iter_mut().find(|(system, known, _)| *system == name && known.name == mode.name) {
+                Some((.., workloads)) => workloads.push(pairing.workload()),
+                None => modes.push((name, mode, vec![pairing.workload()])),
+            }
+        }
+    }
+    modes.sort_by_key(|(system, ..)| pairings.iter().position(|pairing| pairing.system().name == *system));
+    modes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_claimed_rule_has_a_meaning() {
+        let rules = items(What::Rules);
+        assert!(rules.iter().all(|rule| rule.summary.len() > 20));
+        for name in ["loss-bounded", "copied-writes-kept", "one-primary", "fenced", "sagas-whole"] {
+            assert!(rules.iter().any(|rule| rule.name == name), "{name} is missing");
+        }
+    }
+}

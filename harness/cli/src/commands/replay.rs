@@ -1,0 +1,230 @@
+//! `shakedown replay`: runs a recorded plan again and compares the result.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde_json::json;
+use shakedown_built_in::pairings;
+use shakedown_checkers::history::write_json_lines;
+use shakedown_engine::campaign;
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::plan::{Moment, Plan};
+use shakedown_results::directory::{self, write_lines};
+use shakedown_results::terminal::still_overloaded;
+use shakedown_results::{RunRecord, VerdictWord};
+
+use super::selection::sized;
+use super::{CliError, Status, print, unknown};
+
+#[derive(Args)]
+pub(super) struct ReplayArguments {
+    /// A run's directory, its name under --out, or a plan.json
+    run: PathBuf,
+    /// Directory of the runs
+    #[arg(long, default_value = "results/runs", value_name = "DIR")]
+    out: PathBuf,
+}
+
+pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, CliError> {
+    let pairings = pairings();
+    let (file, plan, pairing) = find(&arguments.run, &arguments.out, &pairings)?;
+    let is_edited = plan.is_edited();
+    // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
+    let is_recorded = |folder: &PathBuf| !is_edited && folder.join("history.jsonl").is_file();
+    let own = file.parent().map(Path::to_owned).filter(is_recorded);
+    let own = own.or_else(|| run_of(&plan, &arguments.out).filter(is_recorded));
+    let own = own.as_deref();
+    let plan = if own.is_some() { plan } else { renamed_if_taken(plan, &arguments.out) };
+    let mut judged = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
+    let (verdict, differs) = match own {
+        Some(folder) => (recorded_verdict(folder)?, compare(folder, &judged)?),
+        None => (None, None),
+    };
+    let folder = own.map_or_else(|| arguments.out.join(&judged.record.run), Path::to_owned);
+    judged.settle(&folder, campaign::replay(&folder));
+    // The plan alone does not say whether the failure needs all of its faults.
+    judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
+    judged.explain();
+    if own.is_none() {
+        let _root = directory::prepare(&arguments.out)?;
+        judged.write(&arguments.out)?;
+    }
+
+    let status = match judged.record.verdict {
+        _ if differs.is_some() => Status::Differs,
+        VerdictWord::Valid => Status::Held,
+        VerdictWord::Invalid => Status::Broken,
+        VerdictWord::Unknown => Status::Undecided,
+    };
+    if json {
+        let identical = own.map(|_| differs.is_none());
+        let record = serde_json::to_value(&judged.record)?;
+        print(json!({"schema": "shakedown/replay/1", "identical": identical, "run": record}));
+        return Ok(status);
+    }
+    print_result(&judged, &folder);
+    print_unstarted_faults(&judged);
+    if let Some(note) = rate_note(&judged.plan).filter(|_| is_edited && pairing.has_open_load()) {
+        print(note);
+    }
+    if let Some(was) = verdict.filter(|was| *was != judged.record.verdict) {
+        print(format_args!("the recorded verdict was {}", was.as_str()));
+    }
+    match (own, differs) {
+        (_, Some(place)) => print(format_args!("replayed: DIFFERS from the recorded run, first at {place}")),
+        (Some(_), None) => print(format_args!(
+            "replayed: the same history and trace, byte for byte (hash {})",
+            judged.record.events_hash
+        )),
+        (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
+    }
+    Ok(status)
+}
+
+fn print_result(judged: &JudgedRun, folder: &Path) {
+    if judged.record.verdict == VerdictWord::Valid {
+        if let Some(overloaded) = still_overloaded(std::slice::from_ref(&judged.record)) {
+            print(overloaded);
+        }
+        print(format_args!("{}: valid", judged.record.run));
+        print(format_args!("  report   {}/report.html", folder.display()));
+    } else {
+        print(judged.finding(super::program()));
+        print(format_args!("Report  {}/report.html", folder.display()));
+    }
+}
+
+fn print_unstarted_faults(judged: &JudgedRun) {
+    for fault in judged.record.applied_faults.iter().filter(|fault| fault.began.is_none()) {
+        let planned = judged.plan.faults.iter().find(|planned| planned.id == fault.id);
+        let reason = match planned.map(|planned| &planned.begins) {
+            Some(Moment::At { .. }) => "the clients had finished before, or no node had the role",
+            _ => "the event that triggers it did not occur",
+        };
+        print(format_args!("fault {} ({} {}) never started: {reason}", fault.id, fault.kind, fault.description));
+    }
+}
+
+/// The directory of the recorded run of a plan that was copied elsewhere.
+fn run_of(plan: &Plan, out: &Path) -> Option<PathBuf> {
+    let (name, hash) = plan.name_and_hash();
+    let folder = out.join(name);
+    let there = Plan::read(&folder.join("plan.json")).ok()?;
+    (there.name_and_hash().1 == hash).then_some(folder)
+}
+
+/// Renames a plan from elsewhere if the run of another plan has its name, so that this run is not replaced.
+fn renamed_if_taken(plan: Plan, out: &Path) -> Plan {
+    let (name, hash) = plan.name_and_hash();
+    let there = Plan::read(&out.join(&name).join("plan.json"));
+    if there.is_ok_and(|there| there.name_and_hash().1 != hash) {
+        return Plan { name: format!("{name}-{}", &hash[..8]), ..plan }.sealed();
+    }
+    plan
+}
+
+/// Explains that the rate of a plan matters only when it is drawn, if its requests arrive at another one.
+fn rate_note(plan: &Plan) -> Option<String> {
+    let rate = plan.parameters.get("rate")?.as_u64()?;
+    let last = plan.arrivals().filter_map(Iterator::last).max()?;
+    let actual = plan.operations() as u64 * 1_000 / last.max(1);
+    (4 * actual.abs_diff(rate) > rate).then(|| {
+        format!(
+            "note: the requests arrive at {actual}/s, as `after_ms` says; `rate` ({rate}) is used only to draw a plan"
+        )
+    })
+}
+
+/// The verdict recorded with a run. The comparison does not need it, so a damaged file causes only a warning.
+fn recorded_verdict(folder: &Path) -> Result<Option<VerdictWord>, CliError> {
+    let path = folder.join("verdict.json");
+    let bytes = match std::fs::read(&path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(|error| CliError(format!("{}: {error}", path.display())))?,
+    };
+    match serde_json::from_slice::<RunRecord>(&bytes) {
+        Ok(record) => Ok(Some(record.verdict)),
+        Err(error) => {
+            anstream::eprintln!("warning: {} is damaged and was ignored: {error}", path.display());
+            Ok(None)
+        }
+    }
+}
+
+/// Finds the plan for a name or path given by the user, and the pairing that runs it.
+pub(super) fn find<'a>(
+    typed: &Path,
+    out: &Path,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<(PathBuf, Plan, &'a dyn Pairing), CliError> {
+    let candidates = [typed.to_owned(), typed.join("plan.json"), out.join(typed), out.join(typed).join("plan.json")];
+    let file = candidates.into_iter().find(|path| path.is_file()).ok_or_else(|| {
+        CliError(format!(
+            "there is no run {}: expected a run's directory, its name under {}, or a plan.json",
+            typed.display(),
+            out.display()
+        ))
+    })?;
+    let plan = Plan::read(&file)?;
+    let place = |CliError(trouble)| CliError(format!("{}: {trouble}", file.display()));
+    sized(plan.clients.len() as u64, plan.operations() as u64).map_err(place)?;
+    let mut served = pairings.iter().filter(|pairing| pairing.system().name == plan.system).peekable();
+    if served.peek().is_none() {
+        let mut systems: Vec<&str> = pairings.iter().map(|pairing| pairing.system().name.as_str()).collect();
+        systems.dedup();
+        return Err(place(unknown("system", &plan.system, &systems)));
+    }
+    let workloads: Vec<&str> = served.clone().map(|pairing| pairing.workload()).collect();
+    match served.find(|pairing| pairing.workload() == plan.workload) {
+        Some(pairing) => Ok((file, plan, &**pairing)),
+        None => Err(place(unknown("workload", &plan.workload, &workloads))),
+    }
+}
+
+/// The first line at which the run differs from the recorded one.
+fn compare(folder: &Path, judged: &JudgedRun) -> Result<Option<String>, CliError> {
+    let (mut history, mut trace) = (Vec::new(), Vec::new());
+    write_json_lines(&judged.execution.history, &mut history)?;
+    write_lines(&judged.trace(), &mut trace)?;
+    for (name, now) in [("history.jsonl", history), ("trace.jsonl", trace)] {
+        let path = folder.join(name);
+        let then = std::fs::read(&path).map_err(|error| {
+            CliError(format!(
+                "{}: {error}; to run the plan without a comparison, replay a copy of its plan.json",
+                path.display()
+            ))
+        })?;
+        if then != now {
+            let lines = |bytes: &[u8]| bytes.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect::<Vec<_>>();
+            let (then, now) = (lines(&then), lines(&now));
+            let line = then.iter().zip(&now).take_while(|(then, now)| then == now).count() + 1;
+            return Ok(Some(format!("{name} line {line}")));
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_engine::scenario::Scenario;
+
+    #[test]
+    fn the_run_of_another_plan_is_not_replaced() {
+        let pairings = pairings();
+        let pairing = pairings.iter().find(|pairing| pairing.system().name == "raft-kv").expect("raft-kv is built in");
+        let scenario = Scenario { operations: Some(3), ..Scenario::new("raft-kv", "log") };
+        let plan = pairing.draw(&scenario, 1).expect("a valid plan");
+        let out = tempfile::tempdir().unwrap();
+        let folder = out.path().join(&plan.name);
+        std::fs::create_dir(&folder).unwrap();
+        std::fs::write(folder.join("plan.json"), serde_json::to_string(&plan).unwrap()).unwrap();
+        assert_eq!(renamed_if_taken(plan.clone(), out.path()), plan);
+
+        let mut other = plan.clone();
+        other.clients[0].operations.pop();
+        let renamed = renamed_if_taken(other.sealed(), out.path());
+        assert!(renamed.name.starts_with(&format!("{}-", plan.name)), "{}", renamed.name);
+        assert!(!renamed.is_edited());
+    }
+}

@@ -1,0 +1,119 @@
+//! `shakedown report`: writes the page of a run again, or exports it for other tools.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use shakedown_built_in::pairings;
+use shakedown_checkers::parallel;
+use shakedown_results::directory::{self, Drawing};
+use shakedown_results::export;
+use shakedown_results::journal::Journal;
+
+use crate::turning::turning_point;
+
+use super::replay::find;
+use super::run::found;
+use super::{CliError, Status, print};
+
+#[derive(Args)]
+pub(super) struct ReportArguments {
+    /// Directories of runs, or their names under --out; for `sarif` and `gitlab`, directories of campaigns
+    #[arg(required = true, value_name = "RUN")]
+    runs: Vec<PathBuf>,
+    /// The output format
+    #[arg(long = "as", value_enum, default_value_t = Form::Page)]
+    form: Form,
+    /// Print what the nodes did for one operation, and when: the index of its invocation in history.jsonl
+    #[arg(long, value_name = "INDEX", conflicts_with_all = ["form", "turning_point"])]
+    operation: Option<u64>,
+    /// First rerun the plan with other message timings, a few hundred times, and show when the failure became
+    /// unavoidable
+    #[arg(long)]
+    turning_point: bool,
+    /// Directory of the runs
+    #[arg(long, default_value = "results/runs", value_name = "DIR")]
+    out: PathBuf,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Form {
+    /// The HTML page of the run
+    Page,
+    /// A trace for ui.perfetto.dev: roles, operations, faults and all events of the nodes
+    Perfetto,
+    /// Events and messages with vector clocks, for ShiViz: the 400 events before the failure
+    Shiviz,
+    /// A store in the layout of Jepsen: history.edn, history.txt, results.edn
+    Jepsen,
+    /// OpenTelemetry spans as OTLP JSON, for Jaeger, Tempo or a collector: a trace for each operation
+    Otlp,
+    /// Throughput, errors, latency and saturation of each node over time, as OpenMetrics text for Prometheus
+    #[value(name = "openmetrics")]
+    OpenMetrics,
+    /// The failures of a campaign for code scanning, located at the lines of the suite file that requested them
+    Sarif,
+    /// The same as a GitLab code quality report
+    Gitlab,
+}
+
+pub(super) fn report(arguments: &ReportArguments) -> Result<Status, CliError> {
+    for run in &arguments.runs {
+        let named = arguments.out.join(run);
+        let folder = if run.is_dir() { run } else { &named };
+        if !folder.is_dir() {
+            let (run, out) = (run.display(), arguments.out.display());
+            return Err(CliError(format!("there is no run {run}: expected its directory, or its name under {out}")));
+        }
+        if let Some(index) = arguments.operation {
+            print(directory::trace_of(folder, index)?);
+            continue;
+        }
+        let drawing = match arguments.form {
+            Form::Page => Drawing::Page,
+            Form::Perfetto => Drawing::Perfetto,
+            Form::Shiviz => Drawing::Shiviz,
+            Form::Jepsen => Drawing::Jepsen,
+            Form::Otlp => Drawing::Otlp,
+            Form::OpenMetrics => Drawing::OpenMetrics,
+            Form::Sarif | Form::Gitlab => {
+                print(export_failures(folder, arguments.form)?.display());
+                continue;
+            }
+        };
+        if arguments.turning_point {
+            look_for_turning_point(folder)?;
+        }
+        print(directory::draw(folder, drawing)?.display());
+    }
+    Ok(Status::Held)
+}
+
+/// Exports the failures of a campaign for platforms that show them next to a line of code.
+fn export_failures(folder: &Path, form: Form) -> Result<PathBuf, CliError> {
+    let Some(journal) = Journal::read(folder)? else {
+        let folder = folder.display();
+        return Err(CliError(format!(
+            "{folder} is not a campaign: expected the directory that `run` or `merge` wrote to"
+        )));
+    };
+    let runs = found(journal.runs, &journal.campaign, folder);
+    let (name, text) = match form {
+        Form::Gitlab => ("gl-code-quality-report.json", export::code_quality(&runs)),
+        _ => ("shakedown.sarif", export::sarif(&runs)),
+    };
+    Ok(directory::write_file(folder, name, &text)?)
+}
+
+/// Reruns the plan with other message timings, and stores the turning point with the run.
+fn look_for_turning_point(folder: &Path) -> Result<(), CliError> {
+    let pairings = pairings();
+    let (file, plan, pairing) = find(folder, folder, &pairings)?;
+    let failing = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
+    let threads = parallel::cores();
+    let Some(turning) = turning_point(pairing, &failing, threads) else {
+        return Err(CliError(format!("{}: the run has no failure with a known time", failing.record.run)));
+    };
+    let mut record = directory::read_record(folder)?;
+    record.turning_point = Some(turning);
+    Ok(directory::amend(folder, &record)?)
+}

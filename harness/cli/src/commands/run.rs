@@ -1,0 +1,485 @@
+//! `shakedown run`: runs a campaign, judges it, and shrinks the failures.
+
+mod arguments;
+mod reporter;
+
+use std::collections::{BTreeMap, HashSet};
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use shakedown_built_in::pairings;
+use shakedown_checkers::parallel;
+use shakedown_engine::campaign::{self, Campaign, Job, cause};
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::shrink::{Effort, shrink_and_report};
+use shakedown_results::directory::{Root, WriteError};
+use shakedown_results::index::Again;
+use shakedown_results::journal::{
+    CAMPAIGN_SCHEMA, CampaignRecord, Journal, Lock, Subject, Writer, keep_earlier, set_aside, write_whole,
+};
+use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
+use shakedown_workloads::OpenLoad;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::turning::quick_turning_point;
+
+use super::durations::wall_time;
+use super::ending::{EarlierCampaign, Ending, counted};
+use super::interrupts::on_interrupt;
+use super::progress::{Activity, Progress};
+use super::selection::{Wanted, wanted};
+use super::{CliError, Status, command, print, program, suite};
+pub(super) use arguments::{Keep, RunArguments};
+use reporter::Reporter;
+
+/// Set by Ctrl-C, SIGTERM and the end of a terminal session.
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+/// True once all runs have ended and only the summary is left.
+static RUNS_ENDED: AtomicBool = AtomicBool::new(false);
+/// The first failure of each cause, printed if the campaign is interrupted before its summary.
+static FOUND: Mutex<Vec<String>> = Mutex::new(Vec::new());
+/// After an interrupt, running simulations have this time to finish.
+const GRACE_PERIOD: Duration = Duration::from_millis(800);
+/// An interrupted campaign ends with this exit status, whatever its runs found.
+const STATUS_OF_INTERRUPT: i32 = 130;
+
+pub(super) fn run(arguments: &RunArguments, json: bool) -> Result<Status, CliError> {
+    let (status, is_interrupted) = run_campaign(arguments, json)?;
+    if is_interrupted {
+        std::process::exit(STATUS_OF_INTERRUPT);
+    }
+    Ok(status)
+}
+
+/// Returns the status, and true if the campaign was interrupted before it had run and reduced everything.
+fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), CliError> {
+    let begun = Instant::now();
+    let pairings = pairings();
+    let request = Request::read(arguments, &pairings)?;
+    let of = request.record()?;
+    let mut destination = Destination::open(arguments, &of)?;
+    let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
+        run_missing(arguments, json, begun, &request, &of, &mut destination)?;
+    let out = destination.out;
+    let smaller = match out {
+        Some(out) if !json => shrink_failures(runs.listed(), &pairings, out, threads(arguments), arguments),
+        _ => Vec::new(),
+    };
+    let is_cut_short = !is_interrupted
+        && INTERRUPTED.load(Ordering::Relaxed)
+        && out.is_some()
+        && runs.with_verdict(VerdictWord::Invalid) > 0;
+    if arguments.verify_determinism && !json {
+        print_determinism(&runs);
+    }
+    let ending = Ending {
+        runs: &runs,
+        smaller: &smaller,
+        planned,
+        interrupted: is_interrupted,
+        took,
+        out: out.filter(|_| !destination.is_closer_look),
+        again: Again { command: command(), options: options(&request.wanted) },
+        marks: &request.marks,
+        against: request.against.as_ref(),
+        verbose: arguments.verbose,
+        findings: &findings,
+        advice: advice(arguments, request.seeds.start, runs.listed()),
+    };
+    let status = ending.report(json)?;
+    let status = if unwritten > 0 && status == Status::Held { Status::Bad } else { status };
+    if let (Some(defect), Status::Held, false, true) = (&arguments.what.defect, status, json, arguments.verbose) {
+        print(format_args!("the defect {defect} was not found in {}", counted(runs.totals().runs, "run")));
+    }
+    if is_cut_short {
+        anstream::eprintln!("interrupted during the reduction: the reproduction may hold parts that are not needed");
+    }
+    Ok((status, is_interrupted || is_cut_short))
+}
+
+/// The campaign that the arguments describe.
+struct Request<'a> {
+    wanted: Vec<Wanted<'a>>,
+    seeds: Range<u64>,
+    /// The number of this shard, from 0, and of all shards.
+    shard: (u64, u64),
+    /// The wall-clock limit.
+    limit: Option<Duration>,
+    stop_after: Option<usize>,
+    /// States that at least one run must reach.
+    marks: Vec<String>,
+    against: Option<EarlierCampaign>,
+}
+
+impl<'a> Request<'a> {
+    fn read(arguments: &RunArguments, pairings: &'a [Box<dyn Pairing>]) -> Result<Request<'a>, CliError> {
+        let (wanted, of_suite) = match &arguments.suite {
+            Some(file) => suite::read(file, pairings)?,
+            None => (wanted(&arguments.what, pairings)?, None),
+        };
+        note_longer_runs(&wanted);
+        Ok(Request {
+            seeds: arguments.seeds(of_suite.as_deref(), wanted.len())?,
+            shard: arguments.shard()?,
+            limit: arguments.at_most.as_deref().map(wall_time).transpose()?.map(Duration::from_millis),
+            stop_after: arguments.stop_after.or(arguments.what.defect.as_ref().map(|_| 3)),
+            marks: arguments.required_marks(&wanted)?,
+            against: arguments.against.as_deref().map(EarlierCampaign::read).transpose()?.flatten(),
+            wanted,
+        })
+    }
+
+    /// The description of the campaign for its journal.
+    fn record(&self) -> Result<CampaignRecord, CliError> {
+        let (shard, shards) = self.shard;
+        Ok(CampaignRecord {
+            open_ended: self.limit.is_some() || self.stop_after.is_some(),
+            part: (shards > 1).then_some([shard + 1, shards]),
+            ..record_of(&self.wanted, self.seeds.clone())?
+        })
+    }
+}
+
+fn threads(arguments: &RunArguments) -> usize {
+    arguments.jobs.map_or_else(parallel::cores, |jobs| jobs as usize)
+}
+
+/// The runs of a campaign, with those of the interrupted one that `--resume` continues.
+struct Finished {
+    runs: Tally,
+    planned: usize,
+    took: Duration,
+    /// Runs whose files or journal line could not be written.
+    unwritten: usize,
+    /// Texts on failing runs whose files were not kept, by name of the run.
+    findings: BTreeMap<String, String>,
+    is_interrupted: bool,
+}
+
+/// Runs everything that the directory does not hold yet.
+fn run_missing(
+    arguments: &RunArguments,
+    json: bool,
+    begun: Instant,
+    request: &Request<'_>,
+    of: &CampaignRecord,
+    destination: &mut Destination<'_>,
+) -> Result<Finished, CliError> {
+    let (out, known) = (destination.out, std::mem::take(&mut destination.known));
+    let failed_before = known.iter().filter(|record| record.verdict == VerdictWord::Invalid).count();
+    let stop_after = request.stop_after.map(|enough| enough.saturating_sub(failed_before));
+    let jobs = match stop_after {
+        Some(0) => Vec::new(),
+        _ => missing_jobs(arguments.keep, &request.wanted, request.seeds.clone(), request.shard, &known),
+    };
+    handle_interrupts();
+    let campaign = Campaign {
+        out,
+        threads: threads(arguments),
+        verify_determinism: arguments.verify_determinism,
+        stop_after,
+        replay: &campaign::replay,
+        interrupted: &INTERRUPTED,
+    };
+    let progress = Progress::new(jobs.len(), json);
+    let mut reporter = Reporter::new(progress, destination.journal.take(), json, arguments.verbose);
+    let end = request.limit.map(|limit| begun + limit);
+    let wanted = known.len() + jobs.len();
+    // Usually the new runs follow the known ones. If they fill gaps, all are sorted before they are counted.
+    let (mut runs, mut unsorted) = match is_followed_by(&known, jobs.first(), of) {
+        true => (known.into_iter().collect(), None),
+        false => (Tally::default(), Some(known)),
+    };
+    let is_over = run_until(end, &campaign, &jobs, |judged, error| {
+        reporter.take(&judged, error);
+        match &mut unsorted {
+            Some(unsorted) => unsorted.push(judged.record),
+            None => runs.add(judged.record),
+        }
+    });
+    let Reporter { progress, journal, unwritten, findings, .. } = reporter;
+    progress.end();
+    let took = begun.elapsed();
+    if let Some(mut records) = unsorted {
+        records.sort_by_cached_key(|record| position(record.seed, &record.run, of));
+        if let Some(out) = out.filter(|_| journal.is_some()) {
+            write_whole(out, of, &records)?;
+        }
+        runs = records.into_iter().collect();
+    }
+    let done = runs.totals().runs;
+    let is_interrupted = INTERRUPTED.load(Ordering::Relaxed) && done < wanted;
+    let planned = if is_over { done } else { wanted };
+    Ok(Finished { runs, planned, took, unwritten, findings, is_interrupted })
+}
+
+/// Tells the user about plans that are longer than requested, because the system could not recover before the load ends.
+fn note_longer_runs(wanted: &[Wanted<'_>]) {
+    let is_longer = |(pairing, scenario): &&Wanted<'_>| pairing.has_open_load() && scenario.stop_ms < OpenLoad::MIN_MS;
+    if let Some((pairing, _)) = wanted.iter().find(is_longer) {
+        let (name, least) = (&pairing.system().name, OpenLoad::MIN_MS / 1_000);
+        anstream::eprintln!("note: {name} runs for {least}s, since the load must go on after a fault");
+    }
+}
+
+/// The directory of a campaign, and what it already holds.
+struct Destination<'a> {
+    /// The directory; `None` if no files are kept.
+    out: Option<&'a Path>,
+    /// True if the campaign repeats a few runs of a larger one, whose pages must not be overwritten.
+    is_closer_look: bool,
+    /// The finished runs of an interrupted campaign that `--resume` continues.
+    known: Vec<RunRecord>,
+    journal: Option<Writer>,
+    _root: Option<Root>,
+}
+
+impl Destination<'_> {
+    fn open<'a>(arguments: &'a RunArguments, of: &CampaignRecord) -> Result<Destination<'a>, CliError> {
+        let out = (arguments.keep != Keep::None).then_some(arguments.out.as_path());
+        if arguments.resume && out.is_none() {
+            return Err(CliError("--resume needs the files of earlier runs: expected no --keep none".to_owned()));
+        }
+        let root = out.map(directory::prepare).transpose()?;
+        let known = match out.filter(|_| arguments.resume).map(Journal::read).transpose()?.flatten() {
+            Some(journal) => found(journal.resumed(of)?, of, &arguments.out),
+            None => Vec::new(),
+        };
+        let is_closer_look = !arguments.resume && out.is_some_and(|out| is_within(of, out));
+        let lock = out.filter(|_| !is_closer_look).map(Lock::take).transpose()?;
+        if let (Some(out), Some(_), false) = (out, &lock, arguments.resume) {
+            keep_earlier(out)?;
+            keep_interrupted(out)?;
+        }
+        let journal = lock.map(|lock| Writer::begin_locked(lock, of, &known)).transpose()?;
+        Ok(Destination { out, is_closer_look, known, journal, _root: root })
+    }
+}
+
+/// The runs of this shard that are not known yet. All systems take turns for each seed, so that an interrupted campaign
+/// has covered every system.
+fn missing_jobs<'a>(
+    keep: Keep,
+    wanted: &'a [Wanted<'a>],
+    seeds: Range<u64>,
+    shard: (u64, u64),
+    known: &[RunRecord],
+) -> Vec<Job<'a>> {
+    let is_known: HashSet<&str> = known.iter().map(|record| record.run.as_str()).collect();
+    let first = seeds.start;
+    seeds
+        .filter(|seed| seed % shard.1 == shard.0)
+        .flat_map(|seed| {
+            wanted.iter().map(move |(pairing, scenario)| {
+                let keep = keep == Keep::All || keep == Keep::Failing && seed == first;
+                Job { pairing: *pairing, scenario, seed, keep }
+            })
+        })
+        .filter(|job| known.is_empty() || !is_known.contains(&*job.scenario.run_name(job.pairing.workload(), job.seed)))
+        .collect()
+}
+
+/// Runs the jobs, but starts none after `end`. Returns true if the time was over before the last one.
+fn run_until(
+    end: Option<Instant>,
+    campaign: &Campaign<'_>,
+    jobs: &[Job<'_>],
+    mut finished: impl FnMut(JudgedRun, Option<WriteError>),
+) -> bool {
+    let enough = AtomicBool::new(false);
+    let interrupted = if end.is_some() { &enough } else { campaign.interrupted };
+    let mut is_over = false;
+    Campaign { interrupted, ..*campaign }.for_each(jobs, |judged, error| {
+        is_over |= end.is_some_and(|end| Instant::now() >= end);
+        enough.store(is_over || INTERRUPTED.load(Ordering::Relaxed), Ordering::Relaxed);
+        finished(judged, error);
+    });
+    RUNS_ENDED.store(true, Ordering::SeqCst);
+    is_over
+}
+
+fn print_determinism(runs: &Tally) {
+    let differ = runs.count(|run| run.anomalies.first().is_some_and(|anomaly| anomaly.name == "nondeterminism"));
+    print(format_args!("determinism: {} run twice, {differ} differ\n", counted(runs.totals().runs, "plan")));
+}
+
+/// Suggests more seeds after a campaign with the default number of seeds.
+fn advice(arguments: &RunArguments, first: u64, records: &[RunRecord]) -> Option<String> {
+    let is_default = arguments.seed.is_none() && arguments.seeds.is_none() && arguments.suite.is_none();
+    let seeds = records.iter().map(|record| record.seed + 1 - first).max()?;
+    let is_defect = arguments.what.defect.is_some();
+    (is_default && arguments.at_most.is_none()).then(|| match is_defect {
+        true => format!("More: --seeds {seeds}..{}", 10 * seeds),
+        false => format!("{} per mode are a smoke test. More: --seeds 0..100", counted(seeds as usize, "seed")),
+    })
+}
+
+/// Stops the campaign at the first interrupt, and the process at the second.
+fn handle_interrupts() {
+    on_interrupt(|| {
+        if INTERRUPTED.swap(true, Ordering::SeqCst) {
+            std::process::exit(STATUS_OF_INTERRUPT);
+        }
+        // Runs that take longer are repeated by `--resume`. The journal holds all finished ones.
+        std::thread::spawn(|| {
+            std::thread::sleep(GRACE_PERIOD);
+            if !RUNS_ENDED.load(Ordering::SeqCst) {
+                anstream::eprintln!("interrupted; --resume continues with the remaining runs");
+                for finding in &*FOUND.lock().unwrap_or_else(PoisonError::into_inner) {
+                    print(finding);
+                }
+                std::process::exit(STATUS_OF_INTERRUPT);
+            }
+        });
+    });
+}
+
+/// Moves the journal of an interrupted campaign aside, so that a new campaign does not replace it.
+fn keep_interrupted(out: &Path) -> Result<(), CliError> {
+    if let Some((runs, aside)) = set_aside(out)? {
+        let (runs, aside) = (counted(runs, "run"), aside.display());
+        anstream::eprintln!(
+            "a campaign was interrupted here after {runs}. Its journal is now {aside}: to continue it, rename that file to runs.jsonl \
+             and repeat its command with --resume"
+        );
+    }
+    Ok(())
+}
+
+/// Identifies the running binary. Reading all of it takes as long as a run, so the first piece is enough if the linker has
+/// put a hash of the rest there.
+fn hash_of_program() -> io::Result<u64> {
+    let mut program = File::open(std::env::current_exe()?)?;
+    let (mut hasher, mut piece) = (Xxh3::new(), vec![0; 128 << 10]);
+    let mut length = program.read(&mut piece)?;
+    let is_enough = has_build_id(&piece[..length]);
+    while length > 0 {
+        hasher.update(&piece[..length]);
+        length = if is_enough { 0 } else { program.read(&mut piece)? };
+    }
+    Ok(hasher.digest())
+}
+
+/// True if this is the beginning of an ELF file with the note `NT_GNU_BUILD_ID` in its first page.
+fn has_build_id(program: &[u8]) -> bool {
+    const TYPE_AND_OWNER: &[u8] = b"\x03\0\0\0GNU\0";
+    program.starts_with(b"\x7fELF") && program.windows(8).take(4096).any(|bytes| bytes == TYPE_AND_OWNER)
+}
+
+/// The description of the campaign for its journal.
+fn record_of(wanted: &[Wanted<'_>], seeds: Range<u64>) -> Result<CampaignRecord, CliError> {
+    let subject = |(pairing, scenario): &Wanted<'_>| Subject {
+        runs: scenario.run_name(pairing.workload(), "{seed}"),
+        command: scenario.command(pairing.workload(), "{seed}"),
+    };
+    Ok(CampaignRecord {
+        schema: CAMPAIGN_SCHEMA.to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        build: format!("{:016x}", hash_of_program()?),
+        seeds: [seeds.start, seeds.end],
+        open_ended: false,
+        subjects: wanted.iter().map(subject).collect(),
+        part: None,
+    })
+}
+
+/// True if the same program has already run all of this, and more, in this directory.
+fn is_within(of: &CampaignRecord, out: &Path) -> bool {
+    let Some(there) = Journal::campaign_of(out) else { return false };
+    let count = |of: &CampaignRecord| (of.seeds[1] - of.seeds[0]) * of.subjects.len() as u64;
+    let is_known = |subject: &Subject| there.subjects.iter().any(|known| known.runs == subject.runs);
+    there.build == of.build
+        && count(&there) > count(of)
+        && there.seeds[0] <= of.seeds[0]
+        && of.seeds[1] <= there.seeds[1]
+        && of.subjects.iter().all(is_known)
+}
+
+/// Adds to each run of a journal the directory of its files and the command that repeats it.
+pub(super) fn found(mut records: Vec<RunRecord>, of: &CampaignRecord, out: &Path) -> Vec<RunRecord> {
+    for record in &mut records {
+        let folder = out.join(&record.run);
+        // The directory may hold a run of the same name from another campaign.
+        if directory::read_record(&folder).is_ok_and(|kept| kept.events_hash == record.events_hash) {
+            record.replay = campaign::replay(&folder);
+            record.directory = Some(folder.display().to_string());
+        } else if let Some(subject) = of.subjects.iter().find(|subject| subject.run(record.seed) == record.run) {
+            record.replay = subject.command.replace("{seed}", &record.seed.to_string());
+        }
+    }
+    records
+}
+
+/// The position of a run in a single uninterrupted process.
+fn position(seed: u64, run: &str, of: &CampaignRecord) -> (u64, Option<usize>) {
+    (seed, of.subjects.iter().position(|subject| subject.run(seed) == run))
+}
+
+/// True if the known runs are in order, and the next job comes after all of them.
+fn is_followed_by(known: &[RunRecord], next: Option<&Job<'_>>, of: &CampaignRecord) -> bool {
+    let next = next.map(|job| position(job.seed, &job.scenario.run_name(job.pairing.workload(), job.seed), of));
+    known.iter().map(|record| position(record.seed, &record.run, of)).chain(next).is_sorted()
+}
+
+/// The options that all runs share. Users append them to system, mode and workload.
+fn options(wanted: &[Wanted<'_>]) -> String {
+    let mut all: Vec<String> = wanted.iter().map(|(_, scenario)| scenario.arguments()).collect();
+    all.dedup();
+    if let [options] = &*all { options.clone() } else { " …".to_owned() }
+}
+
+/// Number of causes to shrink, and number of smaller plans to try for each.
+const SHRUNK_CAUSES: usize = 3;
+const SMALLER_PLANS: usize = 1_500;
+
+/// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results.
+fn shrink_failures(
+    records: &[RunRecord],
+    pairings: &[Box<dyn Pairing>],
+    out: &Path,
+    threads: usize,
+    arguments: &RunArguments,
+) -> Vec<RunRecord> {
+    let mut causes: Vec<String> = Vec::new();
+    let mut smaller = Vec::new();
+    for record in records.iter().filter(|record| record.verdict == VerdictWord::Invalid) {
+        let (cause, Some(folder)) = (cause(record), &record.directory) else { continue };
+        if causes.contains(&cause) || causes.len() == SHRUNK_CAUSES || INTERRUPTED.load(Ordering::Relaxed) {
+            continue;
+        }
+        causes.push(cause);
+        let done = out.join(format!("{}-shrunk", record.run));
+        if let Some(known) = arguments.resume.then(|| directory::read_record(&done).ok()).flatten() {
+            smaller.push(RunRecord { directory: Some(done.display().to_string()), ..known });
+            continue;
+        }
+        // The files may have been removed since the run.
+        let Ok((_, plan, pairing)) = super::replay::find(Path::new(folder), out, pairings) else { continue };
+        let activity = Activity::reducing(&plan);
+        let Ok(failing) = pairing.run(plan) else { continue };
+        let effort = Effort { runs: SMALLER_PLANS, threads, interrupted: Some(&INTERRUPTED) };
+        let shrunk = shrink_and_report(pairing, failing, effort, &|operations| activity.left(operations));
+        let Some(mut shrunk) = shrunk else { continue };
+        if !INTERRUPTED.load(Ordering::Relaxed) {
+            shrunk.record.turning_point = quick_turning_point(pairing, &shrunk, threads);
+        }
+        drop(activity);
+        let folder = out.join(&shrunk.record.run);
+        shrunk.settle(&folder, campaign::replay(&folder));
+        if let Err(error) = shrunk.write(out) {
+            anstream::eprintln!("error: {} was not saved: {error}", shrunk.record.run);
+            shrunk.record.directory = None;
+        }
+        if arguments.verbose {
+            print("minimal reproduction:");
+            print(shrunk.block(program()));
+        }
+        smaller.push(shrunk.record);
+    }
+    smaller
+}

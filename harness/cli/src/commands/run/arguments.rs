@@ -1,0 +1,117 @@
+//! The options of `shakedown run`.
+
+use std::ops::Range;
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use shakedown_engine::parse_shard;
+
+use crate::commands::selection::{ScenarioArguments, Wanted, is_default_suite};
+use crate::commands::{CliError, unknown};
+
+#[derive(Args)]
+pub(in crate::commands) struct RunArguments {
+    #[command(flatten)]
+    pub(in crate::commands) what: ScenarioArguments,
+    /// Run a single seed
+    #[arg(long, conflicts_with = "seeds", value_name = "N")]
+    pub(in crate::commands) seed: Option<u64>,
+    /// Run the seeds from A up to but not including B [default: 0..12; in the default suite 0..4; with --defect 0..200]
+    #[arg(long, value_name = "A..B")]
+    pub(in crate::commands) seeds: Option<String>,
+    /// Read the runs from a suite file: see `docs/file-formats.md`
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "mode", "workload", "faults", "nodes", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
+    pub(in crate::commands) suite: Option<PathBuf>,
+    /// Continue an interrupted campaign in the same directory, or begin a new one; the time of --for starts over
+    #[arg(long)]
+    pub(in crate::commands) resume: bool,
+    /// Report the changes since an earlier campaign: its directory, or a summary.json
+    #[arg(long, value_name = "PATH")]
+    pub(in crate::commands) against: Option<PathBuf>,
+    /// Wall-clock limit: 10m, 8h. Without seeds, run as many as fit
+    #[arg(long = "for", value_name = "D")]
+    pub(in crate::commands) at_most: Option<String>,
+    /// Run only part K of N of the seeds, to spread a campaign over N machines: 2/8
+    #[arg(long, value_name = "K/N")]
+    pub(in crate::commands) shard: Option<String>,
+    /// States that at least one run must reach, comma-separated: see `shakedown list marks`. If one is never reached,
+    /// the exit status is 3
+    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    pub(in crate::commands) require_reach: Vec<String>,
+    /// Number of parallel runs [default: the number of cores]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    pub(in crate::commands) jobs: Option<u32>,
+    /// Directory for the runs
+    #[arg(long, default_value = "results/runs", value_name = "DIR")]
+    pub(in crate::commands) out: PathBuf,
+    /// The runs to keep: failing runs and the first of each kind, all, or none
+    #[arg(long, value_enum, default_value_t = Keep::Failing)]
+    pub(in crate::commands) keep: Keep,
+    /// Stop after N failing runs [default: 3 with --defect]
+    #[arg(long, value_name = "N")]
+    pub(in crate::commands) stop_after: Option<usize>,
+    /// Run each plan twice and compare the results
+    #[arg(long)]
+    pub(in crate::commands) verify_determinism: bool,
+    /// Print each failure as it is found with all details, and a table of all modes
+    #[arg(long, short)]
+    pub(in crate::commands) verbose: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(in crate::commands) enum Keep {
+    Failing,
+    All,
+    None,
+}
+
+impl RunArguments {
+    /// The seeds of a campaign in which each seed gives this many runs.
+    pub fn seeds(&self, of_suite: Option<&str>, runs: usize) -> Result<Range<u64>, CliError> {
+        match (self.seed, self.seeds.as_deref().or(of_suite)) {
+            (Some(seed), _) => Ok(seed..seed.saturating_add(1)),
+            (None, Some(text)) => range(text),
+            // More seeds than any time limit allows to run.
+            (None, None) if self.at_most.is_some() => Ok(0..MOST_SEEDS / runs.max(1) as u64),
+            (None, None) if self.what.defect.is_some() => Ok(0..200),
+            (None, None) if self.suite.is_none() && is_default_suite(&self.what) => Ok(0..4),
+            (None, None) => Ok(0..12),
+        }
+    }
+
+    /// The shard of this process: its remainder modulo the number of shards, and that number.
+    pub fn shard(&self) -> Result<(u64, u64), CliError> {
+        let Some(text) = &self.shard else { return Ok((0, 1)) };
+        parse_shard(text).map_err(|expected| CliError(format!("--shard {text:?}: {expected}")))
+    }
+
+    /// Checks that some selected system has each required mark.
+    pub fn required_marks(&self, wanted: &[Wanted<'_>]) -> Result<Vec<String>, CliError> {
+        let modes = wanted.iter().flat_map(|(pairing, _)| &pairing.system().modes);
+        let mut known: Vec<&str> = modes.flat_map(|mode| mode.marks).map(|(mark, _)| *mark).collect();
+        known.sort_unstable();
+        known.dedup();
+        match self.require_reach.iter().find(|mark| !known.contains(&mark.as_str())) {
+            Some(mark) => Err(unknown("mark", mark, &known)),
+            None => Ok(self.require_reach.clone()),
+        }
+    }
+}
+
+fn range(text: &str) -> Result<Range<u64>, CliError> {
+    let ends = text.split_once("..").and_then(|(from, to)| Some((from.parse().ok()?, to.parse().ok()?)));
+    match ends {
+        Some((from, to)) if from < to && to - from <= MOST_SEEDS => Ok(from..to),
+        _ => {
+            let example = match text.parse::<u64>() {
+                Ok(number) if number > 0 => format!("0..{number}, or --seed {number} for this seed alone"),
+                _ => "0..100".to_owned(),
+            };
+            Err(CliError(format!(
+                "--seeds {text:?}: expected A..B with A below B, at most a million seeds, for example {example}"
+            )))
+        }
+    }
+}
+
+const MOST_SEEDS: u64 = 1_000_000;

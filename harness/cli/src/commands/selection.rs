@@ -1,0 +1,394 @@
+//! Selects the runs that the command line or a suite file asks for: systems, modes, workloads, faults and seeds.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use shakedown_engine::catalogue::Pairing;
+use shakedown_engine::faults::Group;
+use shakedown_engine::plan::{FaultKind, MOST_NODES, refusal};
+use shakedown_engine::scenario::{Rollout, Scenario, is_damaging};
+use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
+
+use super::durations::simulated_time;
+use super::{CliError, unknown};
+
+// The options that describe a run, except for the seeds.
+#[derive(Args)]
+pub(super) struct ScenarioArguments {
+    /// The system under test
+    pub(super) system: Option<String>,
+    /// The mode of the system [default: all modes]
+    #[arg(long)]
+    pub(super) mode: Option<String>,
+    /// The operations that clients invoke [default: all workloads of the system; with --defect the first one]
+    #[arg(long)]
+    pub(super) workload: Option<String>,
+    /// The kinds of faults to inject: `all`, `none`, or a comma-separated list of names and groups (network, process,
+    /// disk, clock, clients, cluster, rollout)
+    #[arg(long, default_value = "all", value_name = "LIST")]
+    pub(super) faults: String,
+    /// Number of nodes [default: mostly 3, sometimes more]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MOST_NODES as i64))]
+    pub(super) nodes: Option<u32>,
+    /// Number of clients
+    #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(super) clients: u32,
+    /// Number of operations for each client [default: 40 for each second of --time]. Under a constant load, no more than
+    /// arrive in that time
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(super) operations: Option<u32>,
+    /// Simulated time during which clients invoke operations: 6s, 1500ms
+    #[arg(long, default_value = "6s", value_name = "D")]
+    pub(super) time: String,
+    /// Change the version of the nodes while clients use them: all-at-once, rolling, canary, blue-green, flag, or any for
+    /// another one with each seed
+    #[arg(long, value_name = "STRATEGY")]
+    pub(super) rollout: Option<String>,
+    /// Heal all nodes at the end; without it, some seeds heal only as many as the system needs to recover
+    #[arg(long)]
+    pub(super) heal_all: bool,
+    /// Plant a defect; the run is expected to fail
+    #[arg(long, value_name = "NAME")]
+    pub(super) defect: Option<String>,
+}
+
+/// The workloads that show a defect if the first one of its mode does not.
+const WORKLOADS_OF_DEFECTS: [(&str, &str); 10] = [
+    ("cas-as-read-then-write", "kv"),
+    ("delta-replayed", "counter"),
+    ("dependency-ignored", "comments"),
+    ("hint-outlives-tombstone", "registers-with-deletes"),
+    ("late-store-revives", "registers-with-deletes"),
+    ("late-tombstone-wins", "registers-with-deletes"),
+    ("lost-session-means-undone", "append"),
+    ("one-side-wins", "registers-with-deletes"),
+    ("tombstone-reaped-early", "registers-with-deletes"),
+    ("tree-blind-to-deletes", "registers-with-deletes"),
+];
+
+/// The defects that have no effect in a small cluster, each with the least number of nodes.
+const NODES_OF_DEFECTS: [(&str, u32); 2] = [
+    // The coordinator of the write must not hold a copy itself, and each key has three.
+    ("ack-of-lost-disk", 5),
+    // The primary and one replica must not be a majority of the nodes with data.
+    ("progress-kept-after-rollback", 5),
+];
+
+/// The defects that need a fault which their mode meets only if no other is wanted.
+const FAULTS_OF_DEFECTS: [(&str, &str); 1] = [("bound-missing", "clock-jump")];
+
+/// The faults of a list that show a defect: the one that it needs, if the list contains it, or else all of them.
+pub(super) fn faults_for_defect<'a>(defect: Option<&str>, list: &'a str) -> &'a str {
+    let needed = FAULTS_OF_DEFECTS.iter().find(|(name, _)| Some(*name) == defect).map(|(_, fault)| *fault);
+    needed.filter(|fault| list == "all" || list.split(',').any(|kind| kind == *fault)).unwrap_or(list)
+}
+
+fn workload_for_defect(defect: &str) -> Option<&'static str> {
+    WORKLOADS_OF_DEFECTS.iter().find(|(name, _)| *name == defect).map(|(_, workload)| *workload)
+}
+
+/// The least number of nodes with which a defect has an effect, if the usual number may be too small.
+pub(super) fn nodes_for_defect(defect: &str) -> Option<u32> {
+    NODES_OF_DEFECTS.iter().find(|(name, _)| *name == defect).map(|(_, nodes)| *nodes)
+}
+
+/// A system with a workload, and the settings of its runs.
+pub(super) type Wanted<'a> = (&'a dyn Pairing, Scenario);
+
+/// Returns every requested combination of system, mode and workload.
+pub(super) fn wanted<'a>(
+    arguments: &ScenarioArguments,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<Vec<Wanted<'a>>, CliError> {
+    let of_system = pairings_of(arguments.system.as_deref(), pairings)?;
+    let stop_ms = simulated_time(&arguments.time)?;
+    within_limits(arguments, stop_ms)?;
+    let rollout = arguments.rollout.as_deref().map(rollout_named).transpose()?;
+    let least_nodes = least_nodes(arguments)?;
+    let needed = || workload_for_defect(arguments.defect.as_deref()?);
+    let workload = arguments.workload.as_deref().or_else(needed);
+    // The default suite runs each mode with the first workload that judges it. So does the search for a defect.
+    let takes_first = is_default_suite(arguments) || arguments.defect.is_some() && arguments.workload.is_none();
+    let mut wanted: Vec<Wanted<'_>> = Vec::new();
+    let mut not_upgraded = Vec::new();
+    for pairing in &of_system {
+        let system = pairing.system();
+        let defect = system.defects.iter().find(|defect| Some(defect.name) == arguments.defect.as_deref());
+        if workload.is_some_and(|workload| workload != pairing.workload())
+            || defect.is_none() && arguments.defect.is_some()
+        {
+            continue;
+        }
+        check_mode_of_defect(arguments.mode.as_deref(), defect, system)?;
+        let asked = arguments.mode.as_deref().or(defect.map(|defect| defect.mode));
+        for mode in system.modes.iter().filter(|mode| asked.is_none_or(|asked| asked == mode.name)) {
+            let rollout = rollout.or(defect.and_then(|defect| Rollout::needed_for(defect.name, system)));
+            if let Some(problem) = rollout.and_then(|rollout| rollout.refusal(&system.name, mode)) {
+                if arguments.system.is_some() {
+                    return Err(CliError(format!("--rollout: {problem}")));
+                }
+                not_upgraded.push(problem);
+                continue;
+            }
+            let is_new = |(_, known): &Wanted<'_>| (&known.system, &known.mode) != (&system.name, &mode.name);
+            if takes_first && !wanted.iter().all(is_new) {
+                continue;
+            }
+            let scenario = Scenario {
+                nodes: arguments.nodes.or(least_nodes),
+                stop_ms,
+                ..scenario_of(arguments, system, mode, rollout)?
+            };
+            // One operation shows whether the system supports the other settings.
+            pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
+            wanted.push((*pairing, scenario));
+        }
+    }
+    if wanted.is_empty() { Err(nothing_to_run(arguments, &of_system, not_upgraded)) } else { Ok(wanted) }
+}
+
+/// The pairings of a system, or all of them.
+fn pairings_of<'a>(system: Option<&str>, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<&'a dyn Pairing>, CliError> {
+    let all = pairings.iter().map(|pairing| &**pairing);
+    let found: Vec<&dyn Pairing> =
+        all.filter(|pairing| system.is_none_or(|system| system == pairing.system().name)).collect();
+    match system {
+        Some(system) if found.is_empty() => {
+            let mut names: Vec<&str> = pairings.iter().map(|pairing| pairing.system().name.as_str()).collect();
+            names.dedup();
+            Err(unknown("system", system, &names))
+        }
+        _ => Ok(found),
+    }
+}
+
+/// The least number of nodes with which the planted defect has an effect.
+///
+/// # Errors
+/// If the user wants fewer.
+fn least_nodes(arguments: &ScenarioArguments) -> Result<Option<u32>, CliError> {
+    let Some(defect) = &arguments.defect else { return Ok(None) };
+    let least = nodes_for_defect(defect);
+    match (least, arguments.nodes) {
+        (Some(least), Some(nodes)) if nodes < least => Err(CliError(format!(
+            "the defect {defect} has no effect with {nodes} nodes; expected --nodes {least} or more, or no --nodes"
+        ))),
+        _ => Ok(least),
+    }
+}
+
+/// Checks that the requested mode of a system executes the planted defect.
+fn check_mode_of_defect(mode: Option<&str>, defect: Option<&DefectInfo>, system: &SystemInfo) -> Result<(), CliError> {
+    match (mode, defect) {
+        (Some(mode), Some(defect)) if mode != defect.mode && system.mode(mode).is_some() => {
+            let (name, right) = (defect.name, defect.mode);
+            Err(CliError(format!(
+                "mode {mode} never executes the defect {name}; expected --mode {right}, or no --mode"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn scenario_of(
+    arguments: &ScenarioArguments,
+    system: &SystemInfo,
+    mode: &ModeInfo,
+    rollout: Option<Rollout>,
+) -> Result<Scenario, CliError> {
+    let list = faults_for_defect(arguments.defect.as_deref(), &arguments.faults);
+    let mut faults = faults(list, system, mode, Refused::Error)?;
+    if let Some(kinds) = &mut faults {
+        match rollout {
+            Some(rollout) => without_damage(kinds, list, rollout)?,
+            None => can_change_versions(kinds)?,
+        }
+    }
+    let scenario = Scenario {
+        defect: arguments.defect.clone(),
+        clients: arguments.clients,
+        operations: arguments.operations.map(|operations| operations as usize),
+        faults,
+        heal_all: arguments.heal_all,
+        ..Scenario::new(&system.name, &mode.name)
+    };
+    Ok(scenario.with_rollout(rollout))
+}
+
+/// Explains why no combination of system, mode and workload fits: a name is unknown, or they do not fit together.
+fn nothing_to_run(
+    arguments: &ScenarioArguments,
+    of_system: &[&dyn Pairing],
+    mut not_upgraded: Vec<String>,
+) -> CliError {
+    let systems = || of_system.iter().map(|pairing| pairing.system());
+    let mut workloads: Vec<&str> = Vec::new();
+    for pairing in of_system {
+        if !workloads.contains(&pairing.workload()) {
+            workloads.push(pairing.workload());
+        }
+    }
+    let modes = systems().flat_map(|system| &system.modes).map(|mode| mode.name.as_str());
+    let defects = systems().flat_map(|system| &system.defects).map(|defect| defect.name);
+    let names = [
+        ("workload", &arguments.workload, workloads),
+        ("defect", &arguments.defect, sorted(defects)),
+        ("mode", &arguments.mode, sorted(modes)),
+    ];
+    for (what, asked, known) in names {
+        if let Some(asked) = asked
+            && !known.contains(&asked.as_str())
+        {
+            return unknown(what, asked, &known);
+        }
+    }
+    not_upgraded.dedup();
+    if !not_upgraded.is_empty() {
+        return CliError(format!("--rollout: {}", not_upgraded.join(", ")));
+    }
+    let is_of_mode =
+        |pairing: &&&dyn Pairing| arguments.mode.as_ref().is_none_or(|mode| pairing.system().mode(mode).is_some());
+    let served = sorted(of_system.iter().filter(is_of_mode).map(|pairing| pairing.workload()));
+    let names: Vec<&str> = [&arguments.system, &arguments.mode].into_iter().flatten().map(String::as_str).collect();
+    let of = if names.is_empty() { String::new() } else { format!(" of {}", names.join(" ")) };
+    CliError(format!("nothing to run: the workloads{of} are {}", served.join(", ")))
+}
+
+/// Sorts names and removes duplicates.
+fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    names.collect::<BTreeSet<&str>>().into_iter().collect()
+}
+
+/// Leaves out faults that destroy data if the strategy does not allow them. They may be part of a group.
+///
+/// # Errors
+/// If the list names such a fault.
+fn without_damage(kinds: &mut Vec<&'static str>, list: &str, rollout: Rollout) -> Result<(), CliError> {
+    if rollout.allows_damage() {
+        return Ok(());
+    }
+    if let Some(kind) = list.split(',').map(str::trim).find(|name| is_damaging(name)) {
+        let rollout = rollout.name();
+        return Err(CliError(format!(
+            "--faults {kind}: not possible with --rollout {rollout}, which may leave one copy of the data in the cluster"
+        )));
+    }
+    kinds.retain(|kind| !is_damaging(kind));
+    Ok(())
+}
+
+/// Checks that some node gets a new version before others go back or use its features.
+fn can_change_versions(kinds: &[&str]) -> Result<(), CliError> {
+    match kinds.iter().find(|kind| matches!(**kind, "rollback" | "flag")) {
+        Some(kind) if !kinds.contains(&"upgrade") => {
+            Err(CliError(format!("--faults {kind}: no node runs a newer version; add upgrade, or --rollout any")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Finds a strategy by name.
+pub(super) fn rollout_named(name: &str) -> Result<Rollout, CliError> {
+    let known = Rollout::ALL.iter().find(|(known, _)| *known == name);
+    known.map(|(_, rollout)| *rollout).ok_or_else(|| unknown("rollout", name, &Rollout::ALL.map(|(known, _)| known)))
+}
+
+/// Maximum number of operations in a plan, over all clients.
+const MOST_OPERATIONS: u64 = 10_000_000;
+/// Maximum number of clients in a plan, and of operations for each of them.
+const MOST_CLIENTS: u64 = 1_000;
+const MOST_EACH: u64 = 1_000_000;
+
+/// Checks the size of a plan. Clap has checked some of these values on the command line, but not those of a suite file.
+fn within_limits(arguments: &ScenarioArguments, stop_ms: u64) -> Result<(), CliError> {
+    let each = arguments.operations.map(u64::from);
+    let numbers = [
+        ("nodes", arguments.nodes.map(u64::from), MOST_NODES as u64),
+        ("clients", Some(u64::from(arguments.clients)), MOST_CLIENTS),
+        ("operations", each, MOST_EACH),
+    ];
+    for (name, number, most) in numbers {
+        if let Some(number) = number.filter(|number| !(1..=most).contains(number)) {
+            return Err(CliError(format!("{name} = {number}: expected 1 to {most}")));
+        }
+    }
+    let each = each.unwrap_or_else(|| Scenario { stop_ms, ..Scenario::new("", "") }.operations_per_client() as u64);
+    sized(u64::from(arguments.clients), u64::from(arguments.clients) * each)
+}
+
+/// Checks the numbers of clients and operations in a plan.
+pub(super) fn sized(clients: u64, operations: u64) -> Result<(), CliError> {
+    if clients > MOST_CLIENTS || operations > MOST_OPERATIONS {
+        return Err(CliError(format!(
+            "{clients} clients with {operations} operations together: expected at most {MOST_CLIENTS} clients and {MOST_OPERATIONS} operations"
+        )));
+    }
+    Ok(())
+}
+
+/// True if the user selected nothing: then the default suite runs, for about half a minute.
+pub(super) fn is_default_suite(arguments: &ScenarioArguments) -> bool {
+    [&arguments.system, &arguments.mode, &arguments.workload, &arguments.defect] == [&None; 4]
+}
+
+/// The reaction to a named fault that a mode does not support.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Refused {
+    /// Reports an error.
+    Error,
+    /// Ignores the fault.
+    Ignored,
+}
+
+/// The kinds of faults in a list, for a mode. Of a group, only the kinds that the mode supports.
+pub(super) fn faults(
+    list: &str,
+    system: &SystemInfo,
+    mode: &ModeInfo,
+    refused: Refused,
+) -> Result<Option<Vec<&'static str>>, CliError> {
+    match list {
+        "all" => return Ok(None),
+        "none" => return Ok(Some(Vec::new())),
+        _ => {}
+    }
+    let mut kinds: Vec<&'static str> = Vec::new();
+    for name in list.split(',').map(str::trim) {
+        if let Some((_, group)) = Group::ALL.iter().find(|(known, _)| *known == name) {
+            let of_group = FaultKind::GROUPS.iter().filter(|(_, of)| of == group).map(|(kind, _)| *kind);
+            // A system that trusts its nodes meets twins only if they are named.
+            let is_meant = |kind: &&str| *kind != "twin" || mode.endures.contains(kind);
+            kinds.extend(of_group.filter(|kind| refusal(kind, system, mode).is_none() && is_meant(kind)));
+            continue;
+        }
+        let known: Vec<&'static str> = FaultKind::ALL.iter().map(|(name, _)| *name).collect();
+        let kind = known.iter().copied().find(|known| *known == name).ok_or_else(|| unknown("fault", name, &known))?;
+        match refusal(kind, system, mode) {
+            None => kinds.push(kind),
+            Some(problem) if refused == Refused::Error => {
+                return Err(CliError(format!("--faults {name}: {problem}")));
+            }
+            Some(_) => {}
+        }
+    }
+    // Removes duplicates, and sorts as `shakedown list` does.
+    Ok(Some(FaultKind::GROUPS.iter().map(|(kind, _)| *kind).filter(|kind| kinds.contains(kind)).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_built_in::pairings;
+
+    #[test]
+    fn the_workloads_of_defects_judge_their_modes() {
+        for (name, workload) in WORKLOADS_OF_DEFECTS {
+            let shows = |pairing: &dyn Pairing| {
+                let system = pairing.system();
+                let defect = system.defects.iter().find(|defect| defect.name == name);
+                pairing.workload() == workload && defect.is_some_and(|defect| system.mode(defect.mode).is_some())
+            };
+            assert!(pairings().iter().any(|pairing| shows(&**pairing)), "{name} in {workload}");
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Measures what a change of the version costs the clients.
+
+use shakedown_checkers::Operation;
+use shakedown_engine::catalogue::JudgedRun;
+use shakedown_engine::scenario::Rollout;
+use shakedown_results::comparison::RolloutRecord;
+
+use super::percentile;
+
+/// A request that takes longer is harmed, in nanoseconds. Usual ones take a tenth of it.
+const PATIENCE: u64 = 100_000_000;
+/// The event of a node whose new version fails a request that the old one would have served.
+const FAILED: &str = "release-failed";
+
+/// The requests during the rollouts of one strategy.
+pub struct Harm {
+    strategy: Rollout,
+    requests: usize,
+    harmed: usize,
+    /// For each run, the longest time in which no request was answered.
+    gaps: Vec<u64>,
+    /// For each run with a bad version, the time from the first request that it failed to the last.
+    bad: Vec<u64>,
+}
+
+impl Harm {
+    pub fn of(strategy: Rollout) -> Harm {
+        Harm { strategy, requests: 0, harmed: 0, gaps: Vec::new(), bad: Vec::new() }
+    }
+
+    /// Adds a run. A request is harmed if it fails, or if its answer takes too long.
+    pub fn add(&mut self, judged: &JudgedRun, served: impl Fn(&Operation<'_>) -> Option<u64>) {
+        let (faults, healed) = (&judged.record.applied_faults, judged.record.phases.healed);
+        let Some(began) = faults.iter().filter_map(|fault| fault.began).min() else { return };
+        // An outage may last until the end.
+        let mut answers = vec![began, healed];
+        for operation in judged.execution.history.operations() {
+            let Some(at) = operation.invoked_at().filter(|at| (began..healed).contains(at)) else { continue };
+            let answered = served(&operation).filter(|end| end - at <= PATIENCE);
+            self.requests += 1;
+            self.harmed += usize::from(answered.is_none());
+            answers.extend(answered);
+        }
+        answers.sort_unstable();
+        self.gaps.extend(answers.windows(2).map(|pair| pair[1] - pair[0]).max());
+        let mut failures = judged.execution.trace.iter().filter(|event| event.event == FAILED).map(|event| event.time);
+        if let Some(first) = failures.next() {
+            self.bad.push(failures.next_back().unwrap_or(first) - first);
+        }
+    }
+
+    pub fn finish(mut self) -> RolloutRecord {
+        let milliseconds = |time: u64| time as f64 / 1e6;
+        self.gaps.sort_unstable();
+        self.bad.sort_unstable();
+        RolloutRecord {
+            strategy: self.strategy.name().to_owned(),
+            requests: self.requests,
+            harmed: self.harmed,
+            longest_gap_ms: percentile(&self.gaps, 50).map_or(0.0, milliseconds),
+            bad_for_ms: percentile(&self.bad, 50).map(milliseconds),
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! Finds the moment from which a failure could no longer be avoided.
+//!
+//! ```text
+//!   past ────────┬────────── this run: it fails
+//!                ├────────── the same plan, but from here on messages have other latencies,
+//!                └──────────   clients pause longer or shorter, and faults begin at other times
+//! ```
+//!
+//! Few of the variants that branch off early fail, and nearly all that branch off shortly before the failure do. The
+//! turning point lies where this changes.
+
+use rand::RngExt;
+use shakedown_checkers::parallel;
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::chance::Seed;
+use shakedown_engine::plan::{Branch, Moment, Plan};
+use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::shrink::{Failure, Invoked, invocations};
+use shakedown_results::{Fork, TurningPoint};
+
+/// The number of variants to run.
+#[derive(Clone, Copy)]
+struct Effort {
+    /// For each moment.
+    variants: usize,
+    /// Number of evenly spaced moments.
+    moments: u64,
+    /// Number of moments to add where the share of failures changes most.
+    closer: usize,
+}
+
+/// Enough to distinguish a tenth from a half.
+const THOROUGH: Effort = Effort { variants: 24, moments: 8, closer: 6 };
+const QUICK: Effort = Effort { variants: 12, moments: 4, closer: 6 };
+/// The longest run for a quick search, in simulated seconds. A limit in real time would make the page depend on the
+/// machine.
+const LONGEST_QUICK: f64 = 4.0;
+
+/// Finds the turning point. Returns nothing if the run does not fail, or its failure has no time.
+pub fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize) -> Option<TurningPoint> {
+    search(pairing, failing, threads, THOROUGH)
+}
+
+/// Finds the turning point with fewer variants, within about a second. Returns nothing for a long run, too.
+pub fn quick_turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize) -> Option<TurningPoint> {
+    let is_short = failing.record.simulated_seconds <= LONGEST_QUICK;
+    is_short.then(|| search(pairing, failing, threads, QUICK)).flatten()
+}
+
+fn search(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize, effort: Effort) -> Option<TurningPoint> {
+    let failure = Failure::of(&failing.record)?;
+    let to = failure.shown_by(&failing.record)?.at? / MILLISECOND;
+    let times = invocations(failing);
+    let seeds: Vec<u64> = (1..=effort.variants as u64).collect();
+    let fork = |at_ms: u64| {
+        let fails = |seed: &u64| {
+            let plan = variant(failing, &times, Branch { at_ms, seed: *seed });
+            pairing.run(plan).is_ok_and(|judged| failure.is_in(&judged.record))
+        };
+        let failed = parallel::map_until(threads, &seeds, fails, |_| false).into_iter().filter(|fails| *fails).count();
+        Fork { at: at_ms * MILLISECOND, failed }
+    };
+    let mut moments: Vec<Fork> = (0..=effort.moments).map(|nth| fork(to * nth / effort.moments)).collect();
+    for _ in 0..effort.closer {
+        let rise = |at: &usize| moments[at + 1].failed.saturating_sub(moments[*at].failed);
+        let widest = (0..moments.len() - 1).rev().max_by_key(rise)?;
+        let [before, after] = [moments[widest].at, moments[widest + 1].at].map(|at| at / MILLISECOND);
+        if after - before < 2 {
+            break;
+        }
+        moments.insert(widest + 1, fork(before.midpoint(after)));
+    }
+    moments.dedup_by_key(|fork| fork.at);
+    Some(TurningPoint { futures: effort.variants, moments })
+}
+
+/// Changes the times of everything that happens after the branch.
+fn variant(run: &JudgedRun, times: &[Vec<Invoked>], branch: Branch) -> Plan {
+    let mut plan = Plan { branch: Some(branch), ..run.plan.clone() };
+    let (now, mut chance) = (branch.at_ms, Seed(branch.seed).stream("future"));
+    for fault in &mut plan.faults {
+        if let Moment::At { at_ms } = &mut fault.begins
+            && *at_ms > now
+        {
+            *at_ms = chance.random_range(now + 1..=plan.stop_ms.max(now + 1));
+        }
+    }
+    for (client, times) in plan.clients.iter_mut().zip(times) {
+        let mut free_at = 0;
+        for (step, invoked) in client.operations.iter_mut().zip(times) {
+            if invoked.at_ms > now {
+                // The pause up to the branch has already passed.
+                let rested = now.saturating_sub(free_at).min(step.after_ms);
+                step.after_ms = rested + chance.random_range(0..=2 * (step.after_ms - rested));
+            }
+            free_at = invoked.until_ms;
+        }
+    }
+    plan
+}

@@ -1,0 +1,378 @@
+//! Pairs a system with a workload that its clients serve: draws plans for the pair, runs them and judges them.
+
+use std::marker::PhantomData;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use shakedown_checkers::Claim;
+use shakedown_results::directory::{self, Run, WriteError};
+use shakedown_results::{PlantedBug, RunRecord, VerdictWord, cause, terminal};
+use shakedown_system::{Family, ModeInfo, System, SystemInfo};
+use shakedown_workloads::{Invoke, Workload};
+
+use crate::judge;
+use crate::plan::{Plan, PlanError, invalid_at};
+use crate::runner::{self, Execution, Options};
+use crate::scenario::Scenario;
+use crate::simulation::machine::{self, Schedules};
+
+mod lines;
+mod replanned;
+
+#[doc(hidden)]
+pub use replanned::Replanned;
+
+/// A system together with a workload that it supports.
+pub trait Pairing: Send + Sync {
+    /// The description of the system.
+    fn system(&self) -> &SystemInfo;
+    /// The workload's name.
+    fn workload(&self) -> &'static str;
+    /// A one-line description of the workload.
+    fn workload_summary(&self) -> &'static str;
+    /// True if operations arrive at planned times, so that the system can be overloaded.
+    fn has_open_load(&self) -> bool {
+        false
+    }
+    /// Draws the plan of a seed.
+    ///
+    /// # Errors
+    /// If the scenario is invalid for this system.
+    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError>;
+    /// Runs a plan and judges the result.
+    ///
+    /// # Errors
+    /// If the plan is invalid for this system and workload.
+    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError>;
+    /// Like [`Pairing::run`], for a plan that [`Pairing::draw`] has just returned. With `traces`, the beginning of a long
+    /// trace moves to a file in that directory, and only [`JudgedRun::trace`] has all of it.
+    #[doc(hidden)]
+    fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        _ = traces;
+        self.run(plan)
+    }
+    /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
+    /// observed.
+    ///
+    /// # Errors
+    /// If the plan is invalid for this system and workload.
+    fn judge(&self, plan: Plan, execution: Execution) -> Result<JudgedRun, PlanError> {
+        _ = execution;
+        Err(invalid_at("system", format!("{} can be judged only in its own runs", plan.system)))
+    }
+}
+
+/// A run with its verdict.
+pub struct JudgedRun {
+    /// The plan of the run.
+    pub plan: Plan,
+    /// The verdict and the statistics.
+    pub record: RunRecord,
+    /// The history and the trace.
+    pub execution: Execution,
+}
+
+impl JudgedRun {
+    /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
+    pub fn block(&self, program: &str) -> String {
+        terminal::failure(&self.record, Some((&self.execution.history, &self.trace())), program)
+    }
+
+    /// Adds the cause of a failure to the record, once the rest of the record is complete.
+    pub fn explain(&mut self) {
+        if self.record.verdict == VerdictWord::Invalid {
+            self.record.cause = cause::sentence(&self.record, &self.execution.history, &self.trace());
+        }
+    }
+
+    /// Like [`JudgedRun::block`], but only a few lines of 80 columns.
+    pub fn finding(&self, program: &str) -> String {
+        terminal::finding(&self.record, Some((&self.execution.history, &self.trace())), program)
+    }
+
+    /// Records the directory of the run and the command that replays it.
+    pub fn settle(&mut self, folder: &Path, replay: String) {
+        self.record.replay = replay;
+        self.record.directory = Some(folder.display().to_string());
+    }
+
+    /// Writes the directory of the run.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn write(&self, out: &Path) -> Result<PathBuf, WriteError> {
+        let JudgedRun { plan, record, execution } = self;
+        let plan = plan_text(plan);
+        let trace = &self.read_trace().map_err(|source| WriteError { path: out.join(&record.run), source })?;
+        let messages = &self.messages();
+        let run = Run { record, history: &execution.history, trace, messages, plan: &plan };
+        directory::write_with_spans(out, &run, &self.spans())
+    }
+}
+
+/// Builds the system for a mode and a defect.
+trait Source: Send + Sync + 'static {
+    type System: System;
+
+    /// True if the system has many workloads, so that none of them has to judge every claim.
+    const SERVES_MANY: bool;
+
+    fn build(&self, mode: &str, defect: Option<&str>) -> Self::System;
+
+    /// The claims of a mode that the workload can judge; none if the workload does not suit the mode.
+    fn judged<W: Workload>(&self, mode: &ModeInfo, workload: &W) -> Vec<Claim> {
+        if !Self::SERVES_MANY {
+            return mode.claims.clone();
+        }
+        let invariants = self.build(&mode.name, None).invariants();
+        let inside: Vec<Claim> = invariants.iter().filter_map(|invariant| invariant.claim()).collect();
+        judge::judged_claims(&mode.claims, &workload.checks(), &inside)
+    }
+}
+
+struct OfFamily<F>(PhantomData<fn() -> F>);
+
+impl<F: Family> Source for OfFamily<F> {
+    type System = F;
+
+    const SERVES_MANY: bool = true;
+
+    fn build(&self, mode: &str, defect: Option<&str>) -> F {
+        let mode = F::MODES.iter().find(|known| known.name == mode).unwrap_or(&F::MODES[0]);
+        let defect = F::DEFECTS.iter().find(|known| Some(known.info.name) == defect);
+        F::new(mode.value, defect.map(|defect| defect.bug))
+    }
+}
+
+struct SingleSystem<S>(Arc<S>);
+
+impl<S: System + Send + Sync> Source for SingleSystem<S> {
+    type System = Arc<S>;
+
+    const SERVES_MANY: bool = false;
+
+    fn build(&self, _: &str, _: Option<&str>) -> Arc<S> {
+        Arc::clone(&self.0)
+    }
+}
+
+struct Pair<O, W> {
+    source: O,
+    info: SystemInfo,
+    workload: W,
+    schedules: Schedules,
+}
+
+/// Pairs a family of systems with a workload.
+pub fn pair<F, W>(workload: W) -> Box<dyn Pairing>
+where
+    F: Family,
+    W: Workload + Send + Sync,
+    F::Client: Invoke<W>,
+{
+    pair_in::<F, W>(workload, |_| true)
+}
+
+/// Pairs a family of systems with a workload, for some of its modes.
+#[doc(hidden)]
+pub fn pair_in<F, W>(workload: W, serves: impl Fn(&ModeInfo) -> bool) -> Box<dyn Pairing>
+where
+    F: Family,
+    W: Workload + Send + Sync,
+    F::Client: Invoke<W>,
+{
+    let (source, mut info) = (OfFamily::<F>(PhantomData), SystemInfo::of_family::<F>());
+    info.modes.retain(|mode| serves(mode) && !source.judged(mode, &workload).is_empty());
+    Box::new(Pair { source, info, workload, schedules: Schedules::Fair })
+}
+
+/// Pairs a system with a workload, and states the system's claims.
+pub fn pair_of<S, W>(system: S, claims: &[Claim], workload: W) -> Box<dyn Pairing>
+where
+    S: System + Send + Sync,
+    W: Workload + Send + Sync,
+    S::Client: Invoke<W>,
+{
+    pair_with(system, claims, workload, Schedules::Fair)
+}
+
+/// Like [`pair_of`], with a choice of schedules.
+pub(crate) fn pair_with<S, W>(system: S, claims: &[Claim], workload: W, schedules: Schedules) -> Box<dyn Pairing>
+where
+    S: System + Send + Sync,
+    W: Workload + Send + Sync,
+    S::Client: Invoke<W>,
+{
+    let info = SystemInfo::of_system(&system, claims);
+    Box::new(Pair { source: SingleSystem(Arc::new(system)), info, workload, schedules })
+}
+
+impl<O, W> Pairing for Pair<O, W>
+where
+    O: Source,
+    W: Workload + Send + Sync,
+    <O::System as System>::Client: Invoke<W>,
+{
+    fn system(&self) -> &SystemInfo {
+        &self.info
+    }
+
+    fn workload(&self) -> &'static str {
+        self.workload.name()
+    }
+
+    fn workload_summary(&self) -> &'static str {
+        self.workload.summary()
+    }
+
+    fn has_open_load(&self) -> bool {
+        self.workload.open_load().is_some()
+    }
+
+    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        // A burst has no effect without an open load. It is left out if there are other faults; alone, it would leave
+        // the run without any fault.
+        if !self.has_open_load() && matches!(scenario.kinds().as_deref(), Some(["burst"])) {
+            return Err(invalid_at("faults", needs_open_load(self.workload.name())));
+        }
+        let is_of_rollouts = self.has_open_load() && self.info.modes.iter().any(|mode| mode.versions > 1);
+        if is_of_rollouts
+            && matches!(scenario.kinds().as_deref(), Some(["reconfigure"]))
+            && scenario.rollout().is_none()
+        {
+            let problem = format!("{} changes its members only with --rollout blue-green", self.info.name);
+            return Err(invalid_at("faults", problem));
+        }
+        let plan = scenario.plan(&self.workload, seed, &self.info);
+        plan.validate()?;
+        plan.check_system(&self.info)?;
+        Ok(plan)
+    }
+
+    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+        let plan_hash = &plan.content_hash();
+        self.run_with(plan, Options { plan_hash, traces: None })
+    }
+
+    fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        debug_assert!(!plan.is_edited());
+        let plan_hash = &plan.hash.clone();
+        self.run_with(plan, Options { plan_hash, traces })
+    }
+
+    fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {
+        let (mode, workload) = self.settle(&plan)?;
+        execution.observe_again(&plan, self.source.build(&plan.mode, plan.defect.as_deref()).invariants());
+        let plan_hash = &plan.content_hash();
+        Ok(self.judged(plan, plan_hash, &mode, &workload, execution))
+    }
+}
+
+fn needs_open_load(workload: &str) -> String {
+    format!("burst has no effect on {workload}, whose clients wait for each answer; use the workload requests")
+}
+
+impl<O: Source, W: Workload + Sync> Pair<O, W> {
+    fn run_with(&self, plan: Plan, options: Options<'_>) -> Result<JudgedRun, PlanError>
+    where
+        <O::System as System>::Client: Invoke<W>,
+    {
+        let (mode, workload) = self.settle(&plan)?;
+        let execution = machine::run_apart(plan.seed, self.schedules, || {
+            runner::run_with(&plan, &workload, self.source.build(&plan.mode, plan.defect.as_deref()), options)
+        })?;
+        Ok(self.judged(plan, options.plan_hash, &mode, &workload, execution))
+    }
+
+    fn judged(&self, plan: Plan, plan_hash: &str, mode: &ModeInfo, workload: &W, execution: Execution) -> JudgedRun {
+        let mut record = judge::judge_hashed(&plan, plan_hash.to_owned(), mode, workload, &execution);
+        let planted = self.info.defects.iter().find(|known| Some(known.name) == plan.defect.as_deref());
+        record.planted_bug =
+            planted.map(|defect| PlantedBug { wrong: defect.wrong.to_owned(), source: defect.source.to_owned() });
+        JudgedRun { plan, record, execution }
+    }
+
+    /// Finds the mode of a plan, with the claims that are judged, and creates its workload.
+    fn settle(&self, plan: &Plan) -> Result<(ModeInfo, W), PlanError> {
+        plan.validate()?;
+        for (place, found, expected) in
+            [("system", &plan.system, &*self.info.name), ("workload", &plan.workload, self.workload.name())]
+        {
+            if found != expected {
+                return Err(invalid_at(place, format!("found {found:?}, expected {expected:?}")));
+            }
+        }
+        let mode = plan.check_system(&self.info)?;
+        // Plans of schema 1 have no parameters.
+        let defaults = plan.parameters.is_null().then(|| self.workload.parameters());
+        let parameters = defaults.as_ref().unwrap_or(&plan.parameters);
+        let workload =
+            self.workload.with_parameters(parameters).map_err(|problem| invalid_at("parameters", problem))?;
+        if workload.open_load().is_some() {
+            plan.check_trigger()?;
+            plan.check_arrivals()?;
+        } else if let Some(at) = plan.faults.iter().position(|fault| fault.fault.name() == "burst") {
+            return Err(invalid_at(format!("faults[{at}]"), needs_open_load(workload.name())));
+        }
+        Ok((ModeInfo { claims: self.source.judged(mode, &workload), ..mode.clone() }, workload))
+    }
+}
+
+/// Formats a plan as JSON with a line for each operation and each fault.
+pub fn plan_text(plan: &Plan) -> String {
+    let text = serde_json::to_string(plan).expect("a plan has a JSON form");
+    break_lines(&text)
+}
+
+/// Breaks JSON into lines at the outer levels only. Each inner item stays on one line.
+fn break_lines(json: &str) -> String {
+    let mut out = String::with_capacity(json.len() * 5 / 4);
+    // For each open bracket: true if its items get their own lines.
+    let mut open: Vec<bool> = Vec::new();
+    let (mut in_text, mut escaped) = (false, false);
+    let new_line = |out: &mut String, depth: usize| {
+        out.push('\n');
+        out.extend(std::iter::repeat_n(' ', depth));
+    };
+    for (at, c) in json.char_indices() {
+        if in_text {
+            out.push(c);
+            in_text = escaped || c != '"';
+            escaped = !escaped && c == '\\';
+            continue;
+        }
+        match c {
+            '"' => {
+                in_text = true;
+                out.push(c);
+            }
+            '[' | '{' => {
+                let next = json.as_bytes().get(at + 1).copied();
+                // These are the plan itself, its lists of objects, and each client's list of operations.
+                let wide = open.last().copied().unwrap_or(true)
+                    && (open.is_empty() || next == Some(b'{') || json[at..].starts_with("{\"operations\""));
+                open.push(wide);
+                out.push(c);
+                if wide && !matches!(next, Some(b']' | b'}')) {
+                    new_line(&mut out, open.len());
+                }
+            }
+            ']' | '}' => {
+                let wide = open.pop().unwrap_or(false);
+                if wide && !matches!(json.as_bytes()[at - 1], b'[' | b'{') {
+                    new_line(&mut out, open.len());
+                }
+                out.push(c);
+            }
+            ',' => {
+                out.push(c);
+                if open.last().copied().unwrap_or(false) {
+                    new_line(&mut out, open.len());
+                }
+            }
+            _ => out.push(c),
+        }
+    }
+    out.push('\n');
+    out
+}

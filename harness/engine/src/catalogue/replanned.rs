@@ -1,0 +1,49 @@
+//! Runs a system under other plans than it usually gets.
+
+use shakedown_system::SystemInfo;
+
+use super::{JudgedRun, Pairing};
+use crate::plan::{Plan, PlanError};
+use crate::scenario::Scenario;
+
+/// A pairing that differs from another one only in its plans.
+#[doc(hidden)]
+pub trait Replanned: Send + Sync {
+    /// The pairing that runs the plans.
+    fn base(&self) -> &dyn Pairing;
+    /// Draws the plan of a seed.
+    ///
+    /// # Errors
+    /// If the scenario is invalid for this system.
+    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError>;
+}
+
+#[doc(hidden)]
+impl<R: Replanned> Pairing for R {
+    fn system(&self) -> &SystemInfo {
+        self.base().system()
+    }
+
+    fn workload(&self) -> &'static str {
+        self.base().workload()
+    }
+
+    fn workload_summary(&self) -> &'static str {
+        self.base().workload_summary()
+    }
+
+    fn has_open_load(&self) -> bool {
+        self.base().has_open_load()
+    }
+
+    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let plan = self.plan(scenario, seed)?.sealed();
+        plan.validate()?;
+        plan.check_system(self.system())?;
+        Ok(plan)
+    }
+
+    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+        self.base().run(plan)
+    }
+}

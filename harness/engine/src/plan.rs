@@ -1,0 +1,418 @@
+//! A plan holds everything that a run depends on, as data. Edit a `plan.json` to change a run, or replay it to repeat
+//! one.
+//!
+//! [`crate::scenario`] draws plans from seeds, and [`crate::shrink`] makes them smaller. The operations are JSON, so
+//! that a plan can be read without knowing its workload.
+
+mod validation;
+
+use std::borrow::Cow;
+use std::fmt;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use thiserror::Error;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::faults::HALVES;
+
+pub use crate::faults::FaultKind;
+pub(crate) use validation::invalid_at;
+pub use validation::{MOST_NODES, offered, refusal};
+
+/// The schema of a [`Plan`].
+pub const PLAN_SCHEMA: &str = "shakedown/plan/2";
+
+/// The schema of plans written until November 2026.
+const FIRST_SCHEMA: &str = "shakedown/plan/1";
+
+/// Everything that a run depends on.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Plan {
+    /// [`PLAN_SCHEMA`].
+    pub schema: String,
+    /// The name of the run, such as `raft-kv-log-kv-1`. Plans drawn with different options have different names.
+    #[serde(default)]
+    pub name: String,
+    /// The Shakedown version that drew the plan.
+    #[serde(default)]
+    pub version: String,
+    /// A hash of all other fields when the plan was drawn. It reveals later edits.
+    #[serde(default)]
+    pub hash: String,
+    /// The system under test.
+    pub system: String,
+    /// The mode of the system.
+    pub mode: String,
+    /// The planted defect.
+    pub defect: Option<String>,
+    /// The workload that chooses and checks the operations.
+    pub workload: String,
+    /// The workload's parameters.
+    #[serde(default, skip_serializing_if = "Json::is_null")]
+    pub parameters: Json,
+    /// The seed of all randomness during the run: latencies, election timeouts, torn writes.
+    pub seed: u64,
+    /// The names of the nodes.
+    pub nodes: Vec<String>,
+    /// The minimum and maximum latency of a message, in milliseconds.
+    pub latency_ms: [u64; 2],
+    /// Changes the message latencies from some moment on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<Branch>,
+    /// The minimum and maximum duration of an fsync, in milliseconds.
+    pub sync_ms: [u64; 2],
+    /// The time at which clients stop invoking operations, in milliseconds.
+    pub stop_ms: u64,
+    /// The time that the cluster has to answer again after healing, in milliseconds.
+    pub recovery_ms: u64,
+    /// The idle time before the final reads, in milliseconds. 0 skips the final reads.
+    pub quiet_ms: u64,
+    /// The nodes that are healed at the end: all, or a majority. Faults on the others last until the run ends.
+    pub healed: Vec<String>,
+    /// The faults, in any order.
+    pub faults: Vec<Fault>,
+    /// The operations of each client.
+    pub clients: Vec<ClientPlan>,
+}
+
+/// Draws new message latencies from some moment on. Everything else stays as planned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Branch {
+    /// Milliseconds since the start of the run.
+    pub at_ms: u64,
+    /// The seed of the new latencies.
+    pub seed: u64,
+}
+
+/// The operations of one client, in order.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClientPlan {
+    /// The operations.
+    pub operations: Vec<Step>,
+}
+
+/// One operation of a client.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Step {
+    /// The pause before the operation, in milliseconds.
+    pub after_ms: u64,
+    /// The operation, in the JSON form of its workload. An additional field `at` names the node to contact first:
+    /// `{"f":"read","key":0,"at":"n3"}`.
+    #[serde(rename = "do")]
+    pub operation: Json,
+}
+
+impl Step {
+    /// The node to contact first, if the plan names one.
+    pub fn node(&self) -> Option<&str> {
+        self.operation.get("at")?.as_str()
+    }
+
+    /// The operation without the field `at`, which workloads do not know.
+    fn of_workload(&self) -> Cow<'_, Json> {
+        match &self.operation {
+            Json::Object(fields) if fields.contains_key("at") => {
+                let mut fields = fields.clone();
+                fields.shift_remove("at");
+                Cow::Owned(Json::Object(fields))
+            }
+            operation => Cow::Borrowed(operation),
+        }
+    }
+}
+
+/// A planned fault.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Fault {
+    /// The number of the fault in reports. It does not change when other faults are removed.
+    pub id: u32,
+    /// The seed of the fault's own randomness.
+    pub seed: u64,
+    /// The start of the fault.
+    pub begins: Moment,
+    /// The duration, in milliseconds. A crash has none: the process restarts at once.
+    pub lasts_ms: u64,
+    /// The kind of fault, with its parameters.
+    pub fault: FaultKind,
+}
+
+/// The duration of a fault on nodes that are never healed: longer than any run.
+pub const LASTING_MS: u64 = 3_600_000;
+
+/// The start of a fault.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged, deny_unknown_fields)]
+pub enum Moment {
+    /// At a fixed time.
+    At {
+        /// Milliseconds since the start of the run.
+        at_ms: u64,
+    },
+    /// After an event. Such a fault still takes effect when other parts of the plan change the timing.
+    On {
+        /// An event that nodes emit, such as `elected`, or a role that a node takes, such as `candidate`.
+        on: String,
+        /// The node that must emit it; any node if absent.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        node: Option<String>,
+        /// The occurrence that counts, from 1.
+        nth: u32,
+        /// The delay after the event, in milliseconds.
+        plus_ms: u64,
+    },
+}
+
+/// An error in a plan.
+#[derive(Error)]
+pub enum PlanError {
+    /// The file cannot be read.
+    #[error("{file}: {source}")]
+    Io {
+        /// The path of the file.
+        file: String,
+        /// The cause.
+        source: std::io::Error,
+    },
+    /// The file is not JSON, or not a plan.
+    #[error("{file}:{line}:{column}: {problem}")]
+    Malformed {
+        /// The path of the file.
+        file: String,
+        /// The line, from 1.
+        line: usize,
+        /// The column, from 1.
+        column: usize,
+        /// The problem, with the expected content.
+        problem: String,
+    },
+    /// A value is invalid.
+    #[error("{place}: {problem}")]
+    Nonsense {
+        /// The position in the plan, such as `faults[2].fault`.
+        place: String,
+        /// The problem.
+        problem: String,
+    },
+}
+
+/// `unwrap` prints this, so it is the readable message.
+impl fmt::Debug for PlanError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl Plan {
+    /// Reads a plan from a file.
+    ///
+    /// # Errors
+    /// If the file cannot be read or is not a plan. The error names the position.
+    pub fn read(path: &Path) -> Result<Plan, PlanError> {
+        let file = path.display().to_string();
+        let text = std::fs::read_to_string(path).map_err(|source| PlanError::Io { file: file.clone(), source })?;
+        let malformed = |error: serde_json::Error| {
+            let problem = error.to_string();
+            let mut problem = problem.split(" at line ").next().unwrap_or_default().to_owned();
+            problem = with_suggestion(&problem).unwrap_or(problem);
+            if problem == "missing field `lasts_ms`" {
+                problem += ": every fault must end, after at most 3600000 ms";
+            }
+            PlanError::Malformed { file: file.clone(), line: error.line(), column: error.column(), problem }
+        };
+        // Editors on Windows begin files with a byte order mark.
+        let text = text.trim_start_matches('\u{feff}');
+        // With another schema, every other error would mislead.
+        let Head { schema } = serde_json::from_str(text).map_err(malformed)?;
+        if schema != PLAN_SCHEMA && schema != FIRST_SCHEMA {
+            return Err(invalid_at(format!("{file}: schema"), format!("found {schema:?}, expected {PLAN_SCHEMA:?}")));
+        }
+        let plan: Plan = serde_json::from_str(text).map_err(malformed)?;
+        Ok(if schema == FIRST_SCHEMA { plan.migrated() } else { plan })
+    }
+
+    /// Turns a plan of schema 1 into one of schema 2, which added `name`, `version`, `hash` and `parameters`. Without
+    /// parameters, a workload uses its defaults.
+    fn migrated(self) -> Plan {
+        Plan { schema: PLAN_SCHEMA.to_owned(), ..self }.sealed()
+    }
+
+    /// Updates the hash, so that the plan no longer counts as edited.
+    pub fn sealed(self) -> Plan {
+        let hash = self.content_hash();
+        Plan { hash, ..self }
+    }
+
+    /// A hash of all fields except `hash` and `version`, so that every release gives the same plan the same hash.
+    pub fn content_hash(&self) -> String {
+        // Releases before 0.2 hashed their version, which was always 0.1.0. Plans of schema 1 have none.
+        let version = if self.version.is_empty() { "" } else { "0.1.0" };
+        let mut text = serde_json::to_string(self).expect("a plan has a JSON form");
+        let json = |text: &str| serde_json::to_string(text).expect("text has a JSON form");
+        let own = format!("\"version\":{},\"hash\":{},", json(&self.version), json(&self.hash));
+        let at = text.find(&own).expect("these fields follow each other");
+        text.replace_range(at..at + own.len(), &format!("\"version\":{},", json(version)));
+        format!("{:016x}", xxh3_64(text.as_bytes()))
+    }
+
+    /// True if the plan was changed after it was drawn.
+    pub fn is_edited(&self) -> bool {
+        self.hash != self.content_hash()
+    }
+
+    /// The name of the run and the hash of the plan. An edited plan gets a name of its own, so that its run never
+    /// replaces the original.
+    pub fn name_and_hash(&self) -> (String, String) {
+        let hash = self.content_hash();
+        (self.name_with(&hash), hash)
+    }
+
+    /// The name of the run, given [`Plan::content_hash`].
+    pub(crate) fn name_with(&self, hash: &str) -> String {
+        let drawn = match self.name.as_str() {
+            "" => format!("{}-{}-{}-{}", self.system, self.mode, self.workload, self.seed),
+            name => name.to_owned(),
+        };
+        if hash == self.hash { drawn } else { format!("{drawn}-edited-{}", &hash[..8]) }
+    }
+
+    /// True if a fault treats the two halves of the clients differently.
+    pub fn clients_are_apart(&self) -> bool {
+        let mut named = self.faults.iter().flat_map(|fault| fault.fault.groups()).flatten();
+        named.any(|name| HALVES.contains(&name.as_str()))
+    }
+
+    /// Parses the operations of all clients.
+    ///
+    /// # Errors
+    /// At the first operation that the workload does not know.
+    pub fn operations_of<O: serde::de::DeserializeOwned>(&self) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
+        let mut clients = Vec::with_capacity(self.clients.len());
+        for (c, client) in self.clients.iter().enumerate() {
+            let mut operations = Vec::with_capacity(client.operations.len());
+            for (n, step) in client.operations.iter().enumerate() {
+                let operation = O::deserialize(&*step.of_workload())
+                    .map_err(|error| invalid_at(format!("clients[{c}].operations[{n}].do"), error.to_string()))?;
+                operations.push((step.after_ms, operation));
+            }
+            clients.push(operations);
+        }
+        Ok(clients)
+    }
+
+    /// The number of planned operations, over all clients.
+    pub fn operations(&self) -> usize {
+        self.clients.iter().map(|client| client.operations.len()).sum()
+    }
+}
+
+/// Names the most similar known name in an error about an unknown one: "unknown variant `x`, expected one of `a`, `b`".
+fn with_suggestion(problem: &str) -> Option<String> {
+    let names: Vec<&str> = problem.split('`').skip(1).step_by(2).collect();
+    let (unknown, known) = names.split_first().filter(|_| problem.starts_with("unknown "))?;
+    let what = problem.split('`').next()?;
+    Some(format!("{what}`{unknown}`; {}", offered(unknown, known)))
+}
+
+/// The schema alone, read before the rest.
+#[derive(Deserialize)]
+struct Head {
+    schema: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use shakedown_system::SystemInfo;
+    use shakedown_systems::RaftKv;
+
+    use super::*;
+    use crate::scenario::Scenario;
+
+    pub fn info() -> SystemInfo {
+        SystemInfo::of_family::<RaftKv>()
+    }
+
+    pub fn plan() -> Plan {
+        let scenario = Scenario { operations: Some(3), clients: 2, ..Scenario::new("raft-kv", "log") };
+        scenario.plan(&shakedown_workloads::Kv::default(), 4, &info())
+    }
+
+    #[test]
+    fn a_plan_of_schema_1_is_read() {
+        let drawn = plan();
+        let mut old = serde_json::to_value(&drawn).unwrap();
+        let fields = old.as_object_mut().unwrap();
+        fields.insert("schema".to_owned(), FIRST_SCHEMA.into());
+        for added in ["name", "version", "hash", "parameters"] {
+            fields.remove(added);
+        }
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), old.to_string()).unwrap();
+        let plan = Plan::read(file.path()).unwrap();
+        assert!(plan.validate().is_ok() && !plan.is_edited());
+        assert_eq!((plan.schema.as_str(), &plan.clients), (PLAN_SCHEMA, &drawn.clients));
+    }
+
+    #[test]
+    fn the_hash_does_not_depend_on_the_release() {
+        let drawn = plan();
+        let of = |version: &str| Plan { version: version.to_owned(), ..drawn.clone() };
+        assert!(!of("0.1.0").is_edited() && !of("7.0.0").is_edited());
+        let text = serde_json::to_string(&of("0.1.0")).unwrap();
+        let hashed_before = text.replacen(&format!("\"hash\":\"{}\",", drawn.hash), "", 1);
+        assert_eq!(drawn.hash, format!("{:016x}", xxh3_64(hashed_before.as_bytes())));
+    }
+
+    #[test]
+    fn an_edited_plan_gets_another_name() {
+        let mut plan = plan();
+        assert!(!plan.is_edited());
+        assert_eq!(plan.name_and_hash().0, "raft-kv-log-kv-4-c2-o3");
+        plan.clients[1].operations.pop();
+        assert!(plan.is_edited());
+        let name = plan.name_and_hash().0;
+        assert!(name.starts_with("raft-kv-log-kv-4-c2-o3-edited-"), "{name}");
+        plan.clients[1].operations.pop();
+        assert_ne!(plan.name_and_hash().0, name);
+        assert!(!plan.sealed().is_edited());
+    }
+
+    #[test]
+    fn an_operation_can_name_its_first_node() {
+        let mut plan = plan();
+        let operation = &mut plan.clients[1].operations[2].operation;
+        *operation = serde_json::json!({"f": "read", "key": 0, "at": "n3"});
+        assert_eq!(plan.clients[1].operations[2].node(), Some("n3"));
+        let operations =
+            plan.operations_of::<shakedown_workloads::kv::Planned>().expect("the workload does not see it");
+        assert_eq!(operations[1][2].1, shakedown_workloads::kv::Planned::Read { key: 0 });
+        assert!(plan.validate().is_ok());
+    }
+
+    #[test]
+    fn a_misspelt_fault_is_answered_with_the_nearest_name() {
+        let text = serde_json::to_string(&plan()).unwrap();
+        let fault =
+            r#""faults":[{"id":0,"seed":1,"begins":{"at_ms":9},"lasts_ms":9,"fault":{"kind":"kil","nodes":["n1"]}}]"#;
+        let (before, after) = text.split_once(r#""faults":["#).expect("plans list their faults");
+        let (_, after) = after.split_once(r#"],"clients""#).expect("clients follow the faults");
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), format!(r#"{before}{fault},"clients"{after}"#)).unwrap();
+        let error = Plan::read(file.path()).expect_err("no fault is called kil").to_string();
+        assert!(error.contains("unknown variant `kil`; did you mean kill?"), "{error}");
+    }
+
+    #[test]
+    fn an_unknown_operation_is_reported_with_its_position() {
+        let mut plan = plan();
+        plan.clients[1].operations[2].operation = serde_json::json!({"f": "fly"});
+        let error = plan.operations_of::<shakedown_workloads::kv::Planned>().expect_err("nothing flies");
+        assert!(error.to_string().starts_with("clients[1].operations[2].do: unknown variant `fly`"), "{error}");
+    }
+}

@@ -1,0 +1,349 @@
+//! Checks that a plan makes sense, in itself and for its system. Errors name the position and the alternatives.
+
+use shakedown_system::{ModeInfo, SystemInfo};
+use shakedown_workloads::OpenLoad;
+
+use crate::faults::{Group, LateMessage, THERE, is_of_clients};
+
+use super::{Fault, FaultKind, Moment, PLAN_SCHEMA, Plan, PlanError};
+
+/// The largest number of nodes in a plan.
+pub const MOST_NODES: usize = 500;
+
+impl Plan {
+    /// Checks the values that do not depend on the system.
+    ///
+    /// # Errors
+    /// The first invalid value, with its position.
+    pub fn validate(&self) -> Result<(), PlanError> {
+        if self.schema != PLAN_SCHEMA {
+            return Err(invalid_at("schema", format!("found {:?}, expected {PLAN_SCHEMA:?}", self.schema)));
+        }
+        self.validate_nodes()?;
+        if self.clients.is_empty() {
+            return Err(invalid_at("clients", "expected at least one client".to_owned()));
+        }
+        self.validate_times()?;
+        // The name becomes a directory name.
+        if !self.name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.+".contains(&b)) || self.name.starts_with('.') {
+            let expected = "expected letters, digits, hyphens, underscores, dots and plus signs";
+            return Err(invalid_at("name", format!("found {:?}, {expected}", self.name)));
+        }
+        self.names("healed", &self.healed)?;
+        self.validate_operations()?;
+        if self.healed.is_empty() {
+            return Err(invalid_at("healed", "expected at least one node".to_owned()));
+        }
+        for (at, fault) in self.faults.iter().enumerate() {
+            self.validate_fault(&format!("faults[{at}]"), fault)?;
+            if self.faults[..at].iter().any(|other| other.id == fault.id) {
+                return Err(invalid_at(
+                    format!("faults[{at}].id"),
+                    format!("{} is already the number of another fault", fault.id),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn validate_nodes(&self) -> Result<(), PlanError> {
+        if self.nodes.is_empty() || self.nodes.len() > MOST_NODES {
+            return Err(invalid_at("nodes", format!("found {} nodes, expected 1 to {MOST_NODES}", self.nodes.len())));
+        }
+        for (at, name) in self.nodes.iter().enumerate() {
+            let reserved = is_of_clients(name) || name == THERE || name == "nemesis";
+            let plain = !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
+            if reserved || !plain || self.nodes[..at].contains(name) {
+                let expected = "expected a unique name of letters, digits and hyphens";
+                return Err(invalid_at(format!("nodes[{at}]"), format!("found {name:?}, {expected}")));
+            }
+        }
+        Ok(())
+    }
+
+    fn validate_times(&self) -> Result<(), PlanError> {
+        for (place, [least, most]) in [("latency_ms", self.latency_ms), ("sync_ms", self.sync_ms)] {
+            if least > most || most > 10_000 {
+                return Err(invalid_at(place, format!("found {least} to {most}, expected an interval up to 10000")));
+            }
+        }
+        for (place, value) in
+            [("stop_ms", self.stop_ms), ("recovery_ms", self.recovery_ms), ("quiet_ms", self.quiet_ms)]
+        {
+            if value > 3_600_000 {
+                return Err(invalid_at(place, format!("found {value}, expected at most 3600000 (an hour)")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the nodes to which operations are sent.
+    fn validate_operations(&self) -> Result<(), PlanError> {
+        for (c, client) in self.clients.iter().enumerate() {
+            for (n, step) in client.operations.iter().enumerate() {
+                let Some(node) = step.operation.get("at") else { continue };
+                let place = || format!("clients[{c}].operations[{n}].do.at");
+                let name =
+                    node.as_str().ok_or_else(|| invalid_at(place(), format!("found {node}, expected a node")))?;
+                self.names(&place(), &[name.to_owned()])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the system can run the plan, and returns the plan's mode.
+    ///
+    /// # Errors
+    /// The first thing that the system does not support, with the alternatives.
+    pub fn check_system<'s>(&self, system: &'s SystemInfo) -> Result<&'s ModeInfo, PlanError> {
+        let missing = |what: &str, name: &str, known: Vec<&str>| {
+            invalid_at(what, format!("{} has no {what} {name:?}; {}", system.name, offered(name, &known)))
+        };
+        let mode = system
+            .mode(&self.mode)
+            .ok_or_else(|| missing("mode", &self.mode, system.modes.iter().map(|mode| mode.name.as_str()).collect()))?;
+        if let Some(defect) = &self.defect
+            && system.defects.iter().all(|known| known.name != defect)
+        {
+            return Err(missing("defect", defect, system.defects.iter().map(|defect| defect.name).collect()));
+        }
+        let (found, least, most) = (self.nodes.len(), mode.least_nodes, mode.most_nodes);
+        if !(least..=most).contains(&found) {
+            let expected = if found < least { format!("at least {least}") } else { format!("at most {most}") };
+            let problem = format!("found {found}, expected {expected} for {} {}", system.name, mode.name);
+            return Err(invalid_at("nodes", problem));
+        }
+        let healed: Vec<usize> = (0..self.nodes.len()).filter(|at| self.healed.contains(&self.nodes[*at])).collect();
+        if !mode.recovery.admits(self.nodes.len(), &healed) {
+            let problem =
+                format!("{} does not guarantee recovery if only {} are healed", system.name, self.healed.join(", "));
+            return Err(invalid_at("healed", problem));
+        }
+        for (at, fault) in self.faults.iter().enumerate() {
+            if let Some(problem) = refusal(fault.fault.name(), system, mode) {
+                return Err(invalid_at(format!("faults[{at}].fault"), problem));
+            }
+            if let FaultKind::LateMessage(LateMessage { message: Some(message), .. }) = &fault.fault
+                && !mode.message_kinds.contains(&message.as_str())
+            {
+                let problem =
+                    format!("{} sends no message {message:?}; {}", system.name, offered(message, &mode.message_kinds));
+                return Err(invalid_at(format!("faults[{at}].fault"), problem));
+            }
+            for target in fault.fault.groups().into_iter().flatten() {
+                // Clients have no process, disk or clock that a fault could target.
+                let is_of_network = FaultKind::group(fault.fault.name()) == Some(Group::Network);
+                let is_known = is_of_clients(target) && is_of_network
+                    || mode.roles.contains(&target.as_str())
+                    || target == THERE && matches!(fault.begins, Moment::On { .. });
+                if !self.nodes.contains(target) && !is_known {
+                    let known: Vec<&str> =
+                        self.nodes.iter().map(String::as_str).chain(mode.roles.iter().copied()).collect();
+                    let problem = format!("there is no node {target:?}; the nodes are {}", known.join(", "));
+                    return Err(invalid_at(format!("faults[{at}].fault"), problem));
+                }
+            }
+        }
+        Ok(mode)
+    }
+
+    /// Checks a plan with an open load: all faults must end while the load continues, or nothing could show whether the
+    /// system recovers.
+    ///
+    /// # Errors
+    /// The first fault that lasts too long.
+    pub fn check_trigger(&self) -> Result<(), PlanError> {
+        for (at, fault) in self.faults.iter().enumerate() {
+            let begins = if let Moment::At { at_ms } = fault.begins { at_ms } else { 0 };
+            if begins.saturating_add(fault.lasts_ms) >= self.stop_ms {
+                let problem = format!(
+                    "the trigger does not end before the load: expected an end before {} ms, when the last request arrives",
+                    self.stop_ms
+                );
+                return Err(invalid_at(format!("faults[{at}].lasts_ms"), problem));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a simulation can carry the load of a plan.
+    ///
+    /// # Errors
+    /// The first second in which too many requests arrive.
+    pub fn check_arrivals(&self) -> Result<(), PlanError> {
+        // Arrivals are random, so a second may have more of them than the rate says.
+        let most = OpenLoad::MAX_RATE as usize * 5 / 4;
+        let mut arrivals: Vec<u64> = self.arrivals().flatten().collect();
+        arrivals.sort_unstable();
+        let crowded = arrivals.iter().zip(arrivals.iter().skip(most)).find(|(first, last)| *last - *first < 1_000);
+        match crowded {
+            None => Ok(()),
+            Some((from, _)) => {
+                let rate = OpenLoad::MAX_RATE;
+                let problem = format!(
+                    "more than {most} requests arrive in the second from {from} ms on, but a simulation carries {rate} per \
+                     second: increase `after_ms`"
+                );
+                Err(invalid_at("clients", problem))
+            }
+        }
+    }
+
+    /// The times at which the operations of each client are due, in milliseconds.
+    pub fn arrivals(&self) -> impl Iterator<Item = impl Iterator<Item = u64>> {
+        self.clients.iter().map(|client| {
+            client.operations.iter().scan(0_u64, |at, step| {
+                *at = at.saturating_add(step.after_ms);
+                Some(*at)
+            })
+        })
+    }
+
+    fn validate_fault(&self, place: &str, fault: &Fault) -> Result<(), PlanError> {
+        if fault.lasts_ms > 3_600_000 {
+            let found = fault.lasts_ms;
+            return Err(invalid_at(format!("{place}.lasts_ms"), format!("found {found}, expected at most 3600000")));
+        }
+        match &fault.begins {
+            Moment::At { at_ms } if *at_ms > 3_600_000 => {
+                return Err(invalid_at(
+                    format!("{place}.begins.at_ms"),
+                    format!("found {at_ms}, expected at most 3600000"),
+                ));
+            }
+            Moment::At { .. } => {}
+            Moment::On { on, node, nth, plus_ms } => {
+                self.names(&format!("{place}.begins.node"), node.as_slice())?;
+                if on.is_empty() || *nth == 0 || *plus_ms > 3_600_000 {
+                    let expected = "expected `on` with an event, `nth` from 1, `plus_ms` up to 3600000";
+                    return Err(invalid_at(format!("{place}.begins"), expected.to_owned()));
+                }
+            }
+        }
+        let place = format!("{place}.fault");
+        fault.fault.check(&self.nodes).map_err(|problem| invalid_at(place, problem))
+    }
+
+    fn names(&self, place: &str, names: &[String]) -> Result<(), PlanError> {
+        for (at, name) in names.iter().enumerate() {
+            if !self.nodes.contains(name) {
+                let there = self.nodes.join(", ");
+                return Err(invalid_at(place, format!("there is no node {name:?}; the nodes are {there}")));
+            }
+            if names[..at].contains(name) {
+                return Err(invalid_at(place, format!("{name} is listed twice")));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Explains why a system does not support a fault in a mode. Returns nothing if it does.
+pub fn refusal(fault: &str, system: &SystemInfo, mode: &ModeInfo) -> Option<String> {
+    if FaultKind::group(fault) == Some(Group::Cluster) && !mode.operator.contains(&fault) {
+        return Some(format!("{} has no operator interface for {fault}", system.name));
+    }
+    if FaultKind::group(fault) == Some(Group::Rollout) {
+        return match fault {
+            "flag" if !mode.operator.contains(&"flag-on") => Some(format!("{} has no flag", system.name)),
+            _ if mode.versions < 2 => Some(format!("{} has only one version", system.name)),
+            _ => None,
+        };
+    }
+    if mode.never_meets.contains(&fault) {
+        let about = FaultKind::ALL.iter().find(|(name, _)| *name == fault).map_or("", |(_, summary)| summary);
+        return Some(format!("{} does not support {fault} ({about})", system.name));
+    }
+    if fault == "twin" {
+        // Systems that trust their nodes may be tested with it, too. But the two processes need ports and files of their
+        // own, which only `system::Node` provides.
+        let has_streams = !mode.never_meets.contains(&"stall");
+        return has_streams.then(|| format!("{} does not support twin, because it can use streams", system.name));
+    }
+    if FaultKind::is_beyond_most(fault) && !mode.endures.contains(&fault) {
+        return Some(format!("{} claims nothing under {fault} in mode {}", system.name, mode.name));
+    }
+    None
+}
+
+/// Lists the known names for an error message, the most similar one first.
+pub fn offered(name: &str, known: &[&str]) -> String {
+    let near = known.iter().map(|known| (strsim::normalized_damerau_levenshtein(name, known), *known));
+    match near.max_by(|one, other| one.0.total_cmp(&other.0)) {
+        None => "none are available".to_owned(),
+        Some((likeness, nearest)) if likeness > 0.4 && known.len() > 1 => {
+            format!("did you mean {nearest}? available: {}", known.join(", "))
+        }
+        Some(_) => format!("available: {}", known.join(", ")),
+    }
+}
+
+pub(crate) fn invalid_at(place: impl Into<String>, problem: String) -> PlanError {
+    PlanError::Nonsense { place: place.into(), problem }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{info, plan};
+    use super::*;
+
+    fn refused(change: impl FnOnce(&mut Plan)) -> String {
+        let mut plan = plan();
+        change(&mut plan);
+        let system = plan.validate().and_then(|()| plan.check_system(&info()).map(|_| ()));
+        system.expect_err("it makes no sense").to_string()
+    }
+
+    #[test]
+    fn a_trigger_must_end_before_the_load() {
+        let trigger = |at_ms, lasts_ms| {
+            let fault = FaultKind::Kill(crate::faults::Kill { nodes: vec!["n1".to_owned()] });
+            let faults = vec![Fault { id: 0, seed: 1, begins: Moment::At { at_ms }, lasts_ms, fault }];
+            Plan { stop_ms: 6_000, faults, ..plan() }.check_trigger().map_err(|error| error.to_string())
+        };
+        assert_eq!(trigger(1_500, 1_200), Ok(()));
+        let endless = trigger(1_500, crate::plan::LASTING_MS).expect_err("it never ends");
+        assert!(endless.contains("faults[0].lasts_ms: the trigger does not end before the load"), "{endless}");
+    }
+
+    #[test]
+    fn a_simulation_carries_a_limited_load() {
+        let every = |after_ms| {
+            let mut plan = plan();
+            let step = crate::plan::Step { after_ms, ..plan.clients[0].operations[0].clone() };
+            plan.clients.truncate(1);
+            plan.clients[0].operations = vec![step; 3_000];
+            plan.check_arrivals().map_err(|error| error.to_string())
+        };
+        assert_eq!(every(1), Ok(()));
+        let crowded = every(0).expect_err("all arrive at once");
+        assert!(crowded.contains("a simulation carries 2000 per second"), "{crowded}");
+    }
+
+    #[test]
+    fn errors_name_the_position_and_the_nearest_name() {
+        let cases: [(String, &str); 9] = [
+            (refused(|plan| plan.schema = "shakedown/plan/1".to_owned()), "schema: found \"shakedown/plan/1\""),
+            (refused(|plan| plan.mode = "logs".to_owned()), "raft-kv has no mode \"logs\"; did you mean log?"),
+            (refused(|plan| plan.defect = Some("ack-before".to_owned())), "did you mean ack-before-sync?"),
+            (refused(|plan| plan.nodes[1] = "n1".to_owned()), "nodes[1]: found \"n1\""),
+            (refused(|plan| plan.healed = vec!["n1".to_owned()]), "does not guarantee recovery if only n1"),
+            (refused(|plan| plan.latency_ms = [3, 1]), "latency_ms: found 3 to 1"),
+            (refused(|plan| plan.name = "../up".to_owned()), "name: found \"../up\""),
+            (
+                refused(|plan| plan.clients[0].operations[0].operation["at"] = "n9".into()),
+                "clients[0].operations[0].do.at: there is no node \"n9\"",
+            ),
+            (
+                refused(|plan| {
+                    let fault = FaultKind::Kill(crate::faults::Kill { nodes: vec!["n9".to_owned()] });
+                    plan.faults = vec![Fault { id: 0, seed: 1, begins: Moment::At { at_ms: 1 }, lasts_ms: 1, fault }];
+                }),
+                "faults[0].fault: there is no node \"n9\"",
+            ),
+        ];
+        for (message, expected) in cases {
+            assert!(message.contains(expected), "{message}");
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! Shrinks the plan of a failing run until every remaining part is needed for the failure.
+//!
+//! ```text
+//!   failing run ──► cut what follows the detection ──► keep the operations of the proof ──► cut what happened long before
+//!     ──► faults ──► clients ──► keys ──► operations ──► nodes ──► shorter faults ──► repeat until nothing changes
+//!     ──► the same again with the final reads, and with other message latencies
+//! ```
+//!
+//! Removing a part does not change the rest: every fault has its own seed and time, and an operation keeps the time at
+//! which it was invoked in the last failing run. A smaller plan is accepted if it fails in the same way. Candidates run
+//! on all threads, and the first accepted one in order is taken, so the result does not depend on the number of
+//! threads. The method follows Zeller & Hildebrandt, "Simplifying and isolating failure-inducing input" (2002).
+
+mod cuts;
+
+use std::collections::HashSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use shakedown_checkers::parallel;
+use shakedown_results::{AnomalyRecord, FaultRecord, RunRecord, ShrunkRecord};
+
+use crate::catalogue::{JudgedRun, Pairing};
+use crate::plan::{Branch, Plan};
+use crate::runner::MILLISECOND;
+
+/// The limits of a search.
+#[derive(Clone, Copy, Debug)]
+pub struct Effort {
+    /// Maximum number of plans to try. Fewer are tried if their runs are long. The best plan so far is kept.
+    pub runs: usize,
+    /// Number of parallel runs.
+    pub threads: usize,
+    /// Stops the search when it becomes true.
+    pub interrupted: Option<&'static AtomicBool>,
+}
+
+/// Shrinks the plan of a failing run. Returns the run of the smallest plan that fails in the same way, or nothing if
+/// the run does not fail.
+pub fn shrink(pairing: &dyn Pairing, failing: JudgedRun, effort: Effort) -> Option<JudgedRun> {
+    shrink_and_report(pairing, failing, effort, &|_| {})
+}
+
+/// The same as [`shrink`]. Calls `report` with the number of operations that are left, each time after some plans.
+pub fn shrink_and_report(
+    pairing: &dyn Pairing,
+    failing: JudgedRun,
+    effort: Effort,
+    report: &dyn Fn(usize),
+) -> Option<JudgedRun> {
+    let failure = Failure::of(&failing.record)?;
+    let (name, size) = (failing.record.run.clone(), Size::of(&failing.plan));
+    let faults = failing.record.applied_faults.clone();
+    let quiet_ms = failing.plan.quiet_ms;
+    let (spent, simulated_ms, tried) = (0, 0, HashSet::new());
+    let mut search = Search { pairing, effort, report, failure, timings: 1, spent, simulated_ms, tried, best: failing };
+    search.cut_after_failure();
+    search.fix_fault_times();
+    search.keep_proof();
+    search.cut_keys();
+    for timings in [1, TIMINGS] {
+        search.timings = timings;
+        search.cut_early_events();
+        if timings == TIMINGS {
+            // Restores the final reads, since a part may be needed only for what they show.
+            search.best.plan.quiet_ms = quiet_ms;
+        }
+        loop {
+            let before = search.best.plan.content_hash();
+            search.cut_faults();
+            search.cut_clients();
+            search.cut_keys();
+            search.cut_operations();
+            search.cut_nodes();
+            search.shorten_faults();
+            if search.best.plan.content_hash() == before {
+                break;
+            }
+        }
+    }
+    let is_minimal = !search.is_spent();
+    let Search { best, spent, failure, .. } = search;
+    let left = Size::of(&best.plan);
+    let is_left = |fault: &FaultRecord| best.plan.faults.iter().any(|left| left.id == fault.id);
+    let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
+    let plan = Plan { name: format!("{name}-shrunk"), quiet_ms, ..best.plan }.sealed();
+    // A system that is not deterministic may pass this time.
+    let mut shrunk = pairing.run(plan).ok().filter(|shrunk| failure.is_in(&shrunk.record))?;
+    shrunk.record.shrunk = Some(ShrunkRecord {
+        from: name,
+        operations: [size.operations, left.operations],
+        faults: [size.faults, left.faults],
+        nodes: [size.nodes, left.nodes],
+        runs: spent,
+        // The last round tried to remove every single part.
+        is_minimal,
+        left_out,
+    });
+    shrunk.explain();
+    Some(shrunk)
+}
+
+/// The failure that a smaller plan must reproduce.
+pub struct Failure {
+    breaks: String,
+    /// Set for failures inside the system. For violations that clients observed, the anomaly may differ.
+    name: Option<String>,
+    /// The reason of a panic or exit, which all have the same name.
+    reason: Option<String>,
+}
+
+/// The part of a panic or an exit that stays the same in smaller plans: the place in the source, or else the message
+/// without its numbers, which may be numbers of nodes or values.
+fn reason(anomaly: &AnomalyRecord) -> Option<String> {
+    if !matches!(anomaly.name.as_str(), "panic" | "failure") {
+        return None;
+    }
+    let (_, message) = anomaly.sentence.split_once(": ")?;
+    let place = message.rsplit_once(" (").map(|(_, place)| place).filter(|place| place.contains(".rs:"));
+    let text = place.unwrap_or(message).to_owned();
+    Some(if place.is_some() { text } else { text.replace(|c: char| c.is_ascii_digit(), "") })
+}
+
+impl Failure {
+    pub fn of(record: &RunRecord) -> Option<Failure> {
+        let first = record.anomalies.iter().find(|anomaly| anomaly.claimed)?;
+        let name = first.operations.is_empty().then(|| first.name.clone());
+        Some(Failure { breaks: first.breaks.clone(), name, reason: reason(first) })
+    }
+
+    pub fn is_in(&self, record: &RunRecord) -> bool {
+        self.shown_by(record).is_some()
+    }
+
+    pub fn shown_by<'r>(&self, record: &'r RunRecord) -> Option<&'r AnomalyRecord> {
+        let is_it = |anomaly: &&AnomalyRecord| {
+            anomaly.claimed
+                && anomaly.breaks == self.breaks
+                && self.name.as_ref().is_none_or(|name| *name == anomaly.name)
+                && (self.reason.is_none() || self.reason == reason(anomaly))
+        };
+        record.anomalies.iter().find(is_it)
+    }
+}
+
+struct Size {
+    operations: usize,
+    faults: usize,
+    nodes: usize,
+}
+
+impl Size {
+    fn of(plan: &Plan) -> Size {
+        Size { operations: plan.operations(), faults: plan.faults.len(), nodes: plan.nodes.len() }
+    }
+}
+
+struct Search<'a> {
+    pairing: &'a dyn Pairing,
+    effort: Effort,
+    report: &'a dyn Fn(usize),
+    failure: Failure,
+    /// Number of message latencies to try for each smaller plan.
+    timings: usize,
+    /// Number of plans tried. Counts only those that a single thread would have tried.
+    spent: usize,
+    /// The simulated time of these runs, in milliseconds.
+    simulated_ms: u64,
+    /// The hashes of plans that did not fail in the same way.
+    tried: HashSet<String>,
+    best: JudgedRun,
+}
+
+impl Search<'_> {
+    fn is_spent(&self) -> bool {
+        self.spent >= self.effort.runs
+            || self.simulated_ms >= self.effort.runs as u64 * USUAL_MS
+            || self.effort.interrupted.is_some_and(|interrupted| interrupted.load(Ordering::Relaxed))
+    }
+
+    /// Runs the candidates and accepts the first one in order that fails in the same way. Returns its position.
+    fn take_first(&mut self, candidates: Vec<Plan>) -> Option<usize> {
+        self.tried.insert(self.best.plan.content_hash());
+        let hashes: Vec<String> = candidates.iter().map(Plan::content_hash).collect();
+        let mut seen = HashSet::new();
+        let is_fresh = |at: &usize| !self.tried.contains(&hashes[*at]) && seen.insert(&hashes[*at]);
+        let fresh: Vec<usize> = (0..candidates.len()).filter(is_fresh).collect();
+        let fresh = &fresh[..fresh.len().min(self.effort.runs.saturating_sub(self.spent))];
+        if self.is_spent() {
+            return None;
+        }
+        let run = |at: &usize| {
+            let judged = self.pairing.run(candidates[*at].clone()).ok();
+            let took_ms = judged.as_ref().map_or(0, |judged| judged.record.phases.ended / MILLISECOND);
+            (took_ms, judged.filter(|judged| self.failure.is_in(&judged.record)))
+        };
+        let mut results = parallel::map_until(self.effort.threads, fresh, run, |(_, failing)| failing.is_some());
+        self.spent += results.len();
+        self.simulated_ms += results.iter().map(|(took_ms, _)| took_ms).sum::<u64>();
+        let taken = results.pop_if(|(_, failing)| failing.is_some());
+        let passed = results.len();
+        self.tried.extend(fresh[..passed].iter().map(|at| hashes[*at].clone()));
+        let is_taken = taken.is_some();
+        if let Some((_, Some(smaller))) = taken {
+            self.best = smaller;
+        }
+        (self.report)(self.best.plan.operations());
+        is_taken.then(|| fresh[passed])
+    }
+
+    /// Accepts the first of these plans that fails in the same way, if necessary with other message latencies. Returns
+    /// its number.
+    fn take_smaller(&mut self, smaller: impl Iterator<Item = (usize, Plan)>) -> Option<usize> {
+        let (mut numbers, mut candidates) = (Vec::new(), Vec::new());
+        for (number, plan) in smaller.filter(|(_, plan)| *plan != self.best.plan) {
+            numbers.extend([number].repeat(self.timings));
+            candidates.extend(timings(&plan, self.timings));
+        }
+        self.take_first(candidates).map(|place| numbers[place])
+    }
+
+    /// Removes parts in chunks: first halves, then quarters, finally single parts, the last ones first.
+    fn cut(&mut self, count: impl Fn(&Plan) -> usize, without: impl Fn(&JudgedRun, &[bool]) -> Plan) {
+        let mut size = count(&self.best.plan).div_ceil(2).max(1);
+        loop {
+            let mut end = count(&self.best.plan);
+            while end > 0 {
+                let all = count(&self.best.plan);
+                let chunks: Vec<(usize, usize)> = (0..end.div_ceil(size))
+                    .map(|nth| (end.saturating_sub((nth + 1) * size), end - nth * size))
+                    .collect();
+                let mut taken = None;
+                // Limits memory, since each candidate is a complete plan.
+                for (nth, some) in chunks.chunks(AT_ONCE).enumerate() {
+                    let smaller: Vec<(usize, Plan)> = (nth * AT_ONCE..)
+                        .zip(some)
+                        .map(|(nth, (from, to))| {
+                            let kept: Vec<bool> = (0..all).map(|at| !(*from..*to).contains(&at)).collect();
+                            (nth, without(&self.best, &kept))
+                        })
+                        .collect();
+                    taken = self.take_smaller(smaller.into_iter());
+                    if taken.is_some() || self.is_spent() {
+                        break;
+                    }
+                }
+                match taken {
+                    // The chunks behind it were tried and are needed.
+                    Some(nth) => end = chunks[nth].0,
+                    None => break,
+                }
+            }
+            if size == 1 || self.is_spent() {
+                return;
+            }
+            size = size.div_ceil(2);
+        }
+    }
+}
+
+/// Number of candidates to create at a time.
+const AT_ONCE: usize = 8;
+
+/// Number of message latencies for each smaller plan in the last rounds. Earlier rounds try only one, which is faster.
+const TIMINGS: usize = 3;
+
+/// The expected simulated time of a smaller plan, in milliseconds. If runs take longer, fewer are tried.
+const USUAL_MS: u64 = 400;
+
+/// The plan itself, followed by copies with other message latencies. Many parts of a plan matter only for the timing of
+/// the others.
+fn timings(plan: &Plan, count: usize) -> impl Iterator<Item = Plan> + use<> {
+    let (plan, seed) = (plan.clone(), plan.branch.map_or(0, |branch| branch.seed));
+    let branch = move |nth: u64| Some(Branch { at_ms: 0, seed: seed.wrapping_add(nth) });
+    (0..count as u64).map(move |nth| Plan { branch: if nth == 0 { plan.branch } else { branch(nth) }, ..plan.clone() })
+}
+
+/// The times of an operation, in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub struct Invoked {
+    /// The index in the history.
+    pub index: u64,
+    pub at_ms: u64,
+    pub until_ms: u64,
+}
+
+/// The planned operations that were invoked, for each client.
+pub fn invocations(judged: &JudgedRun) -> Vec<Vec<Invoked>> {
+    let (clients, phases) = (judged.plan.clients.len(), judged.record.phases);
+    let mut times = vec![Vec::new(); clients];
+    for operation in judged.execution.history.operations() {
+        let Some(at) = operation.invoked_at().filter(|at| (phases.begun..phases.healed).contains(at)) else { continue };
+        let (at_ms, until_ms) = (at / MILLISECOND, operation.completed_at().unwrap_or(at) / MILLISECOND);
+        times[operation.process() as usize % clients].push(Invoked { index: operation.index(), at_ms, until_ms });
+    }
+    times
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_results::ExplanationRecord;
+
+    fn failing(name: &str, sentence: &str) -> AnomalyRecord {
+        AnomalyRecord {
+            name: name.to_owned(),
+            breaks: name.to_owned(),
+            claimed: true,
+            operations: Vec::new(),
+            sources: Vec::new(),
+            sentence: sentence.to_owned(),
+            why: Vec::new(),
+            at: None,
+            explanation: ExplanationRecord::default(),
+        }
+    }
+
+    #[test]
+    fn an_exit_for_another_reason_is_another_failure() {
+        let same = |name, one, other| reason(&failing(name, one)) == reason(&failing(name, other));
+        assert!(same("failure", "n1 exited: no entry 12", "n3 exited: no entry 7"));
+        assert!(!same("failure", "n1 exited: no entry 12", "n3 exited: a cluster needs two nodes"));
+        assert!(same("panic", "n1 panicked: left 1, right 2 (log.rs:7)", "n2 panicked: left x, right y (log.rs:7)"));
+        assert!(!same("panic", "n1 panicked: left 1 (log.rs:7)", "n1 panicked: left 1 (log.rs:9)"));
+    }
+}

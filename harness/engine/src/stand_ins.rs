@@ -1,0 +1,88 @@
+//! Services that the tested one depends on, such as an object store or a cache. Each runs as a node with faults of its own.
+
+use std::sync::Arc;
+
+use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Properties, System};
+
+/// A service on which the tested one depends. Add it with [`Test::with`](crate::Test::with).
+///
+/// It runs on a node of its own, which can be cut off, slowed down, paused and killed, and loses power. It keeps
+/// acknowledged data, as the real service promises.
+pub trait StandIn: Send + Sync + 'static {
+    /// The name of its node, which is also its host name.
+    fn name(&self) -> &str;
+
+    /// Runs its process, at each start, until it is dropped.
+    fn node(&self, node: Node) -> Local<'static, Result<(), Failure>>;
+}
+
+/// A system together with its versions and the stand-ins that it needs.
+pub(crate) struct Surrounded<S> {
+    pub system: S,
+    /// The versions that nodes run. If there are none, they run the system itself.
+    pub versions: Vec<S>,
+    pub stand_ins: Vec<Arc<dyn StandIn>>,
+}
+
+impl<S> Surrounded<S> {
+    /// The nodes of the system itself.
+    fn own(&self, cluster: &[Arc<str>]) -> Arc<[Arc<str>]> {
+        let is_own = |name: &&Arc<str>| self.stand_ins.iter().all(|stand_in| stand_in.name() != &***name);
+        cluster.iter().filter(is_own).cloned().collect()
+    }
+
+    /// The context for a client, without the stand-ins.
+    fn outside(&self, mut client: Client) -> Client {
+        client.cluster = self.own(&client.cluster);
+        client
+    }
+}
+
+impl<S: System> System for Surrounded<S> {
+    type Client = S::Client;
+
+    fn node(&self, mut node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
+        let stand_in = self.stand_ins.iter().find(|stand_in| *stand_in.name() == *node.name);
+        let process: Local<'static, Result<(), Failure>> = match stand_in {
+            Some(stand_in) => stand_in.node(node),
+            None => {
+                node.cluster = self.own(&node.cluster);
+                let version = self.versions.get(node.version as usize - 1).unwrap_or(&self.system);
+                Box::pin(version.node(node))
+            }
+        };
+        process
+    }
+
+    fn client(&self, client: Client) -> S::Client {
+        self.system.client(self.outside(client))
+    }
+
+    fn name(&self) -> String {
+        self.system.name()
+    }
+
+    fn properties(&self) -> Properties {
+        let stand_ins = self.stand_ins.iter().map(|stand_in| stand_in.name().to_owned()).collect();
+        let properties = self.system.properties();
+        Properties {
+            stand_ins,
+            versions: properties.versions.max(self.versions.len() as u32),
+            // Clients reach stand-ins through connections.
+            shares_runtime: properties.shares_runtime && self.stand_ins.is_empty(),
+            ..properties
+        }
+    }
+
+    fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
+        self.system.message_kind(datagram)
+    }
+
+    fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
+        self.system.operate(self.outside(client), command)
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        self.system.invariants()
+    }
+}

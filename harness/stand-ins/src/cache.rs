@@ -1,0 +1,266 @@
+//! A cache with the protocol of Redis.
+
+mod commands;
+mod data;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::rc::Rc;
+
+use redis_protocol::resp2::decode::decode;
+use redis_protocol::resp2::encode::encode;
+use redis_protocol::resp2::types::{OwnedFrame as Frame, Resp2Frame};
+use shakedown_engine::fs::{File, OpenOptions};
+use shakedown_engine::net::{TcpListener, TcpStream};
+use shakedown_engine::stand_ins::StandIn;
+use shakedown_system::{Failure, Local, Node};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::Mutex;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+use commands::{Request, execute, ok, refused};
+use data::{Data, Key};
+
+/// A stand-in for a cache such as Redis or Valkey, on port 6379 of the host with its name.
+///
+/// It has strings, counters, expiry, conditional writes, transactions with `WATCH`, and channels. Like a cache without
+/// persistence, it is empty after a crash, unless it is [durable](Cache::durable).
+///
+/// ```no_run
+/// # use shakedown::prelude::*;
+/// # fn test_of<S: System<Client: Invoke<Kv>> + Send + Sync>(service: S) {
+/// use shakedown::stand_ins::Cache;
+///
+/// shakedown::test(service).with(Cache::named("cache")).workload(Kv::default()).claim(Linearizable).run();
+/// # }
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+pub struct Cache {
+    name: String,
+    is_durable: bool,
+}
+
+impl Cache {
+    /// A cache on a host with this name.
+    pub fn named(name: impl Into<String>) -> Cache {
+        Cache { name: name.into(), is_durable: false }
+    }
+
+    /// Writes each change to its disk before it answers, as Redis does with `appendfsync always`.
+    pub fn durable(self) -> Cache {
+        Cache { is_durable: true, ..self }
+    }
+}
+
+impl StandIn for Cache {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn node(&self, node: Node) -> Local<'static, Result<(), Failure>> {
+        let is_durable = self.is_durable;
+        Box::pin(async move {
+            let mut data = Data::new(node.clock.clone());
+            let log = if is_durable { Some(open(&mut data).await?) } else { None };
+            let server = Rc::new(Server { state: Mutex::new(State { data, log, channels: BTreeMap::new() }) });
+            let listener = TcpListener::bind(("0.0.0.0", 6379)).await?;
+            loop {
+                let (stream, _) = listener.accept().await?;
+                let server = Rc::clone(&server);
+                node.spawn(async move {
+                    // A client may disconnect at any time.
+                    let _ = server.serve(stream).await;
+                });
+            }
+        })
+    }
+}
+
+/// The file of a durable cache.
+const LOG: &str = "appendonly";
+
+/// Reads what an earlier process wrote. A record that is not complete was never acknowledged, and is removed.
+async fn open(data: &mut Data) -> io::Result<File> {
+    let mut file = OpenOptions::new().create(true).read(true).append(true).open(LOG).await?;
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes).await?;
+    let mut at = 0;
+    while let Ok(Some((record, length))) = decode(&bytes[at..]) {
+        data.restore(record);
+        at += length;
+    }
+    file.set_len(at as u64).await?;
+    file.sync_all().await?;
+    File::open(".").await?.sync_all().await?;
+    Ok(file)
+}
+
+struct Server {
+    state: Mutex<State>,
+}
+
+struct State {
+    data: Data,
+    log: Option<File>,
+    /// The connections that listen to each channel.
+    channels: BTreeMap<Key, Vec<UnboundedSender<Frame>>>,
+}
+
+/// The state of a connection.
+struct Session {
+    /// The keys that must not change before the next transaction, with the numbers of their last changes.
+    watched: Vec<(Key, u64)>,
+    /// The commands of an open transaction.
+    queued: Option<Vec<Request>>,
+    messages: UnboundedSender<Frame>,
+    subscriptions: i64,
+}
+
+fn put(frame: &Frame, into: &mut Vec<u8>) -> io::Result<()> {
+    let at = into.len();
+    into.resize(at + frame.encode_len(false), 0);
+    encode(&mut into[at..], frame, false).map_err(io::Error::other)?;
+    Ok(())
+}
+
+impl Server {
+    async fn serve(&self, mut stream: TcpStream) -> io::Result<()> {
+        let (messages, mut published) = unbounded_channel();
+        let mut session = Session { watched: Vec::new(), queued: None, messages, subscriptions: 0 };
+        let (mut received, mut answers) = (Vec::new(), Vec::new());
+        loop {
+            while let Some((frame, length)) = decode(&received).map_err(io::Error::other)? {
+                received.drain(..length);
+                for answer in self.answer(&mut session, Request::of(frame)?).await? {
+                    put(&answer, &mut answers)?;
+                }
+            }
+            if !answers.is_empty() {
+                stream.write_all(&answers).await?;
+                answers.clear();
+            }
+            tokio::select! {
+                biased;
+                Some(message) = published.recv() => put(&message, &mut answers)?,
+                length = stream.read_buf(&mut received) => {
+                    if length? == 0 {
+                        return Ok(());
+                    }
+                }
+            }
+        }
+    }
+
+    /// The answers to a request. Only those for channels have several.
+    async fn answer(&self, session: &mut Session, request: Request) -> io::Result<Vec<Frame>> {
+        let mut state = self.state.lock().await;
+        let answer = match (&*request.name, &mut session.queued) {
+            ("MULTI", None) => {
+                session.queued = Some(Vec::new());
+                ok()
+            }
+            ("DISCARD", Some(_)) => {
+                (session.queued, session.watched) = (None, Vec::new());
+                ok()
+            }
+            ("EXEC", Some(queued)) => {
+                let queued = std::mem::take(queued);
+                session.queued = None;
+                let watched = std::mem::take(&mut session.watched);
+                if watched.iter().any(|(key, change)| state.data.last_change(key) != *change) {
+                    return Ok(vec![Frame::Null]);
+                }
+                let answers = queued.iter().map(|request| state.perform(request)).collect();
+                Frame::Array(answers)
+            }
+            ("EXEC" | "DISCARD", None) => refused(format!("{} without MULTI", request.name)),
+            (_, Some(queued)) => {
+                queued.push(request);
+                return Ok(vec![Frame::SimpleString(b"QUEUED".to_vec())]);
+            }
+            ("WATCH", None) => {
+                let key = |key: &Key| (key.clone(), state.data.last_change(key));
+                session.watched.extend(request.arguments.iter().map(key));
+                ok()
+            }
+            ("UNWATCH", None) => {
+                session.watched.clear();
+                ok()
+            }
+            ("SUBSCRIBE", None) => return Ok(state.subscribe(session, request.arguments)),
+            ("UNSUBSCRIBE", None) => return Ok(state.unsubscribe(session, request.arguments)),
+            _ => state.perform(&request),
+        };
+        state.keep_changes().await?;
+        Ok(vec![answer])
+    }
+}
+
+impl State {
+    fn perform(&mut self, request: &Request) -> Frame {
+        match (&*request.name, &request.arguments[..]) {
+            ("PUBLISH", [channel, message]) => {
+                let listeners = self.channels.entry(channel.clone()).or_default();
+                let message = Frame::Array(vec![text(b"message"), text(channel), text(message)]);
+                listeners.retain(|listener| listener.send(message.clone()).is_ok());
+                Frame::Integer(listeners.len() as i64)
+            }
+            _ => execute(&mut self.data, request).unwrap_or_else(refused),
+        }
+    }
+
+    fn subscribe(&mut self, session: &mut Session, channels: Vec<Key>) -> Vec<Frame> {
+        let mut answers = Vec::new();
+        for channel in channels {
+            let listeners = self.channels.entry(channel.clone()).or_default();
+            if !listeners.iter().any(|known| known.same_channel(&session.messages)) {
+                listeners.push(session.messages.clone());
+                session.subscriptions += 1;
+            }
+            answers.push(Frame::Array(vec![text(b"subscribe"), text(&channel), Frame::Integer(session.subscriptions)]));
+        }
+        answers
+    }
+
+    /// Without names, it ends all subscriptions.
+    fn unsubscribe(&mut self, session: &mut Session, mut channels: Vec<Key>) -> Vec<Frame> {
+        let is_own = |known: &UnboundedSender<Frame>| known.same_channel(&session.messages);
+        if channels.is_empty() {
+            let own = self.channels.iter().filter(|(_, listeners)| listeners.iter().any(is_own));
+            channels = own.map(|(channel, _)| channel.clone()).collect();
+        }
+        let mut answers = Vec::new();
+        for channel in channels {
+            if let Some(listeners) = self.channels.get_mut(&channel)
+                && let Some(at) = listeners.iter().position(is_own)
+            {
+                listeners.remove(at);
+                session.subscriptions -= 1;
+            }
+            let left = Frame::Integer(session.subscriptions);
+            answers.push(Frame::Array(vec![text(b"unsubscribe"), text(&channel), left]));
+        }
+        if answers.is_empty() {
+            answers.push(Frame::Array(vec![text(b"unsubscribe"), Frame::Null, Frame::Integer(0)]));
+        }
+        answers
+    }
+
+    /// Makes the changes durable before they are acknowledged.
+    async fn keep_changes(&mut self) -> io::Result<()> {
+        let changes = self.data.take_changes();
+        if let (Some(log), false) = (&mut self.log, changes.is_empty()) {
+            let mut bytes = Vec::new();
+            for change in &changes {
+                put(change, &mut bytes)?;
+            }
+            log.write_all(&bytes).await?;
+            log.sync_data().await?;
+        }
+        Ok(())
+    }
+}
+
+fn text(bytes: &[u8]) -> Frame {
+    Frame::BulkString(bytes.to_vec())
+}

@@ -1,0 +1,85 @@
+//! A relational database with the protocol and the isolation levels of PostgreSQL.
+
+mod engine;
+mod execute;
+mod expressions;
+mod functions;
+mod log;
+mod protocol;
+mod queries;
+mod schema;
+mod serializable;
+mod session;
+mod state;
+mod statements;
+mod tables;
+mod terms;
+mod values;
+
+use std::rc::Rc;
+
+use shakedown_engine::net::TcpListener;
+use shakedown_engine::stand_ins::StandIn;
+use shakedown_system::{Failure, Local, Node};
+use sqlparser::ast::Statement;
+use sqlparser::dialect::PostgreSqlDialect;
+use sqlparser::parser::Parser;
+
+use engine::Engine;
+use protocol::Connection;
+use values::{Result, SqlError};
+
+/// A stand-in for PostgreSQL, on port 5432 of the host with its name. Any user and password may connect.
+///
+/// It has tables with keys, defaults and checks, `SELECT` with joins and aggregates, `INSERT` with `ON CONFLICT`,
+/// `UPDATE`, `DELETE`, `RETURNING`, row locks, savepoints, advisory locks, and the three isolation levels with their
+/// anomalies, deadlocks and serialization failures. Acknowledged transactions survive every restart.
+///
+/// Other sessions see a new table before its transaction commits. Foreign keys are not enforced, and requests to cancel a
+/// statement are ignored. A statement that it does not know fails, and the message names the unknown part.
+///
+/// ```no_run
+/// # use shakedown::prelude::*;
+/// # fn test_of<S: System<Client: Invoke<Kv>> + Send + Sync>(service: S) {
+/// use shakedown::stand_ins::Database;
+///
+/// shakedown::test(service).with(Database::named("db")).workload(Kv::default()).claim(Linearizable).run();
+/// # }
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+pub struct Database {
+    name: String,
+}
+
+impl Database {
+    /// A database on a host with this name.
+    pub fn named(name: impl Into<String>) -> Database {
+        Database { name: name.into() }
+    }
+}
+
+impl StandIn for Database {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn node(&self, node: Node) -> Local<'static, std::result::Result<(), Failure>> {
+        Box::pin(async move {
+            let engine = Rc::new(Engine::open(node.clone()).await?);
+            let listener = TcpListener::bind(("0.0.0.0", 5432)).await?;
+            for number in 1.. {
+                let (stream, _) = listener.accept().await?;
+                node.spawn(Connection::new(Rc::clone(&engine), stream, number).serve());
+            }
+            Ok(())
+        })
+    }
+}
+
+/// Reads statements that are separated by semicolons.
+fn parse(text: &str) -> Result<Vec<Statement>> {
+    Parser::parse_sql(&PostgreSqlDialect {}, text).map_err(|error| {
+        let message = error.to_string().trim_start_matches("sql parser error: ").to_owned();
+        SqlError { code: "42601", message, constraint: None }
+    })
+}
