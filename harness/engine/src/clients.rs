@@ -1,5 +1,7 @@
 //! The clients of a run. Each invokes its planned operations one at a time and records the outcomes.
 
+mod commands;
+
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -10,10 +12,12 @@ use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
 use shakedown_workloads::{Invocation, Look, Outcome};
 use tokio::sync::Notify;
 
-use crate::operator::Commands;
 use crate::simulation::host::Host;
 use crate::simulation::host_context;
 use crate::untyped::{AnyClient, Planned};
+use commands::Commands;
+
+pub(crate) use commands::FaultCommand;
 
 /// The phases of a run. The runner decides when the next one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

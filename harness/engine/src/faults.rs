@@ -36,11 +36,11 @@ use crate::simulation::host::Host;
 
 pub use clients::{Burst, Churn};
 pub use clock::{ClockDrift, ClockFreeze, ClockJump, ClockStrobe};
-pub use cluster::{CLIENTS, Cluster, HALVES, THERE, is_of_clients};
+pub use cluster::{Cluster, THERE, is_of_clients};
 pub use delay::Delay;
 pub use disk::{DiskFull, FailingSync, LostEntry, LyingSync, Misread, Rot, SlowSync};
 pub use draw::{Draw, Focus, largest_minority, one_of};
-pub use effect::{ClockFault, DiskFault, DiskLoss, Effect, LinkRule, Release};
+pub use effect::{ClockFault, DiskLoss, Effect, LinkRule, Release};
 pub use flapping::Flapping;
 pub use host_set::HostSet;
 pub use late_message::LateMessage;
@@ -54,6 +54,12 @@ pub use process::{Crash, CrashLoop, Kill, PowerLoss, RollingRestart, Wipe};
 pub use ring::{Bridge, Ring};
 pub use rollout::{Flag, Rollback, Upgrade};
 pub use twin::Twin;
+
+#[doc(inline)]
+pub use crate::simulation::{
+    disk::DiskFault,
+    host::{CLIENTS, HALVES},
+};
 
 /// The part of the cluster that a fault affects. `--faults network,clock` selects groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

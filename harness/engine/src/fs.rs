@@ -13,13 +13,10 @@
 //! ```
 //!
 //! The faults of disks take effect here too: a full disk, slow, failing and lying syncs, misreads, bit rot, lost files.
-//! The files are separate from those of [`Node::disk`](crate::Node::disk). At the first start, the disk holds only an
+//! The files are separate from those of [`Node::disk`](shakedown_system::Node::disk). At the first start, the disk holds only an
 //! empty directory for temporary files; a service creates its own with [`create_dir_all`].
 
 pub mod blocking;
-pub(crate) mod calls;
-pub(crate) mod current;
-mod handle;
 
 use std::io::{self, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -28,7 +25,8 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 
-pub use handle::Metadata;
+#[doc(inline)]
+pub use crate::simulation::files::handle::Metadata;
 
 /// An open file, or a directory that is open for a sync. See [`tokio::fs::File`].
 #[derive(Debug)]

@@ -49,7 +49,7 @@ pub mod simulation;
 pub mod untyped;
 
 #[doc(inline)]
-pub use simulation::{machine::Schedules, spans::traceparent};
+pub use simulation::{schedules::Schedules, spans::traceparent};
 #[doc(hidden)]
 pub use test::parse_shard;
 #[doc(inline)]

@@ -22,16 +22,15 @@ use shakedown_system::{Clock, System};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::chance::Seed;
-use crate::clients::{Phase, Shared, Step};
+use crate::clients::{FaultCommand, Phase, Shared, Step};
 use crate::faults::{CLIENTS, DiskLoss, HALVES};
-use crate::fs::current::{Mounted, mount};
 use crate::nemesis::{Action, Nemesis};
-use crate::operator::FaultCommand;
 use crate::plan::{Plan, PlanError};
 use crate::simulation::disk::{self, SimulatedDisk};
 use crate::simulation::engine::{self, Engine, SharedHost, StepError, Turmoil};
 use crate::simulation::fabric::Fabric;
 pub use crate::simulation::fabric::Passage;
+use crate::simulation::files::mount::{Mounted, mount};
 use crate::simulation::host::{Exit, Host};
 pub use crate::simulation::host_context::TraceEvent;
 use crate::simulation::host_context::{self, FieldValue, Recording};

@@ -22,15 +22,19 @@
 //!   file_system        directories and open files on such a disk, for services that use `shakedown::fs`
 //! ```
 
+pub mod current;
 pub mod disk;
 pub mod engine;
+pub mod event;
 pub mod fabric;
 pub mod file_system;
+pub(crate) mod files;
 pub mod host;
 pub mod host_context;
 pub mod machine;
 pub mod mailboxes;
 pub mod real_resources;
+pub mod schedules;
 pub mod second_process;
 pub mod shared;
 pub mod sockets;

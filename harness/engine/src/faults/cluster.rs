@@ -4,13 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::HostSet;
-use crate::simulation::host::Host;
-
-/// The name that stands for all clients in a plan.
-pub const CLIENTS: &str = "clients";
-/// The names of the two halves of the clients (even and odd numbers). If a fault names one of them, each half gets a
-/// host of its own.
-pub const HALVES: [&str; 2] = ["clients-1", "clients-2"];
+use crate::simulation::host::{CLIENTS, HALVES, Host};
 
 /// The name that stands for the node whose event started the fault.
 pub const THERE: &str = "there";

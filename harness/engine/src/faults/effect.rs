@@ -1,6 +1,7 @@
 //! The effects of faults, which the nemesis applies to the simulated machines and network.
 
 use super::HostSet;
+use crate::simulation::disk::DiskFault;
 use crate::simulation::host::Host;
 
 /// The effect of a fault while it lasts.
@@ -164,25 +165,6 @@ pub enum LinkRule {
     Corrupt(f64),
     /// Holds back TCP data between these hosts and all others. Datagrams are not affected.
     Stall(HostSet),
-}
-
-/// A fault of a disk.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum DiskFault {
-    /// Each fsync takes this much longer, in milliseconds.
-    SlowSync(u64),
-    /// Each fsync fails with this probability and persists nothing.
-    FailingSync(f64),
-    /// fsync succeeds without persisting anything.
-    LyingSync,
-    /// The disk is full: every write fails.
-    Full,
-    /// Each read returns a flipped bit with this probability.
-    Misread(f64),
-    /// Flips this many stored bits, once.
-    Rot(u32),
-    /// Removes the newest file, once.
-    LostEntry,
 }
 
 /// A fault of a clock.

@@ -4,15 +4,16 @@
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-use super::current;
-use super::handle::Handle;
 use crate::simulation::file_system::{Access, FileSystem, absolute};
+use crate::simulation::files::handle::Handle;
+use crate::simulation::files::mount;
 
-pub use super::handle::Metadata;
+#[doc(inline)]
+pub use crate::simulation::files::handle::Metadata;
 
 /// An open file, or a directory that is open for a sync. See [`std::fs::File`].
 #[derive(Debug)]
-pub struct File(pub(super) Handle);
+pub struct File(pub(crate) Handle);
 
 impl File {
     /// Opens a file for reading.
@@ -232,7 +233,7 @@ impl Iterator for ReadDir {
 }
 
 fn change<R>(act: impl FnOnce(&mut FileSystem) -> io::Result<R>) -> io::Result<R> {
-    let disk = current::disk()?;
+    let disk = mount::disk()?;
     disk.check_process()?;
     disk.with_files(act)
 }

@@ -1,5 +1,6 @@
 //! A simulated disk. A power loss removes data that was not synced, and may leave a torn write.
 
+mod fault;
 mod journal_files;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,11 +13,12 @@ use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use crate::chance::{Seed, mix};
-use crate::faults::DiskFault;
 
 use super::file_system::{FileSystem, Inode};
 use super::host::KILLED;
 use super::{spans, time};
+
+pub use fault::DiskFault;
 use journal_files::File;
 
 /// The disk of a node. It survives restarts of the process.

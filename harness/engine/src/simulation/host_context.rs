@@ -15,81 +15,18 @@ use std::pin::Pin;
 use std::sync::{Arc, LazyLock, Once};
 use std::task::{Context, Poll, Waker};
 
-use serde::Serialize;
 use tracing::Dispatch;
 use tracing::subscriber::DefaultGuard;
 
 use shakedown_system::Local;
 
+use super::current::{CURRENT, STEPPED, TIME};
 use super::host::{Exit, Host, KILLED, NOBODY, ProcessExit};
 use super::time;
 use listener::Listener;
 
-/// An event of a node or client.
-#[derive(Clone, Debug, PartialEq)]
-pub struct TraceEvent {
-    /// In simulated nanoseconds.
-    pub time: u64,
-    pub host: Host,
-    /// The value of the field `event`, or `log` for events without one.
-    pub event: &'static str,
-    /// The other fields.
-    pub fields: Vec<(&'static str, FieldValue)>,
-}
-
-/// The value of a field.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[serde(untagged)]
-pub enum FieldValue {
-    /// An unsigned integer.
-    Number(u64),
-    /// A negative integer.
-    Negative(i64),
-    /// A Boolean.
-    Truth(bool),
-    /// Text, or the `Debug` output of any other value.
-    Text(String),
-}
-
-impl From<&FieldValue> for serde_json::Value {
-    fn from(value: &FieldValue) -> serde_json::Value {
-        match value {
-            FieldValue::Number(number) => (*number).into(),
-            FieldValue::Negative(number) => (*number).into(),
-            FieldValue::Truth(truth) => (*truth).into(),
-            FieldValue::Text(text) => text.as_str().into(),
-        }
-    }
-}
-
-impl TraceEvent {
-    /// A sort key for events whose order is not deterministic.
-    fn order(&self) -> (&'static str, String) {
-        (self.event, format!("{:?}", self.fields))
-    }
-
-    pub fn number(&self, field: &str) -> Option<u64> {
-        self.fields.iter().find_map(|(name, datum)| match datum {
-            FieldValue::Number(number) if is_same_name(name, field) => Some(*number),
-            _ => None,
-        })
-    }
-
-    pub fn text(&self, field: &str) -> Option<&str> {
-        self.fields.iter().find_map(|(name, datum)| match datum {
-            FieldValue::Text(text) if is_same_name(name, field) => Some(text.as_str()),
-            _ => None,
-        })
-    }
-}
-
-/// Compares the names of fields, if possible without a call of `memcmp`. Equal literals often have the same address, and
-/// other names of the same length seldom have the same first letter.
-#[inline]
-fn is_same_name(one: &str, other: &str) -> bool {
-    one.len() == other.len()
-        && (one.as_ptr() == other.as_ptr() || one.bytes().next() == other.bytes().next() && one == other)
-}
+pub use super::current::{current, current_operation, now};
+pub use super::event::{FieldValue, TraceEvent};
 
 #[derive(Default)]
 struct Recorder {
@@ -102,13 +39,7 @@ struct Recorder {
 }
 
 thread_local! {
-    /// The time of the run, in simulated nanoseconds. It is not part of the recorder, because memory allocators read the
-    /// clock while the recorder is borrowed.
-    static TIME: Cell<u64> = const { Cell::new(0) };
     static RECORDER: RefCell<Option<Recorder>> = const { RefCell::new(None) };
-    static CURRENT: Cell<(Host, Option<u64>)> = const { Cell::new((NOBODY, None)) };
-    /// The host that turmoil is running.
-    static STEPPED: Cell<Host> = const { Cell::new(NOBODY) };
     /// The suspended hosts, with the wakers to call when they resume.
     static SUSPENDED: RefCell<BTreeMap<Host, Vec<Waker>>> = const { RefCell::new(BTreeMap::new()) };
     /// Number of wake-ups, messages and events in the current millisecond.
@@ -197,24 +128,6 @@ pub fn count_activity() {
     // Resets the count, so that the panic hits only this process.
     ACTIVITY.set(activity % MAX_ACTIVITY);
     assert!(activity < MAX_ACTIVITY, "it is in an endless loop: a million steps within a millisecond");
-}
-
-/// The time of this thread's run, in simulated nanoseconds.
-pub fn now() -> u64 {
-    TIME.get()
-}
-
-/// The host whose code runs on this thread.
-pub fn current() -> Host {
-    match CURRENT.get().0 {
-        NOBODY => STEPPED.get(),
-        host => host,
-    }
-}
-
-/// The operation of the client whose code runs on this thread.
-pub fn current_operation() -> Option<u64> {
-    CURRENT.get().1
 }
 
 /// Suspends or resumes a host. Tasks that were woken meanwhile run when it resumes.

@@ -14,18 +14,20 @@ use std::thread;
 use std::time::Duration;
 
 use cpu_time::ThreadTime;
-use rand::{Rng, RngExt};
+use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_machine::{Answers, simulate};
 use shakedown_results::trace::START_SECONDS;
 use shakedown_system::Clock;
 
+use super::files::calls::DISKS;
 use super::host::NOBODY;
 use super::real_resources::opens;
 use super::sockets::SOCKETS;
-use super::{host_context, shared, time};
+use super::{host_context, schedules, shared, time};
 use crate::chance::Seed;
-use crate::fs::calls::DISKS;
+
+pub use super::schedules::Schedules;
 
 /// `SystemTime::now` at the start of a run.
 const START_DATE: Duration = Duration::from_secs(START_SECONDS);
@@ -54,8 +56,6 @@ static ANSWERS: Answers = Answers {
 struct Machine {
     clock: Clock,
     random: Xoshiro256PlusPlus,
-    /// Draws the schedule of its tasks.
-    schedule: Xoshiro256PlusPlus,
     /// The uptime until which its code is busy, with blocking sleeps or busy waits.
     busy_until: Duration,
     /// The last reading of the uptime, and the number of equal readings.
@@ -65,7 +65,6 @@ struct Machine {
 thread_local! {
     /// The machines of the hosts.
     static MACHINES: RefCell<Vec<Machine>> = const { RefCell::new(Vec::new()) };
-    static SCHEDULES: Cell<Schedules> = const { Cell::new(Schedules::Fair) };
     /// The randomness of code outside any host, such as the keys of the thread's maps.
     static RANDOM: RefCell<Option<Xoshiro256PlusPlus>> = const { RefCell::new(None) };
     /// True while a clock is read. Outside a host's runtime, tokio reads the clock of the operating system, which must
@@ -75,38 +74,10 @@ thread_local! {
     static TIME_APART: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// The order in which the tasks of a node run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Schedules {
-    /// In the order in which they became ready, as tokio does.
-    #[default]
-    Fair,
-    /// Drawn from the seed: before it reads from or writes to a connection, a task may have to wait for some
-    /// milliseconds while others run.
-    Random,
-}
-
-/// Share of the operations on connections before which a task waits, in a random schedule.
-const DELAYED: f64 = 0.25;
-/// The longest wait, in milliseconds.
-const MAX_DELAY: u64 = 3;
-
-/// Draws how long the current task has to wait before it uses a connection.
-pub fn draw_delay() -> Option<Duration> {
-    if SCHEDULES.get() == Schedules::Fair {
-        return None;
-    }
-    let draw = |machine: &mut Machine| {
-        let chance = &mut machine.schedule;
-        chance.random_bool(DELAYED).then(|| Duration::from_millis(chance.random_range(1..=MAX_DELAY)))
-    };
-    with_current(draw)?
-}
-
 /// Runs a simulation on a thread of its own.
 pub fn run_apart<T: Send>(seed: u64, schedules: Schedules, run: impl FnOnce() -> T + Send) -> T {
     let apart = || {
-        SCHEDULES.set(schedules);
+        schedules::choose(schedules);
         let random = Seed(seed).stream("machine");
         RANDOM.set(Some(random));
         // It would use the number of threads that the program has started.
@@ -133,11 +104,11 @@ pub fn set_machines(seed: Seed, hosts: &[Arc<str>], clocks: impl Iterator<Item =
     let machine = |(name, clock): (&Arc<str>, Clock)| Machine {
         clock,
         random: seed.stream(&format!("machine/{name}")),
-        schedule: seed.stream(&format!("schedule/{name}")),
         busy_until: Duration::ZERO,
         last: (Duration::ZERO, 0),
     };
     MACHINES.set(hosts.iter().zip(clocks).map(machine).collect());
+    schedules::set_hosts(seed, hosts);
 }
 
 /// Acts on the machine whose code runs.

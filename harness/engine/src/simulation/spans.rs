@@ -12,8 +12,9 @@ use shakedown_results::spans::{SpanContext, SpanId, SpanKind};
 use tokio::task;
 use tracing::Metadata;
 
+use super::current;
+use super::event::FieldValue;
 use super::host::Host;
-use super::host_context::{self, FieldValue};
 
 /// Work of a host: a disk sync, or a span that the system emitted.
 #[derive(Clone, Debug)]
@@ -59,7 +60,7 @@ thread_local! {
 impl State {
     fn entered(&self) -> Option<usize> {
         // A service may hold a span entered while it waits. Such a span must not affect other hosts.
-        let host = host_context::current();
+        let host = current::current();
         self.entered.iter().rev().copied().find(|span| self.spans[*span].host == host)
     }
 
@@ -71,12 +72,12 @@ impl State {
         let id = SpanId::work(self.spans.len());
         self.emitted.push(None);
         self.spans.push(Span {
-            host: host_context::current(),
+            host: current::current(),
             kind,
             name,
             context: parent.map_or(SpanContext::root(id), |parent| parent.with(id)),
             parent: parent.map(|parent| parent.span),
-            began: host_context::now(),
+            began: current::now(),
             ended: None,
             fields,
         });
@@ -98,7 +99,7 @@ pub fn take() -> Vec<Span> {
 /// `question`.
 pub fn current(question: Option<SpanContext>) -> Option<SpanContext> {
     STATE.with_borrow(|state| {
-        let operation = || host_context::current_operation().map(|index| SpanContext::root(SpanId::operation(index)));
+        let operation = || current::current_operation().map(|index| SpanContext::root(SpanId::operation(index)));
         let entered = state.entered().map(|span| state.spans[span].context);
         // A span around the whole process belongs to no operation, so it is used only if nothing else applies.
         let own = entered.filter(|entered| entered.root.is_operation());
@@ -232,7 +233,7 @@ pub fn release(span: usize) -> bool {
         let Some(Some(emitted)) = state.emitted.get_mut(span) else { return false };
         emitted.handles -= 1;
         // The last handle may be dropped on another thread, which has no access to this state.
-        state.spans[span].ended = Some(host_context::now());
+        state.spans[span].ended = Some(current::now());
         emitted.handles == 0
     });
     released.unwrap_or(false)

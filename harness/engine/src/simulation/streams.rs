@@ -15,7 +15,7 @@ use tokio::time::Sleep;
 use turmoil::ToSocketAddrs;
 use turmoil::net::{self, tcp};
 
-use super::{host_context, machine, spans};
+use super::{host_context, schedules, spans};
 
 /// One end of a connection, or one half of an end. It behaves as in turmoil until the connection is reset.
 #[derive(Debug)]
@@ -224,7 +224,7 @@ impl<S> Resettable<S> {
     /// Lets other tasks run first, if the schedule says so.
     fn wait(&mut self, context: &mut Context<'_>) -> Poll<()> {
         if self.delay.is_none() {
-            self.delay = machine::draw_delay().map(|delay| Box::pin(tokio::time::sleep(delay)));
+            self.delay = schedules::draw_delay().map(|delay| Box::pin(tokio::time::sleep(delay)));
         }
         if let Some(delay) = &mut self.delay {
             ready!(delay.as_mut().poll(context));

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use super::host_context;
+use super::current;
 
 thread_local! {
     /// True if the time is read from turmoil's clock of the current host. Otherwise it is the time of the run's step.
@@ -38,5 +38,5 @@ pub fn elapsed() -> Duration {
         return time;
     }
     let of_host = if FOLLOWS_TURMOIL.get() { turmoil::sim_elapsed() } else { None };
-    of_host.unwrap_or_else(|| Duration::from_nanos(host_context::now()))
+    of_host.unwrap_or_else(|| Duration::from_nanos(current::now()))
 }

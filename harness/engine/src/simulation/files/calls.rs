@@ -17,8 +17,8 @@ use std::path::{Path, PathBuf};
 use shakedown_machine as machine;
 use shakedown_machine::{Change, Files};
 
-use super::current;
 use super::handle::{Handle, Metadata};
+use super::mount;
 use crate::simulation::file_system::{Access, absolute};
 
 /// Directories of the operating system, which the standard library and others read, and which no run changes.
@@ -56,14 +56,14 @@ fn is_simulated(path: &Path) -> Option<bool> {
     if OF_SYSTEM.iter().any(|system| path.starts_with(system)) {
         return None;
     }
-    Some(current::disk().ok()?.with_files(|files| files.entry(path).is_ok()))
+    Some(mount::disk().ok()?.with_files(|files| files.entry(path).is_ok()))
 }
 
 /// Creates the directory on the simulated disk if it exists for real.
 fn mirror_parent(path: &Path) -> io::Result<()> {
     let Some(parent) = path.parent() else { return Ok(()) };
     if is_simulated(parent) == Some(false) && real(parent).is_some_and(|real| real.is_dir()) {
-        current::disk()?.with_files(|files| files.create_directory(parent, true))?;
+        mount::disk()?.with_files(|files| files.create_directory(parent, true))?;
     }
     Ok(())
 }
@@ -71,7 +71,7 @@ fn mirror_parent(path: &Path) -> io::Result<()> {
 /// Copies a real file to the simulated disk, where it is durable.
 fn import(path: &Path) -> io::Result<()> {
     let content = machine::unsimulated(|| std::fs::read(path))?;
-    let disk = current::disk()?;
+    let disk = mount::disk()?;
     disk.with_files(|files| files.import(path, content))
 }
 
@@ -101,7 +101,7 @@ impl Files for Disks {
         if !is_simulated(path)? && real(path).is_some() {
             return None;
         }
-        let entry = current::disk().and_then(|disk| disk.with_files(|files| files.entry(path)));
+        let entry = mount::disk().and_then(|disk| disk.with_files(|files| files.entry(path)));
         Some(entry.map(|entry| described(&Metadata::of(&entry))))
     }
 
@@ -110,7 +110,7 @@ impl Files for Disks {
             return None;
         }
         let list = || {
-            current::disk()?.with_files(|files| {
+            mount::disk()?.with_files(|files| {
                 let entry = |inside: PathBuf| {
                     let metadata = described(&Metadata::of(&files.entry(&inside)?));
                     Ok((inside.file_name().unwrap_or_default().to_owned(), metadata))
@@ -128,7 +128,7 @@ impl Files for Disks {
         };
         is_simulated(from)?;
         let act = || {
-            let disk = current::disk()?;
+            let disk = mount::disk()?;
             disk.check_process()?;
             if !matches!(change, Change::RemoveFile(_) | Change::RemoveDirectory(_)) {
                 mirror_parent(to)?;

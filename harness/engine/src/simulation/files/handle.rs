@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use super::current;
+use super::mount;
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::file_system::{Access, Entry, Inode, absolute};
 use crate::simulation::time;
@@ -22,7 +22,7 @@ pub struct Handle {
 
 impl Handle {
     pub fn open(path: &Path, access: Access) -> io::Result<Handle> {
-        let disk = current::disk()?;
+        let disk = mount::disk()?;
         disk.check_process()?;
         let entry = disk.with_files(|files| files.open(path, access, now()))?;
         Ok(Handle { disk, path: absolute(path), entry, access, position: Arc::default() })
@@ -168,7 +168,7 @@ pub struct Metadata {
 }
 
 impl Metadata {
-    pub(super) fn of(entry: &Entry) -> Metadata {
+    pub(crate) fn of(entry: &Entry) -> Metadata {
         match entry {
             Entry::Directory => {
                 Metadata { is_file: false, length: 0, created: Duration::ZERO, modified: Duration::ZERO }

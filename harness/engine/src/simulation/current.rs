@@ -1,0 +1,33 @@
+//! What runs on this thread right now: the host, the operation, and the time. `host_context` sets them.
+
+use std::cell::Cell;
+
+use super::host::{Host, NOBODY};
+
+thread_local! {
+    /// The time of the run, in simulated nanoseconds. It is not part of the recorder, because memory allocators read the
+    /// clock while the recorder is borrowed.
+    pub(super) static TIME: Cell<u64> = const { Cell::new(0) };
+    /// The host and the operation whose future is being polled.
+    pub(super) static CURRENT: Cell<(Host, Option<u64>)> = const { Cell::new((NOBODY, None)) };
+    /// The host that turmoil is running.
+    pub(super) static STEPPED: Cell<Host> = const { Cell::new(NOBODY) };
+}
+
+/// The time of this thread's run, in simulated nanoseconds.
+pub fn now() -> u64 {
+    TIME.get()
+}
+
+/// The host whose code runs on this thread.
+pub fn current() -> Host {
+    match CURRENT.get().0 {
+        NOBODY => STEPPED.get(),
+        host => host,
+    }
+}
+
+/// The operation of the client whose code runs on this thread.
+pub fn current_operation() -> Option<u64> {
+    CURRENT.get().1
+}

@@ -1,0 +1,6 @@
+//! Open files of a node, over its [`file_system`](super::file_system). They serve both `shakedown::fs` and the system calls
+//! of `std::fs`.
+
+pub mod calls;
+pub mod handle;
+pub mod mount;
