@@ -7,8 +7,7 @@ mod database;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod network;
 mod planted;
-#[cfg(all(feature = "cache", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-mod web;
+mod reporter;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -20,40 +19,7 @@ use shakedown::prelude::*;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::Mutex;
 
-/// Each node reports what this function returns, every 40 ms.
-struct Reporter(fn() -> String);
-
-impl System for Reporter {
-    type Client = Nobody;
-
-    fn node(&self, _: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        let report = self.0;
-        async move {
-            loop {
-                tracing::info!(event = "report", value = report());
-                tokio::time::sleep(Duration::from_millis(40)).await;
-            }
-        }
-    }
-
-    fn client(&self, _: Client) -> Nobody {
-        Nobody
-    }
-}
-
-struct Nobody;
-
-impl Invoke<Kv> for Nobody {
-    async fn invoke(&mut self, _: &Operation) -> Outcome<Option<i64>> {
-        tokio::time::sleep(Duration::from_millis(30)).await;
-        Outcome::Ok(None)
-    }
-}
-
-fn test_of(report: fn() -> String) -> Test<Reporter, Kv> {
-    let out = std::env::temp_dir().join("shakedown-ordinary-code");
-    shakedown::test(Reporter(report)).nodes(2).workload(Kv::default()).seeds(0..3).time(Duration::from_secs(1)).out(out)
-}
+use reporter::test_of;
 
 /// Runs the test twice and compares everything that happened.
 fn repeats(report: fn() -> String) {

@@ -13,7 +13,7 @@ use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
 use store::Store;
 
-#[path = "../../../examples/openraft_store/network.rs"]
+#[path = "../../../integrations/examples/openraft_store/network.rs"]
 mod network;
 mod store;
 

@@ -1,5 +1,5 @@
 //! A key-value store over openraft, with TCP between the nodes. Its bug: log and vote are kept in memory, so a restarted
-//! process has lost them, which Raft forbids. Run it with `cargo run -p shakedown --example openraft_store`.
+//! process has lost them, which Raft forbids. Run it with `cargo run -p shakedown-integrations --example openraft_store`.
 mod memory;
 mod network;
 

@@ -1,5 +1,5 @@
 //! A key-value store as an axum service. Its bug: `cas` reads the old value, waits for its audit log without holding the
-//! lock, and then writes the new value. Run it with `cargo run -p shakedown --example axum_store`.
+//! lock, and then writes the new value. Run it with `cargo run -p shakedown-integrations --example axum_store`.
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
