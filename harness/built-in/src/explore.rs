@@ -18,7 +18,7 @@ mod story;
 pub mod world;
 
 use shakedown_checkers::Claim;
-use shakedown_engine::catalogue::{JudgedRun, pair};
+use shakedown_engine::catalogue::{JudgedRun, pair_in};
 use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::scenario::Scenario;
 use shakedown_results::VerdictWord;
@@ -130,7 +130,7 @@ where
 
     fn replay(&self, mode: &str, defect: Option<&str>, scope: &Scope, found: &Found) -> Option<JudgedRun> {
         let (system, _) = Self::system_in(mode, defect);
-        let pairing = pair::<F, F::Workload>(system.workload());
+        let pairing = pair_in::<F, F::Workload>(system.workload(), |_| true);
         let scenario = Scenario {
             defect: defect.map(str::to_owned),
             nodes: Some(scope.nodes.into()),

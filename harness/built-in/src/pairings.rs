@@ -2,7 +2,7 @@
 
 use shakedown_checkers::Claim;
 use shakedown_checkers::levels::Level;
-use shakedown_engine::catalogue::{Pairing, pair, pair_in};
+use shakedown_engine::catalogue::{Pairing, pair_in};
 use shakedown_system::ModeInfo;
 use shakedown_systems::{
     BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, ServiceTiers,
@@ -16,6 +16,7 @@ use shakedown_workloads::{
 
 /// Lists each built-in system with each workload that it serves.
 pub fn pairings() -> Vec<Box<dyn Pairing>> {
+    let all = |_: &ModeInfo| true;
     // Sequential consistency can always be decided if each value is written only once. Workloads that write values
     // several times leave out the modes that claim it, since their verdicts could stay undecided.
     let decided = |mode: &ModeInfo| !mode.claims.contains(&Claim::Level(Level::Sequential));
@@ -27,26 +28,26 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
     let of_sets = move |mode: &ModeInfo| mode.claims.iter().all(|claim| keeps(claim) || converges(claim));
     let only_converges = |mode: &ModeInfo| mode.claims == [Claim::Level(Level::Eventual)];
     vec![
-        pair::<RaftKv, _>(Kv::default()),
+        pair_in::<RaftKv, _>(Kv::default(), all),
         pair_in::<RaftKv, _>(Kv::register(), decided),
         pair_in::<RaftKv, _>(Append::default(), decided),
         pair_in::<RaftKv, _>(Set, decided),
-        pair::<RaftKv, _>(Bank::default()),
-        pair::<PaxosKv, _>(Kv::default()),
-        pair::<PaxosKv, _>(Kv::register()),
-        pair::<PaxosKv, _>(Append::default()),
-        pair::<PaxosKv, _>(Set),
-        pair::<PaxosKv, _>(Bank::default()),
-        pair::<BftKv, _>(Kv::default()),
-        pair::<BftKv, _>(Kv::register()),
-        pair::<BftKv, _>(Append::default()),
-        pair::<BftKv, _>(Set),
-        pair::<BftKv, _>(Bank::default()),
-        pair::<PrimaryReplica, _>(Kv::default()),
+        pair_in::<RaftKv, _>(Bank::default(), all),
+        pair_in::<PaxosKv, _>(Kv::default(), all),
+        pair_in::<PaxosKv, _>(Kv::register(), all),
+        pair_in::<PaxosKv, _>(Append::default(), all),
+        pair_in::<PaxosKv, _>(Set, all),
+        pair_in::<PaxosKv, _>(Bank::default(), all),
+        pair_in::<BftKv, _>(Kv::default(), all),
+        pair_in::<BftKv, _>(Kv::register(), all),
+        pair_in::<BftKv, _>(Append::default(), all),
+        pair_in::<BftKv, _>(Set, all),
+        pair_in::<BftKv, _>(Bank::default(), all),
+        pair_in::<PrimaryReplica, _>(Kv::default(), all),
         pair_in::<PrimaryReplica, _>(Kv::register(), decided),
         pair_in::<PrimaryReplica, _>(Append::default(), decided),
         pair_in::<PrimaryReplica, _>(Set, decided),
-        pair::<PrimaryReplica, _>(Bank::default()),
+        pair_in::<PrimaryReplica, _>(Bank::default(), all),
         pair_in::<QuorumCache, _>(Registers::default(), of_registers),
         pair_in::<QuorumCache, _>(Registers::with_deletes(), |mode| mode.name == "abd" || only_converges(mode)),
         pair_in::<QuorumCache, _>(Kv::default(), |mode| mode.name == "abd"),
@@ -60,23 +61,23 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
         pair_in::<QuorumCache, _>(Counter::default(), |mode| mode.name == "crdt" || only_converges(mode)),
         pair_in::<QuorumCache, _>(Set, of_sets),
         // The first workload serves all modes, so that comparisons can count the elements that each one loses.
-        pair::<MultiPrimary, _>(Set),
-        pair::<MultiPrimary, _>(Counter::default()),
-        pair::<MultiPrimary, _>(Cart::default()),
+        pair_in::<MultiPrimary, _>(Set, all),
+        pair_in::<MultiPrimary, _>(Counter::default(), all),
+        pair_in::<MultiPrimary, _>(Cart::default(), all),
         // Concurrent writes of a register cannot merge.
         pair_in::<MultiPrimary, _>(Registers::default(), |mode| mode.name != "crdt"),
         pair_in::<MultiPrimary, _>(Registers::with_deletes(), |mode| matches!(&*mode.name, "lww" | "certify")),
         pair_in::<MultiPrimary, _>(Comments::default(), |mode| mode.name == "causal"),
         pair_in::<MultiPrimary, _>(Kv::default(), |mode| mode.name == "certify"),
-        pair::<TwoPhaseCommit, _>(ListAppend::default()),
-        pair::<TwoPhaseCommit, _>(RwRegister::default()),
-        pair::<TwoPhaseCommit, _>(Bank::default()),
-        pair::<TwoPhaseCommit, _>(WriteSkew::default()),
-        pair::<TwoPhaseCommit, _>(LongFork::default()),
-        pair::<Sagas, _>(Saga::default()),
-        pair::<ServiceTiers, _>(Requests::default()),
-        pair::<LockService, _>(Set),
-        pair::<Clocks, _>(Registers::default()),
+        pair_in::<TwoPhaseCommit, _>(ListAppend::default(), all),
+        pair_in::<TwoPhaseCommit, _>(RwRegister::default(), all),
+        pair_in::<TwoPhaseCommit, _>(Bank::default(), all),
+        pair_in::<TwoPhaseCommit, _>(WriteSkew::default(), all),
+        pair_in::<TwoPhaseCommit, _>(LongFork::default(), all),
+        pair_in::<Sagas, _>(Saga::default(), all),
+        pair_in::<ServiceTiers, _>(Requests::default(), all),
+        pair_in::<LockService, _>(Set, all),
+        pair_in::<Clocks, _>(Registers::default(), all),
     ]
 }
 

@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
@@ -170,10 +170,11 @@ where
     W: Workload + Send + Sync,
     F::Client: Invoke<W>,
 {
+    warn_if_tokio_is_not_seeded();
     pair_in::<F, W>(workload, |_| true)
 }
 
-/// Pairs a family of systems with a workload, for some of its modes.
+/// Pairs a built-in system with a workload, for some of its modes.
 #[doc(hidden)]
 pub fn pair_in<F, W>(workload: W, serves: impl Fn(&ModeInfo) -> bool) -> Box<dyn Pairing>
 where
@@ -203,6 +204,7 @@ where
     W: Workload + Send + Sync,
     S::Client: Invoke<W>,
 {
+    warn_if_tokio_is_not_seeded();
     let info = SystemInfo::of_system(&system, claims);
     Box::new(Pair { source: SingleSystem(Arc::new(system)), info, workload, schedules })
 }
@@ -315,6 +317,20 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
             return Err(invalid_at(format!("faults[{at}]"), needs_open_load(workload.name())));
         }
         Ok((ModeInfo { claims: self.source.judged(mode, &workload), ..mode.clone() }, workload))
+    }
+}
+
+/// Without `tokio_unstable`, a `select!` that is not `biased` uses the randomness of the operating system, and panics in
+/// tasks of `tokio::spawn` are swallowed. The built-in systems use neither, so only a user's own system gets the warning.
+fn warn_if_tokio_is_not_seeded() {
+    static ONCE: Once = Once::new();
+    if !cfg!(tokio_unstable) {
+        ONCE.call_once(|| {
+            eprintln!(
+                "warning: this build lacks --cfg tokio_unstable; runs of systems that rely on tokio's random choices \
+                 may not be deterministic. Add this to .cargo/config.toml: [build] rustflags = [\"--cfg\", \"tokio_unstable\"]"
+            );
+        });
     }
 }
 

@@ -60,7 +60,6 @@ impl Recording {
     /// If this thread is already recording.
     pub fn begin(hosts: Vec<Arc<str>>) -> Recording {
         catch_panics();
-        warn_if_tokio_is_not_seeded();
         static DISPATCH: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener));
         LISTENER.with_borrow_mut(|listener| {
             listener.get_or_insert_with(|| tracing::dispatcher::set_default(&DISPATCH));
@@ -297,20 +296,6 @@ const NO_NETWORK: &str = "on this platform, tokio::net is not simulated: use sha
 /// Replaces the same message where `tokio::net` is simulated.
 const SHARED_RUNTIME: &str =
     "a system whose `Properties::shares_runtime` is true cannot use connections: remove that property";
-
-/// Without this flag, `select!` without `biased` uses operating system randomness, and panics of spawned tasks are
-/// swallowed.
-fn warn_if_tokio_is_not_seeded() {
-    static ONCE: Once = Once::new();
-    if !cfg!(tokio_unstable) {
-        ONCE.call_once(|| {
-            eprintln!(
-                "warning: this build lacks --cfg tokio_unstable; runs of systems that rely on tokio's random choices \
-                 may not be deterministic. Add this to .cargo/config.toml: [build] rustflags = [\"--cfg\", \"tokio_unstable\"]"
-            );
-        });
-    }
-}
 
 /// The file name of a path. Directories differ between machines.
 fn file_name(path: &str) -> &str {
