@@ -8,7 +8,7 @@ use shakedown::catalogue::pairings;
 use shakedown::plan::Plan;
 use shakedown::runner;
 use shakedown::scenario::Scenario;
-use shakedown::{Family, Kv, Workload};
+use shakedown::{Kv, SystemWithModes, Workload};
 use shakedown_systems::RaftKv;
 use shakedown_systems::raft_kv::{Reads, Settings};
 

@@ -1,19 +1,86 @@
-//! Shakedown runs a distributed system in a simulated network and injects faults into its network, processes, disks and
-//! clocks. It records what every client observed and decides which consistency guarantees held.
+//! Tests a distributed system under faults, in a simulated network, and checks what its clients saw. This test finds a
+//! store that does not replicate:
 //!
-//! ```text
-//!   seed ──scenario──► Plan ──runner──► Execution ──judge──► RunRecord ──► results/runs/NAME/
-//!                       ▲       │
-//!            plan.json ─┘       ├── simulation   hosts, network, disks, traces
-//!                               ├── nemesis      starts and ends each fault of the plan
-//!                               ├── operator     sends the commands of faults, such as membership changes
-//!                               └── clients      invoke the planned operations and record the outcomes
+//! ```
+//! use std::collections::BTreeMap;
+//! use shakedown::prelude::*;
+//! use shakedown::kv::KvOperation;
+//!
+//! /// Each node keeps its own values: nothing is replicated.
+//! struct LocalStores;
+//!
+//! impl System for LocalStores {
+//!     type Client = LocalClient;
+//!
+//!     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
+//!         async move {
+//!             let (socket, mut values) = (node.bind(7000)?, BTreeMap::new());
+//!             loop {
+//!                 let (from, bytes) = socket.receive().await;
+//!                 let operation: KvOperation = serde_json::from_slice(&bytes)?;
+//!                 let answer: Option<i64> = match operation {
+//!                     KvOperation::Read { key } => values.get(&key).copied(),
+//!                     KvOperation::Write { key, value } => values.insert(key, value),
+//!                     KvOperation::Cas { key, new, .. } => values.insert(key, new),
+//!                 };
+//!                 socket.send(&from, &serde_json::to_vec(&answer)?);
+//!             }
+//!         }
+//!     }
+//!
+//!     fn client(&self, client: Client) -> LocalClient {
+//!         LocalClient(client)
+//!     }
+//! }
+//!
+//! struct LocalClient(Client);
+//!
+//! impl Invoke<Kv> for LocalClient {
+//!     async fn invoke(&mut self, operation: &KvOperation) -> Outcome<Option<i64>> {
+//!         let Ok(socket) = self.0.bind(0) else { return Outcome::Fail("no port is free".to_owned()) };
+//!         let home = Address { host: self.0.home().clone(), port: 7000 };
+//!         socket.send(&home, &serde_json::to_vec(operation).expect("an operation has a JSON form"));
+//!         let answer = tokio::time::timeout(Duration::from_millis(200), socket.receive()).await;
+//!         match answer.map(|(_, bytes)| serde_json::from_slice(&bytes)) {
+//!             Ok(Ok(value)) => Outcome::Ok(value),
+//!             _ => Outcome::Info("no answer".to_owned()),
+//!         }
+//!     }
+//! }
+//!
+//! # let out = tempfile::tempdir().expect("a temporary directory");
+//! let failure = shakedown::test(LocalStores)
+//!     .nodes(2)
+//!     .workload(Kv::default())
+//!     .claim(Linearizable)
+//!     .inject([FaultName::Partition, FaultName::Kill])
+//!     .seeds(0..5)
+//! #   .out(out.path())
+//!     .check()
+//!     .expect_err("the nodes do not replicate");
+//! assert!(failure.to_string().contains("linearizable is broken"));
 //! ```
 //!
-//! A run is a pure function of its plan: the same plan gives the same history and the same trace, byte for byte.
+//! A test of a correct service ends with [`run`](Test::run), which panics at the first seed that breaks a claim. The
+//! message has a minimal reproduction, and the command that replays it byte for byte.
 //!
-//! To test your own service, start with [`test`](fn@test), which has an example, and [`prelude`]. To learn how the
-//! harness works, read [`plan`], [`runner`], [`nemesis`] and [`simulation`], in that order.
+//! | to | see |
+//! | --- | --- |
+//! | describe your service | [`System`], [`Node`], [`Invoke`]; [`prelude`] imports them |
+//! | choose operations, claims and faults | [`Test`], [`workloads`], [`Level`], [`FaultName`] |
+//! | add a database, a cache or an object store | [`stand_ins`] |
+//! | read or edit the plan of a run | [`plan`], [`faults`] |
+//! | check a history that was recorded elsewhere | [`checkers`] |
+//!
+//! # Features
+//!
+//! All are on by default. A test of your own service compiles fastest with `default-features = false`.
+//!
+//! | feature | adds |
+//! | --- | --- |
+//! | `cache`, `database`, `object-store` | these [`stand_ins`] |
+//! | `systems` | the built-in systems, as `catalogue::pairings` |
+//! | `command-line` | the `shakedown` binary |
 
 pub mod prelude;
 
@@ -42,14 +109,18 @@ pub use shakedown_results::{self as results, RunRecord};
 #[doc(hidden)]
 pub use shakedown_system as door;
 pub use shakedown_system::{
-    self as system, Client, Defect, Family, Invariant, Mode, Node, Observation, System, Violation,
+    self as system, Client, Defect, FaultName, Invariant, Mode, Node, Observation, System, SystemWithModes, Violation,
 };
 pub use shakedown_workloads::{
-    self as workloads, Append, Bank, Cart, Check, Comments, Counter, Invocation, Invoke, Kv, ListAppend, LongFork,
-    Look, OpenLoad, Outcome, Registers, RequestOperation, Requests, RwRegister, Saga, Set, Workload, WriteSkew, append,
-    bank, cart, comments, counter, kv, long_fork, registers, requests, saga, set, txn, write_skew,
+    self as workloads, Append, Bank, Cart, Check, Comments, Counter, FinalRead, Invocation, Invoke, Kv, ListAppend,
+    LongFork, OpenLoad, Outcome, Registers, RequestOperation, Requests, RwRegister, Saga, Set, Workload, WriteSkew,
+    append, bank, cart, comments, counter, kv, long_fork, registers, requests, saga, set, txn, write_skew,
 };
 pub use {serde_json, tokio, tracing};
+
+// Earlier names.
+#[doc(hidden)]
+pub use {shakedown_system::Family, shakedown_workloads::Look};
 
 // Internals that release 0.2.0 offered without documentation.
 #[cfg(feature = "systems")]

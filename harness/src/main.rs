@@ -1,4 +1,4 @@
-//! The `shakedown` binary; [`shakedown::cli`] holds the command line.
+//! The `shakedown` binary; the package `shakedown-cli` holds its commands.
 
 use std::process::ExitCode;
 
@@ -10,5 +10,5 @@ use shakedown_machine::Unsimulated;
 static ALLOCATOR: Unsimulated<MiMalloc> = Unsimulated(MiMalloc);
 
 fn main() -> ExitCode {
-    shakedown::cli::main()
+    shakedown_cli::main()
 }

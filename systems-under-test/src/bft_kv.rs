@@ -32,7 +32,9 @@ use crate::parts::store::client::StoreClient;
 use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
-use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
+use crate::system::{
+    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+};
 
 use client::EqualAnswers;
 use message::{ClientRequest, Packet};
@@ -86,7 +88,7 @@ pub struct BftKv {
 
 const LINEARIZABLE: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(WRITES_KEPT)];
 
-impl Family for BftKv {
+impl SystemWithModes for BftKv {
     type Mode = Reads;
     type Bug = Bug;
 

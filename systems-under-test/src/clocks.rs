@@ -25,7 +25,7 @@ use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    self, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, System,
+    self, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, System, SystemWithModes,
 };
 
 use client::Client;
@@ -56,7 +56,7 @@ pub struct Clocks {
     bug: Option<Bug>,
 }
 
-impl Family for Clocks {
+impl SystemWithModes for Clocks {
     type Mode = Kind;
     type Bug = Bug;
 

@@ -36,8 +36,8 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft::DRIFT_BOUND;
 use crate::system::{
-    Address, Client, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery,
-    System,
+    Address, Client, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::LockClient;
@@ -104,7 +104,7 @@ pub struct LockService {
 /// The claims of modes whose safety does not depend on clocks.
 const SAFE: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(FENCED), Claim::Rule(TOKENS_GROW)];
 
-impl Family for LockService {
+impl SystemWithModes for LockService {
     type Mode = Policy;
     type Bug = Bug;
 

@@ -33,7 +33,9 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
-use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
+use crate::system::{
+    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+};
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
 use message::Packet;
@@ -73,7 +75,7 @@ pub struct MultiPrimary {
     bug: Option<Bug>,
 }
 
-impl Family for MultiPrimary {
+impl SystemWithModes for MultiPrimary {
     type Mode = Policy;
     type Bug = Bug;
 

@@ -30,7 +30,7 @@ use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use invariants::Agreement;
@@ -86,7 +86,7 @@ pub struct PaxosKv {
 
 const LINEARIZABLE: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(WRITES_KEPT)];
 
-impl Family for PaxosKv {
+impl SystemWithModes for PaxosKv {
     type Mode = Candidates;
     type Bug = Bug;
 

@@ -35,7 +35,8 @@ use crate::raft_kv::invariants::{
     WRITES_KEPT,
 };
 use crate::system::{
-    Client, ComparedUnder, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};
@@ -75,7 +76,7 @@ pub struct PrimaryReplica {
 
 const STRONG: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(WRITES_KEPT)];
 
-impl Family for PrimaryReplica {
+impl SystemWithModes for PrimaryReplica {
     type Mode = Policy;
     type Bug = Bug;
 

@@ -45,7 +45,7 @@ use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -188,7 +188,7 @@ const fn mode(name: &'static str, claims: &'static [Claim], value: Settings, sum
     Mode { name, summary, claims, value }
 }
 
-impl Family for QuorumCache {
+impl SystemWithModes for QuorumCache {
     type Mode = Settings;
     type Bug = Bug;
 

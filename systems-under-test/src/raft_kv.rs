@@ -29,7 +29,7 @@ use strum::VariantNames;
 use crate::parts::boxed::boxed;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use crate::parts::packet;
@@ -116,7 +116,7 @@ const SEQUENTIAL: &[Claim] = &[
 ];
 const KEPT: &[Claim] = &[Claim::Rule(invariants::WRITES_KEPT)];
 
-impl Family for RaftKv {
+impl SystemWithModes for RaftKv {
     type Mode = Settings;
     type Bug = Bug;
 

@@ -29,7 +29,9 @@ use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
-use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
+use crate::system::{
+    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+};
 
 use client::SagaClient;
 use message::Packet;
@@ -64,7 +66,7 @@ pub struct Sagas {
 
 const WHOLE: &[Claim] = &[Claim::Rule(SAGAS_WHOLE)];
 
-impl Family for Sagas {
+impl SystemWithModes for Sagas {
     type Mode = Course;
     type Bug = Bug;
 

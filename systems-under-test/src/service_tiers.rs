@@ -38,7 +38,7 @@ use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use client::User;
@@ -87,7 +87,7 @@ pub struct ServiceTiers {
 const CHARGES: Claim = Claim::Rule(CHARGED_ONCE);
 const RECOVERY: Claim = Claim::Rule(RECOVERS);
 
-impl Family for ServiceTiers {
+impl SystemWithModes for ServiceTiers {
     type Mode = Policy;
     type Bug = Bug;
 

@@ -48,7 +48,9 @@ use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft;
-use crate::system::{Client, Defect, Failure, Family, FaultName, Invariant, Mode, Node, Properties, Recovery, System};
+use crate::system::{
+    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+};
 
 use client::TwoPhaseCommitClient;
 use defects::Bug;
@@ -70,7 +72,7 @@ pub struct TwoPhaseCommit {
     bug: Option<Bug>,
 }
 
-impl Family for TwoPhaseCommit {
+impl SystemWithModes for TwoPhaseCommit {
     type Mode = Settings;
     type Bug = Bug;
 

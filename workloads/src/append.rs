@@ -6,7 +6,7 @@ use serde_json::json;
 use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::workload::{nodes_read_last, unique, unique_for_probe};
-use crate::{Check, Invocation, Look, Workload, final_state};
+use crate::{Check, FinalRead, Invocation, Workload, final_state};
 
 /// Clients read and append to strings under a few keys. No piece is appended twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,8 +97,8 @@ impl Workload for Append {
     }
 
     /// All clients together read every key at every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<AppendOperation>> {
-        let look = |key, node: &String| Look { operation: AppendOperation::Get { key }, at: Some(node.clone()) };
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<AppendOperation>> {
+        let look = |key, node: &String| FinalRead { operation: AppendOperation::Get { key }, at: Some(node.clone()) };
         nodes_read_last(client, clients, nodes)
             .flat_map(|node| (0..self.keys).map(move |key| look(key, node)))
             .collect()

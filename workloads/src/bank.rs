@@ -10,7 +10,7 @@ use crate::check::figures_of;
 use crate::set::WRITES_KEPT;
 use crate::txn::{Found, Next, Program, Step};
 use crate::workload::nodes_read_last;
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// The promise of stores whose transactions are atomic and read consistent snapshots.
 pub const TOTALS_CONSTANT: Rule = Rule {
@@ -163,9 +163,11 @@ impl Workload for Bank {
     }
 
     /// All clients together read all accounts through every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<BankOperation>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<BankOperation>> {
         let read = BankOperation::Read { accounts: self.accounts };
-        nodes_read_last(client, clients, nodes).map(|node| Look { operation: read, at: Some(node.clone()) }).collect()
+        nodes_read_last(client, clients, nodes)
+            .map(|node| FinalRead { operation: read, at: Some(node.clone()) })
+            .collect()
     }
 
     fn resolve(planned: &BankOperation, (): &()) -> BankOperation {

@@ -11,7 +11,7 @@ use shakedown_checkers::{History, ModelName, Subject, Value};
 use crate::check::figures_of;
 use crate::set::WRITES_KEPT;
 use crate::workload::{nodes_read_last, unique, unique_for_probe};
-use crate::{Check, Invocation, Look, Outcome, Workload};
+use crate::{Check, FinalRead, Invocation, Outcome, Workload};
 
 /// Clients share a few carts. They add each item once, and remove items that they have seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,8 +128,8 @@ impl Workload for Cart {
     }
 
     /// All clients together read every cart at every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Planned>> {
-        let look = |cart, node: &String| Look { operation: Planned::Read { cart }, at: Some(node.clone()) };
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
+        let look = |cart, node: &String| FinalRead { operation: Planned::Read { cart }, at: Some(node.clone()) };
         nodes_read_last(client, clients, nodes)
             .flat_map(|node| (0..self.carts).map(move |cart| look(cart, node)))
             .collect()

@@ -13,7 +13,7 @@ use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::registers::RegistersOperation;
 use crate::workload::{Rounds, nodes_read_last, unique, unique_for_probe};
-use crate::{Check, Invocation, Look, Outcome, Registers, Workload};
+use crate::{Check, FinalRead, Invocation, Outcome, Registers, Workload};
 
 /// Clients post, comment on posts that they have seen, like comments that they have seen, and read threads from the
 /// like back to the post.
@@ -123,9 +123,9 @@ impl Workload for Comments {
     }
 
     /// All clients together read every post at every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Planned>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
         let look =
-            |thread, node: &String| Look { operation: Planned::Read { thread, part: 0 }, at: Some(node.clone()) };
+            |thread, node: &String| FinalRead { operation: Planned::Read { thread, part: 0 }, at: Some(node.clone()) };
         let nodes = nodes_read_last(client, clients, nodes);
         nodes.flat_map(|node| (0..self.threads).map(move |thread| look(thread, node))).collect()
     }

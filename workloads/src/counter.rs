@@ -8,7 +8,7 @@ use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::set::WRITES_KEPT;
 use crate::workload::nodes_read_last;
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// Clients increment a few counters, sometimes decrement them, and read them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,8 +93,8 @@ impl Workload for Counter {
     }
 
     /// All clients together read every counter at every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<CounterOperation>> {
-        let look = |key, node: &String| Look { operation: CounterOperation::Read { key }, at: Some(node.clone()) };
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<CounterOperation>> {
+        let look = |key, node: &String| FinalRead { operation: CounterOperation::Read { key }, at: Some(node.clone()) };
         nodes_read_last(client, clients, nodes)
             .flat_map(|node| (0..self.keys).map(move |key| look(key, node)))
             .collect()

@@ -8,7 +8,7 @@ use serde_json::json;
 use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::workload::{nodes_read_last, probed_key, unique, unique_for_probe};
-use crate::{Check, Invocation, Look, Outcome, Workload, final_state};
+use crate::{Check, FinalRead, Invocation, Outcome, Workload, final_state};
 
 /// Clients read, write and compare-and-set integers under a few keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -190,9 +190,9 @@ impl Workload for Kv {
     }
 
     /// Each client reads every key, and all clients together read them at every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Planned>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
         let nodes = nodes_read_last(client, clients, nodes);
-        let look = |key, node: &String| Look { operation: Planned::Read { key }, at: Some(node.clone()) };
+        let look = |key, node: &String| FinalRead { operation: Planned::Read { key }, at: Some(node.clone()) };
         nodes.flat_map(|node| (0..self.keys()).map(move |key| look(key, node))).collect()
     }
 

@@ -46,5 +46,8 @@ pub use requests::{RequestOperation, Requests};
 pub use saga::{Saga, SagaAnswer, SagaOperation};
 pub use set::{Set, SetOperation};
 pub use transactional::{ListAppend, RwRegister};
-pub use workload::{Invocation, Invoke, Look, OpenLoad, Outcome, Workload};
+/// The earlier name of [`FinalRead`].
+#[doc(hidden)]
+pub use workload::FinalRead as Look;
+pub use workload::{FinalRead, Invocation, Invoke, OpenLoad, Outcome, Workload};
 pub use write_skew::{WriteSkew, WriteSkewOperation};

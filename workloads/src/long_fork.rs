@@ -10,7 +10,7 @@ use shakedown_checkers::{Level, Rule, Subject, Value};
 
 use crate::txn::{self, Found, Step, Transaction};
 use crate::workload::Rounds;
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// The promise of snapshots that follow one order of commits. Parallel snapshot isolation does not give it.
 pub const NO_LONG_FORK: Rule = Rule {
@@ -97,8 +97,8 @@ impl Workload for LongFork {
     }
 
     /// Each client reads the group of its first key. Otherwise, a run in which no other read succeeded could not be judged.
-    fn last_look(&self, client: u32, _: u32, _: &[String]) -> Vec<Look<Transaction>> {
-        vec![Look { operation: self.read(client % self.keys), at: None }]
+    fn last_look(&self, client: u32, _: u32, _: &[String]) -> Vec<FinalRead<Transaction>> {
+        vec![FinalRead { operation: self.read(client % self.keys), at: None }]
     }
 
     fn resolve(planned: &Transaction, (): &()) -> Transaction {

@@ -8,7 +8,7 @@ use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::set::WRITES_KEPT;
 use crate::workload::{final_reads_at_each, probed_key, unique, unique_for_probe};
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// Clients read and write integers under a few keys. No value is written twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -119,9 +119,10 @@ impl Workload for Registers {
     }
 
     /// There can be many keys, so only one client reads each of them at a node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<RegistersOperation>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<RegistersOperation>> {
         let all = final_reads_at_each(client, clients, nodes, self.keys());
-        all.map(|(node, key)| Look { operation: RegistersOperation::Read { key }, at: Some(node.clone()) }).collect()
+        all.map(|(node, key)| FinalRead { operation: RegistersOperation::Read { key }, at: Some(node.clone()) })
+            .collect()
     }
 
     fn resolve(planned: &RegistersOperation, (): &()) -> RegistersOperation {

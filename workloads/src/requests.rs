@@ -10,7 +10,7 @@ use shakedown_checkers::invariants::staleness::Distribution;
 use shakedown_checkers::requests::{AttemptOutcome, ISOLATED, RECOVERS};
 use shakedown_checkers::{History, Outcome, Rule, Value};
 
-use crate::{Check, Invocation, Look, OpenLoad, Workload};
+use crate::{Check, FinalRead, Invocation, OpenLoad, Workload};
 
 mod judgement;
 
@@ -207,9 +207,9 @@ impl Workload for Requests {
     }
 
     /// All clients together read the balance of each written key.
-    fn last_look(&self, client: u32, clients: u32, _: &[String]) -> Vec<Look<RequestOperation>> {
+    fn last_look(&self, client: u32, clients: u32, _: &[String]) -> Vec<FinalRead<RequestOperation>> {
         let written = if self.writes > 0 { WRITTEN_KEYS.min(self.keys) } else { 0 };
-        let look = |key| Look { operation: RequestOperation::Balance { key }, at: None };
+        let look = |key| FinalRead { operation: RequestOperation::Balance { key }, at: None };
         (client..written).step_by(clients as usize).map(look).collect()
     }
 

@@ -12,7 +12,7 @@ use shakedown_checkers::{
 };
 
 use crate::workload::Rounds;
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// The promise of a saga, in place of isolation.
 pub const SAGAS_WHOLE: Rule = Rule {
@@ -155,8 +155,8 @@ impl Workload for Saga {
     }
 
     /// All clients together read every order.
-    fn last_look(&self, client: u32, clients: u32, _: &[String]) -> Vec<Look<SagaOperation>> {
-        let look = |order| Look { operation: SagaOperation::Look { order, last: true }, at: None };
+    fn last_look(&self, client: u32, clients: u32, _: &[String]) -> Vec<FinalRead<SagaOperation>> {
+        let look = |order| FinalRead { operation: SagaOperation::Look { order, last: true }, at: None };
         (client..self.orders).step_by(clients as usize).map(look).collect()
     }
 

@@ -7,7 +7,7 @@ use shakedown_checkers::{History, ModelName, Rule, Subject, Value};
 
 use crate::check::figures_of;
 use crate::workload::{nodes_read_last, unique, unique_for_probe};
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// The promise of every system that keeps acknowledged writes.
 pub const WRITES_KEPT: Rule =
@@ -62,9 +62,9 @@ impl Workload for Set {
     }
 
     /// All clients together read the set at every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<SetOperation>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<SetOperation>> {
         nodes_read_last(client, clients, nodes)
-            .map(|node| Look { operation: SetOperation::Read, at: Some(node.clone()) })
+            .map(|node| FinalRead { operation: SetOperation::Read, at: Some(node.clone()) })
             .collect()
     }
 

@@ -12,7 +12,7 @@ use shakedown_checkers::{Consistency, Level, Question, Rule, Subject, Value};
 
 use crate::txn::{self, Contention, Found, Step, Transaction};
 use crate::workload::nodes_read_last;
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// The part of read committed that holds although a transaction may commit at one shard and abort at another.
 pub const KEYS_COMMITTED: Rule = Rule {
@@ -115,8 +115,8 @@ impl<O: Objects> Workload for Transactional<O> {
     }
 
     /// All clients together read all keys at once through every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Transaction>> {
-        let look = |node: &String| Look { operation: self.contention.look(), at: Some(node.clone()) };
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Transaction>> {
+        let look = |node: &String| FinalRead { operation: self.contention.look(), at: Some(node.clone()) };
         nodes_read_last(client, clients, nodes).map(look).collect()
     }
 

@@ -31,9 +31,10 @@ pub struct Invocation {
     pub value: Value,
 }
 
-/// A final read, and the node at which it is performed.
+/// A final read, and the node at which it is performed. `Look` is another name for it.
+#[doc(alias = "Look")]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Look<P> {
+pub struct FinalRead<P> {
     /// The operation.
     pub operation: P,
     /// The node; `None` lets the client choose.
@@ -68,7 +69,7 @@ impl OpenLoad {
 /// use rand::Rng;
 /// use serde::{Deserialize, Serialize};
 /// use shakedown_checkers::{ModelName, Subject, Value};
-/// use shakedown_workloads::{Check, Invocation, Look, Outcome, Workload};
+/// use shakedown_workloads::{Check, Invocation, FinalRead, Outcome, Workload};
 ///
 /// /// Clients take tickets, and no ticket may be issued twice.
 /// #[derive(Clone)]
@@ -170,7 +171,7 @@ pub trait Workload: Clone + Send + Sync + 'static {
 
     /// The final reads of one client, performed when all faults are healed and the system is idle. The clients together
     /// should read every object at every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Self::Planned>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Self::Planned>> {
         let _ = (client, clients, nodes);
         Vec::new()
     }

@@ -11,7 +11,7 @@ use shakedown_checkers::{
 
 use crate::txn::{self, Found, Next, Program, Step};
 use crate::workload::{nodes_read_last, unique, unique_for_probe};
-use crate::{Check, Invocation, Look, Workload};
+use crate::{Check, FinalRead, Invocation, Workload};
 
 /// The invariant that clients rely on. It follows from serializability, but not from snapshot isolation.
 pub const ONE_STAYS: Rule =
@@ -157,8 +157,9 @@ impl Workload for WriteSkew {
     }
 
     /// All clients together read every pair through every node.
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<WriteSkewOperation>> {
-        let look = |pair, node: &String| Look { operation: WriteSkewOperation::Look { pair }, at: Some(node.clone()) };
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<WriteSkewOperation>> {
+        let look =
+            |pair, node: &String| FinalRead { operation: WriteSkewOperation::Look { pair }, at: Some(node.clone()) };
         nodes_read_last(client, clients, nodes)
             .flat_map(|node| (0..self.pairs).map(move |pair| look(pair, node)))
             .collect()

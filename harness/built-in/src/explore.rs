@@ -23,7 +23,7 @@ use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::scenario::Scenario;
 use shakedown_results::VerdictWord;
 use shakedown_system::explored::Explored;
-use shakedown_system::{Family, ModeInfo, System, SystemInfo};
+use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_systems::{QuorumCache, RaftKv, Sagas, TwoPhaseCommit};
 use shakedown_workloads::Invoke;
 
@@ -65,7 +65,7 @@ pub fn explorers() -> Vec<Box<dyn Explorer>> {
 
 fn explorer<F>(explores: fn(&ModeInfo) -> bool) -> Box<dyn Explorer>
 where
-    F: Family + Explored,
+    F: SystemWithModes + Explored,
     F::Workload: Send + Sync,
     <F as System>::Client: Invoke<F::Workload>,
 {
@@ -77,7 +77,7 @@ const RUNS: u64 = 60;
 
 impl<F> OfFamily<F>
 where
-    F: Family + Explored,
+    F: SystemWithModes + Explored,
 {
     fn system_in(mode: &str, defect: Option<&str>) -> (F, &'static [Claim]) {
         let mode = F::MODES.iter().find(|known| known.name == mode).unwrap_or(&F::MODES[0]);
@@ -96,7 +96,7 @@ where
 
 impl<F> Explorer for OfFamily<F>
 where
-    F: Family + Explored,
+    F: SystemWithModes + Explored,
     F::Workload: Send + Sync,
     <F as System>::Client: Invoke<F::Workload>,
 {

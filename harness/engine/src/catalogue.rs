@@ -7,7 +7,7 @@ use std::sync::{Arc, Once};
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
 use shakedown_results::{PlantedBug, RunRecord, VerdictWord, cause, terminal};
-use shakedown_system::{Family, ModeInfo, System, SystemInfo};
+use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::judge;
@@ -132,7 +132,7 @@ trait Source: Send + Sync + 'static {
 
 struct OfFamily<F>(PhantomData<fn() -> F>);
 
-impl<F: Family> Source for OfFamily<F> {
+impl<F: SystemWithModes> Source for OfFamily<F> {
     type System = F;
 
     const SERVES_MANY: bool = true;
@@ -166,7 +166,7 @@ struct Pair<O, W> {
 /// Pairs a family of systems with a workload.
 pub fn pair<F, W>(workload: W) -> Box<dyn Pairing>
 where
-    F: Family,
+    F: SystemWithModes,
     W: Workload + Send + Sync,
     F::Client: Invoke<W>,
 {
@@ -178,7 +178,7 @@ where
 #[doc(hidden)]
 pub fn pair_in<F, W>(workload: W, serves: impl Fn(&ModeInfo) -> bool) -> Box<dyn Pairing>
 where
-    F: Family,
+    F: SystemWithModes,
     W: Workload + Send + Sync,
     F::Client: Invoke<W>,
 {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use shakedown_checkers::Value;
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
-use shakedown_workloads::{Invocation, Look, Outcome};
+use shakedown_workloads::{FinalRead, Invocation, Outcome};
 use tokio::sync::Notify;
 
 use crate::simulation::host::Host;
@@ -171,7 +171,7 @@ pub async fn client(shared: Rc<Shared>, task: Task, begin: impl Fn() -> Box<dyn 
         }
     }
     client.done_until(Phase::FinalReads).await;
-    for Look { operation, at } in client.system_client.last_look(number, client.shared.clients, &nodes) {
+    for FinalRead { operation, at } in client.system_client.last_look(number, client.shared.clients, &nodes) {
         // A failed read observes nothing, so it is repeated a few times.
         for _ in 0..3 {
             if client.perform(&operation, at.as_deref()).await {

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use shakedown_checkers::{Claim, Level};
 use shakedown_results::{Place, RunRecord};
-use shakedown_system::{System, SystemInfo};
+use shakedown_system::{FaultName, System, SystemInfo};
 use shakedown_workloads::{Check, Invoke, OpenLoad, Workload};
 
 use crate::catalogue::pair_with;
@@ -32,63 +32,7 @@ pub use seeds::parse_shard;
 
 /// A test of a system. The defaults are three nodes, five clients, six simulated seconds and seeds 0 to 39.
 ///
-/// ```
-/// use std::collections::BTreeMap;
-/// use shakedown::prelude::*;
-/// use shakedown::kv::KvOperation;
-///
-/// /// Each node keeps its own values: nothing is replicated.
-/// struct LocalStores;
-///
-/// impl System for LocalStores {
-///     type Client = LocalClient;
-///
-///     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-///         async move {
-///             let (socket, mut values) = (node.bind(7000)?, BTreeMap::new());
-///             loop {
-///                 let (from, bytes) = socket.receive().await;
-///                 let operation: KvOperation = serde_json::from_slice(&bytes)?;
-///                 let answer: Option<i64> = match operation {
-///                     KvOperation::Read { key } => values.get(&key).copied(),
-///                     KvOperation::Write { key, value } | KvOperation::Cas { key, new: value, .. } => values.insert(key, value),
-///                 };
-///                 socket.send(&from, &serde_json::to_vec(&answer)?);
-///             }
-///         }
-///     }
-///
-///     fn client(&self, client: Client) -> LocalClient {
-///         LocalClient(client)
-///     }
-/// }
-///
-/// struct LocalClient(Client);
-///
-/// impl Invoke<Kv> for LocalClient {
-///     async fn invoke(&mut self, operation: &KvOperation) -> Outcome<Option<i64>> {
-///         let Ok(socket) = self.0.bind(0) else { return Outcome::Fail("no port is free".to_owned()) };
-///         let home = Address { host: self.0.home().clone(), port: 7000 };
-///         socket.send(&home, &serde_json::to_vec(operation).expect("an operation has a JSON form"));
-///         let answer = tokio::time::timeout(Duration::from_millis(200), socket.receive()).await;
-///         match answer.map(|(_, bytes)| serde_json::from_slice(&bytes)) {
-///             Ok(Ok(value)) => Outcome::Ok(value),
-///             _ => Outcome::Info("no answer".to_owned()),
-///         }
-///     }
-/// }
-///
-/// # let out = tempfile::tempdir().expect("a temporary directory");
-/// let failure = shakedown::test(LocalStores)
-///     .nodes(2)
-///     .workload(Kv::default())
-///     .claim(Linearizable)
-///     .seeds(0..5)
-/// #   .out(out.path())
-///     .check()
-///     .expect_err("the nodes do not replicate");
-/// assert!(failure.to_string().contains("linearizable is broken"));
-/// ```
+/// [`test()`] creates it. The front page of the crate `shakedown` has a complete example.
 #[must_use = "a test does nothing until it is run"]
 #[derive(Clone)]
 pub struct Test<S, W> {
@@ -205,6 +149,11 @@ impl<S, W> Test<S, W> {
     /// system supports; an empty list injects none.
     pub fn faults(self, faults: &[&str]) -> Test<S, W> {
         Test { faults: Some(faults.iter().map(|name| (*name).to_owned()).collect()), ..self }
+    }
+
+    /// Like [`Test::faults`], with names that the compiler checks: `.inject([FaultName::Partition, FaultName::Kill])`.
+    pub fn inject(self, faults: impl IntoIterator<Item = FaultName>) -> Test<S, W> {
+        self.faults(&faults.into_iter().map(FaultName::name).collect::<Vec<_>>())
     }
 
     /// Heals all nodes at the end of each run. By default, some seeds heal only as many nodes as the system needs to

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use shakedown_checkers::Value;
 use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Recovery, System};
-use shakedown_workloads::{Invocation, Invoke, Look, Outcome, Workload};
+use shakedown_workloads::{FinalRead, Invocation, Invoke, Outcome, Workload};
 
 /// A planned operation of any workload.
 pub type Planned = Box<dyn Any>;
@@ -80,7 +80,7 @@ pub trait AnyClient {
     /// See [`Workload::probe`].
     fn probe(&self, client: u32, attempt: u32) -> Vec<Planned>;
     /// See [`Workload::last_look`].
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Planned>>;
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>>;
     /// Opens a new session: replaces the client of the system and clears the state of the workload.
     fn open_session(&mut self);
     /// Chooses the next operation. Returns its form in the history.
@@ -138,9 +138,9 @@ where
         untyped(self.workload.probe(client, attempt))
     }
 
-    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<Look<Planned>> {
+    fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
         let looks = self.workload.last_look(client, clients, nodes).into_iter();
-        looks.map(|Look { operation, at }| Look { operation: Box::new(operation) as Planned, at }).collect()
+        looks.map(|FinalRead { operation, at }| FinalRead { operation: Box::new(operation) as Planned, at }).collect()
     }
 
     fn open_session(&mut self) {

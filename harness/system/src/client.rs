@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::{Backend, Chance, Clock, Socket};
+use super::{Backend, Clock, SeededRng, Socket};
 
 /// The context of a client: its clock, random numbers and network.
 #[derive(Clone)]
@@ -17,8 +17,8 @@ pub struct Client {
     pub cluster: Arc<[Arc<str>]>,
     /// The client's clock.
     pub clock: Clock,
-    /// The client's random numbers.
-    pub chance: Chance,
+    /// The stream of [`Client::rng`].
+    pub chance: SeededRng,
     backend: Arc<dyn Backend>,
 }
 
@@ -29,7 +29,7 @@ impl Client {
         session: u32,
         cluster: Arc<[Arc<str>]>,
         clock: Clock,
-        chance: Chance,
+        chance: SeededRng,
         backend: Arc<dyn Backend>,
     ) -> Client {
         Client { number, session, cluster, clock, chance, backend }
@@ -38,6 +38,11 @@ impl Client {
     /// The node assigned to this client when clients are spread over the nodes round-robin.
     pub fn home(&self) -> &Arc<str> {
         &self.cluster[self.number as usize % self.cluster.len()]
+    }
+
+    /// Random numbers from the seed of the run. All calls return handles of one stream.
+    pub fn rng(&self) -> SeededRng {
+        self.chance.clone()
     }
 
     /// Binds a port for datagrams; 0 picks a free one.

@@ -6,13 +6,12 @@
 //!   System::client(Client)    called once per client; returns a type that implements Invoke for its workloads
 //!          │
 //!          ▼
-//!   Node { clock, disk, chance, bind, spawn }   all inputs and outputs of a node; can be cloned and sent
+//!   Node { clock, disk, rng(), bind, spawn }   all inputs and outputs of a node; can be cloned and sent
 //! ```
 //!
 //! Inside a run, use only these: code that reads the host's clock, random numbers, disk or network makes the run
 //! irreproducible.
 
-mod chance;
 mod client;
 mod clock;
 mod contract;
@@ -25,22 +24,27 @@ mod network;
 mod node;
 mod operator;
 mod properties;
+mod rng;
 
 use std::future::Future;
 use std::pin::Pin;
 
-pub use chance::Chance;
 pub use client::Client;
 pub use clock::Clock;
 pub use contract::{Failure, Recovery, System};
 pub use defect::{Defect, DefectInfo};
 pub use disk::{Disk, Files};
 pub use invariant::{Invariant, Observation, Violation};
-pub use mode::{Family, Mode, ModeInfo, SystemInfo};
+pub use mode::{Mode, ModeInfo, SystemInfo, SystemWithModes};
 pub use network::{Address, Datagrams, Socket};
 pub use node::{Backend, Node};
 pub use operator::Command;
 pub use properties::{ComparedUnder, FaultName, Properties};
+pub use rng::SeededRng;
+
+// Earlier names.
+#[doc(hidden)]
+pub use {SeededRng as Chance, SystemWithModes as Family};
 
 /// A future that stays on its thread.
 pub type Local<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;

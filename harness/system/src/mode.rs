@@ -6,9 +6,10 @@ use shakedown_checkers::Claim;
 
 use super::{ComparedUnder, Defect, DefectInfo, FaultName, Properties, Recovery, System};
 
-/// A system with modes and planted defects, as listed on the command line. Each entry of [`Family::MODES`] and
-/// [`Family::DEFECTS`] contains the value that the system's code matches on.
-pub trait Family: System + Sized {
+/// A system with modes and planted defects, as listed on the command line. Each entry of [`Self::MODES`] and
+/// [`Self::DEFECTS`] contains the value that the system's code matches on. `Family` is another name for this trait.
+#[doc(alias = "Family")]
+pub trait SystemWithModes: System + Sized {
     /// The type that selects a mode.
     type Mode: Copy + 'static;
     /// The type that selects a defect.
@@ -92,7 +93,7 @@ pub struct ModeInfo {
     pub compared_under: ComparedUnder,
     /// See [`Properties::timeouts`].
     pub timeouts: &'static [Duration],
-    /// See [`Properties::endures`].
+    /// See [`Properties::tolerates`].
     pub endures: Vec<&'static str>,
     /// See [`Properties::never_meets`].
     pub never_meets: Vec<&'static str>,
@@ -106,7 +107,7 @@ pub struct ModeInfo {
     pub operator: &'static [&'static str],
     /// See [`Properties::versions`].
     pub versions: u32,
-    /// See [`Family::ROLLOUT_DEFECTS`].
+    /// See [`SystemWithModes::ROLLOUT_DEFECTS`].
     pub rollout_defects: &'static [&'static str],
     /// See [`Properties::stand_ins`].
     pub stand_ins: Vec<String>,
@@ -114,7 +115,7 @@ pub struct ModeInfo {
 
 impl SystemInfo {
     /// Describes a system with modes.
-    pub fn of_family<F: Family>() -> SystemInfo {
+    pub fn of_family<F: SystemWithModes>() -> SystemInfo {
         let mode = |mode: &Mode<F::Mode>| {
             let system = F::new(mode.value, None);
             let info = ModeInfo::of(&system, mode.name, mode.summary, mode.claims);

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::io;
 use std::sync::Arc;
 
-use super::{Chance, Clock, Disk, Local, Socket};
+use super::{Clock, Disk, Local, SeededRng, Socket};
 
 /// The context of one process of a node. Each start gets a new one; clock and disk belong to the machine and survive
 /// the process.
@@ -29,8 +29,8 @@ pub struct Node {
     pub clock: Clock,
     /// The machine's disk.
     pub disk: Disk,
-    /// The process's random numbers.
-    pub chance: Chance,
+    /// The stream of [`Node::rng`].
+    pub chance: SeededRng,
     backend: Arc<dyn Backend>,
 }
 
@@ -41,7 +41,7 @@ impl Node {
         cluster: Arc<[Arc<str>]>,
         clock: Clock,
         disk: Disk,
-        chance: Chance,
+        chance: SeededRng,
         backend: Arc<dyn Backend>,
     ) -> Node {
         Node { name, start, version: 1, has_new_disk: false, cluster, clock, disk, chance, backend }
@@ -55,6 +55,11 @@ impl Node {
     /// The other nodes of the cluster.
     pub fn peers(&self) -> impl Iterator<Item = &Arc<str>> {
         self.cluster.iter().filter(|name| **name != self.name)
+    }
+
+    /// Random numbers from the seed of the run. All calls return handles of one stream.
+    pub fn rng(&self) -> SeededRng {
+        self.chance.clone()
     }
 
     /// Binds a port for datagrams.

@@ -9,12 +9,9 @@ use super::Recovery;
 /// ```
 /// use shakedown_system::{FaultName, Properties, Recovery};
 ///
-/// let properties = Properties {
-///     roles: &["leader"],
-///     recovery: Recovery::Majority,
-///     endures: vec![FaultName::Wipe],
-///     ..Properties::default()
-/// };
+/// let properties = Properties { roles: &["leader"], recovery: Recovery::Majority, ..Properties::default() }
+///     .tolerates([FaultName::Wipe]);
+/// assert_eq!(properties.endures, [FaultName::Wipe]);
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct Properties {
@@ -48,8 +45,7 @@ pub struct Properties {
     pub compared_under: ComparedUnder,
     /// The system's timeouts. Faults are drawn with similar durations, which expose timeouts that are too short.
     pub timeouts: &'static [Duration],
-    /// The faults that the system tolerates although most systems do not: a disk that loses or falsifies data, or
-    /// corrupted messages. `shakedown list faults` marks them.
+    /// The faults that were added with [`Properties::tolerates`].
     pub endures: Vec<FaultName>,
     /// The faults that cannot affect the system. For example, streams cannot stall in a system that uses only datagrams.
     pub never_meets: Vec<FaultName>,
@@ -77,6 +73,16 @@ pub struct Properties {
     /// macros. Connections fail, and tasks from `tokio::spawn` outlive their node: use `Node::spawn`.
     /// Invariants and destructors run inside the runtime too, so they must not call `block_on` or `blocking_lock`.
     pub shares_runtime: bool,
+}
+
+impl Properties {
+    /// Adds faults that the system tolerates although most systems do not: a disk that loses or falsifies data, or
+    /// corrupted messages. `shakedown list faults` marks them.
+    #[must_use]
+    pub fn tolerates(mut self, faults: impl IntoIterator<Item = FaultName>) -> Properties {
+        self.endures.extend(faults);
+        self
+    }
 }
 
 impl Default for Properties {

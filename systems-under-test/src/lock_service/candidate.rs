@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use crate::system::Chance;
+use crate::system::SeededRng;
 
 use super::message::{Claim, NodeId, Process, Token, Vote};
 use super::policy::Policy;
@@ -62,7 +62,7 @@ pub struct Candidate {
     spare: Option<NodeId>,
     /// The time for which the lock is held without a renewal.
     hold: Duration,
-    chance: Chance,
+    chance: SeededRng,
     state: State,
     /// The greatest known token.
     highest: Token,
@@ -74,7 +74,7 @@ pub struct Candidate {
 
 impl Candidate {
     /// Creates a candidate that needs the votes of a majority. `last` is the last node.
-    pub fn new(process: Process, policy: Policy, last: NodeId, now: Duration, chance: Chance) -> Candidate {
+    pub fn new(process: Process, policy: Policy, last: NodeId, now: Duration, chance: SeededRng) -> Candidate {
         Candidate {
             process,
             voters: policy.voters(last),
@@ -248,7 +248,7 @@ mod tests {
     #[test]
     fn a_vote_for_an_earlier_process_does_not_count() {
         let ask = |start| {
-            let chance = Chance::new(Xoshiro256PlusPlus::seed_from_u64(1));
+            let chance = SeededRng::new(Xoshiro256PlusPlus::seed_from_u64(1));
             let process = Process { node: 0, start };
             let mut candidate = Candidate::new(process, Policy::LEASE, 2, Duration::ZERO, chance);
             let mut out = Vec::new();

@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn every_defect_names_an_existing_mode() {
         for defect in LIST {
-            let modes = <crate::RaftKv as crate::system::Family>::MODES;
+            let modes = <crate::RaftKv as crate::system::SystemWithModes>::MODES;
             assert!(modes.iter().any(|mode| mode.name == defect.info.mode), "{}", defect.info.name);
         }
         assert_eq!(LIST.len(), 45);

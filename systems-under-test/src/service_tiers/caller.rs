@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use tower::retry::budget::{Budget, TpsBudget};
 
-use crate::system::Chance;
+use crate::system::SeededRng;
 
 use super::Bug;
 use super::breaker::Breaker;
@@ -115,7 +115,7 @@ pub struct Caller {
     sharers: u32,
     callees: Vec<Callee>,
     budget: TpsBudget,
-    chance: Chance,
+    chance: SeededRng,
     calls: BTreeMap<u64, Call>,
     /// The times at which calls need attention.
     due: BTreeSet<(Duration, u64)>,
@@ -130,7 +130,7 @@ impl Caller {
         patience: Duration,
         (callers, callees): (usize, usize),
         first: u64,
-        chance: Chance,
+        chance: SeededRng,
     ) -> Caller {
         let floods = bug == Some(Bug::HalfOpenFloods);
         let callee = |_| Callee {
@@ -378,7 +378,7 @@ mod tests {
     const START: Duration = Duration::from_secs(1);
 
     fn caller(policy: Policy, bug: Option<Bug>) -> Caller {
-        Caller::new((policy, bug), PATIENCE, (1, 2), 1, Chance::new(Xoshiro256PlusPlus::seed_from_u64(1)))
+        Caller::new((policy, bug), PATIENCE, (1, 2), 1, SeededRng::new(Xoshiro256PlusPlus::seed_from_u64(1)))
     }
 
     fn begin(caller: &mut Caller, id: u64, now: Duration) -> Vec<CallerOutput> {

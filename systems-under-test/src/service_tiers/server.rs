@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::system::Chance;
+use crate::system::SeededRng;
 
 use super::Bug;
 use super::caller::{Attempt, Caller, CallerOutput, End};
@@ -142,7 +142,7 @@ pub struct Server {
     /// The number of health checks that each node of the tier below has missed.
     missed: Vec<u32>,
     next_check: Duration,
-    chance: Chance,
+    chance: SeededRng,
     slow_until: Duration,
     /// The end of a restart by the planted defect.
     down_until: Duration,
@@ -168,7 +168,7 @@ pub struct Start {
 
 impl Server {
     /// Creates a node.
-    pub fn new((policy, bug): (Policy, Option<Bug>), start: Start, now: Duration, chance: Chance) -> Server {
+    pub fn new((policy, bug): (Policy, Option<Bug>), start: Start, now: Duration, chance: SeededRng) -> Server {
         let Start { role, tiers: (peers, below), is_restart, has_new_disk, version, first_attempt, charges } = start;
         let (workers, [work, needs]) = capacity(role, peers);
         let of_service = match bug {
@@ -444,7 +444,7 @@ mod tests {
         let charges = Charges::default();
         let (tiers, has_new_disk, version, first_attempt) = ((1, 1), false, 1, 1_000);
         let start = Start { role, tiers, is_restart, has_new_disk, version, first_attempt, charges };
-        let chance = Chance::new(Xoshiro256PlusPlus::seed_from_u64(1));
+        let chance = SeededRng::new(Xoshiro256PlusPlus::seed_from_u64(1));
         Server::new((Policy::RETRY, bug), start, Duration::ZERO, chance)
     }
 

@@ -13,7 +13,7 @@ use super::modes::MODES;
 use super::output::{Output, Record, TransactionEvent};
 use super::server::{Found, Identity, Server};
 use super::{Settings, TwoPhaseCommit};
-use crate::system::Family;
+use crate::system::SystemWithModes;
 
 mod bounds;
 

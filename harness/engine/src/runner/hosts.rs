@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use shakedown_system::{Chance, Client, Clock, Disk, Local, Node};
+use shakedown_system::{Client, Clock, Disk, Local, Node, SeededRng};
 
 use crate::chance::Seed;
 use crate::clients::{self, Shared, Step, Task};
@@ -40,7 +40,7 @@ pub(super) fn nodes(
                 nodes.clone(),
                 machine.clock.clone(),
                 Disk::new(disk),
-                Chance::new(seed.stream(&stream)),
+                SeededRng::new(seed.stream(&stream)),
                 Arc::new(HostBackend::new(Instance { host, is_second }, Arc::clone(&mailboxes))),
             );
             node.has_new_disk = has_new_disk;
@@ -93,7 +93,7 @@ pub(super) fn clients(
             let (nodes, mailboxes) = (nodes.clone(), Arc::clone(&mailboxes));
             let client = Rc::new(move |number, session, stream: &str| {
                 let backend = Arc::new(HostBackend::new(Instance::first(host), Arc::clone(&mailboxes)));
-                let chance = Chance::new(seed.stream(stream));
+                let chance = SeededRng::new(seed.stream(stream));
                 Client::new(number, session, nodes.clone(), Clock::new(time::elapsed), chance, backend)
             });
             for (number, operations) in operations.take() {

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use shakedown_system::Chance;
+use shakedown_system::SeededRng;
 
 use super::statements::Select;
 use super::values::{Result, Type, Value, fail, unsupported};
@@ -113,7 +113,7 @@ pub struct Context<'a> {
     pub parameters: &'a [Value],
     /// The time at which the transaction began.
     pub now: i64,
-    pub chance: &'a Chance,
+    pub chance: &'a SeededRng,
 }
 
 impl Term {

@@ -7,7 +7,7 @@ use super::super::message::Change;
 use super::super::version::Context;
 use super::super::{QuorumCache, Settings};
 use super::*;
-use crate::system::Family;
+use crate::system::SystemWithModes;
 
 struct Cluster {
     servers: Vec<Server>,

@@ -7,13 +7,15 @@ use rand::{Rng, TryRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 /// A random number generator seeded from the run's seed. Clones share one stream. Works with the `rand` crate.
+/// `Chance` is another name for it.
+#[doc(alias = "Chance")]
 #[derive(Clone, Debug)]
-pub struct Chance(Arc<Mutex<Xoshiro256PlusPlus>>);
+pub struct SeededRng(Arc<Mutex<Xoshiro256PlusPlus>>);
 
-impl Chance {
+impl SeededRng {
     /// Wraps a seeded generator.
-    pub fn new(generator: Xoshiro256PlusPlus) -> Chance {
-        Chance(Arc::new(Mutex::new(generator)))
+    pub fn new(generator: Xoshiro256PlusPlus) -> SeededRng {
+        SeededRng(Arc::new(Mutex::new(generator)))
     }
 
     /// Returns the next 64 random bits.
@@ -22,15 +24,15 @@ impl Chance {
     }
 }
 
-impl TryRng for Chance {
+impl TryRng for SeededRng {
     type Error = Infallible;
 
     fn try_next_u32(&mut self) -> Result<u32, Infallible> {
-        Ok((Chance::next_u64(self) >> 32) as u32)
+        Ok((SeededRng::next_u64(self) >> 32) as u32)
     }
 
     fn try_next_u64(&mut self) -> Result<u64, Infallible> {
-        Ok(Chance::next_u64(self))
+        Ok(SeededRng::next_u64(self))
     }
 
     fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
