@@ -29,6 +29,7 @@ mod transactions;
 mod updates;
 mod values;
 mod votes;
+mod words;
 
 use shakedown_checkers::requests::RECOVERS;
 use shakedown_checkers::{History, Outcome};

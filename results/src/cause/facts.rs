@@ -7,7 +7,6 @@ use std::collections::HashMap;
 use shakedown_checkers::{History, Operation, Outcome};
 
 use super::faults;
-use super::quorums::mentions;
 use crate::page::cycle;
 use crate::page::roles::{Answer, answers};
 use crate::page::text::{anomaly_words, counted, seconds};
@@ -279,6 +278,12 @@ fn named(anomaly: &str) -> Option<&'static str> {
         "charged-once" => "Charged twice",
         _ => return None,
     })
+}
+
+/// Returns true if a sentence contains the number as a word.
+pub fn mentions(sentence: &str, number: u64) -> bool {
+    let number = number.to_string();
+    sentence.split(|character: char| !character.is_ascii_alphanumeric()).any(|word| word == number)
 }
 
 pub fn capitalised(words: &str) -> String {

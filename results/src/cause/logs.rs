@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::context::{origin, other_origin};
 use super::facts::{Cause, Facts, counted_range};
-use super::storage::written;
+use super::words::written;
 use crate::page::text::{counted, listed, seconds};
 use crate::trace::TraceLine;
 

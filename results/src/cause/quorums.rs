@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-use super::facts::{Cause, Facts};
+use super::facts::{Cause, Facts, mentions};
 use crate::page::text::{listed, seconds};
 use crate::record::FaultRecord;
 use crate::trace::TraceLine;
@@ -155,10 +155,4 @@ pub fn stored_by_too_few(facts: &Facts<'_>) -> Option<Cause> {
         }
     }
     None
-}
-
-/// Returns true if a sentence contains the number as a word.
-pub fn mentions(sentence: &str, number: u64) -> bool {
-    let number = number.to_string();
-    sentence.split(|character: char| !character.is_ascii_alphanumeric()).any(|word| word == number)
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::facts::{Cause, Facts, Seen, counted_range};
 use super::faults::silences;
-use super::storage::written;
+use super::words::written;
 use crate::page::text::seconds;
 use crate::trace::TraceLine;
 

@@ -1,12 +1,11 @@
 //! Causes of writes that are lost or in the wrong order.
 
-use serde_json::Value as Json;
-use shakedown_checkers::{Outcome, Value};
+use shakedown_checkers::Outcome;
 
 use super::facts::{Cause, Facts, Seen, capitalised};
 use super::faults::{clause, separates, when, wrong_clock};
-use super::values::short;
-use crate::page::text::{clipped, counted, listed, operation_words, seconds};
+use super::words::{write_words, written};
+use crate::page::text::{counted, listed, seconds};
 use crate::record::FaultRecord;
 use crate::trace::TraceLine;
 
@@ -140,23 +139,4 @@ pub fn lost_with_the_power(facts: &Facts<'_>) -> Option<Cause> {
     Some(facts.cause(format!(
         "{by} acknowledged a write. Then {nodes} lost power ({last} s), and with it {bytes} that {were} not yet on disk"
     )))
-}
-
-/// Describes a write: `the write of 5`, `the delete`, `the replacement of 3 by 5`.
-pub fn write_words(seen: &Seen<'_>) -> String {
-    let operation = seen.operation;
-    if let ("cas", Some((old, new))) = (operation.function(), operation.argument().as_pair()) {
-        return format!("the replacement of {} by {}", short(old), short(new));
-    }
-    match (operation.function(), operation.argument()) {
-        ("add", value) => format!("the addition of {}", short(value)),
-        ("write", Value::Nil) => "the delete".to_owned(),
-        ("write", value) => format!("the write of {}", clipped(&value.to_string(), 40)),
-        _ => format!("“{}”", clipped(&operation_words(operation), 40)),
-    }
-}
-
-/// Formats a key of the trace like one of the history.
-pub fn written(key: &Json) -> String {
-    key.as_str().map_or_else(|| key.to_string(), str::to_owned)
 }

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use shakedown_checkers::Outcome;
 
 use super::facts::{Cause, Facts, Seen};
-use super::storage::{write_words, written};
-use super::values::{short, version, written_by};
+use super::values::{version, written_by};
+use super::words::{short, write_words, written};
 use crate::page::text::{counted, seconds};
 use crate::trace::TraceLine;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use shakedown_checkers::{Operation, Outcome, Value};
 
 use super::facts::{Cause, Facts, Seen};
-use super::storage::{write_words, written};
-use crate::page::text::{clipped, counted, listed, seconds};
+use super::words::{short, write_words, written};
+use crate::page::text::{counted, listed, seconds};
 use crate::trace::TraceLine;
 
 pub fn acknowledged_but_not_applied(facts: &Facts<'_>) -> Option<Cause> {
@@ -263,11 +263,6 @@ pub fn written_by(operation: Operation<'_>) -> &Value {
         Some((_, new)) if operation.function() == "cas" => new,
         _ => operation.argument(),
     }
-}
-
-/// Formats a value of a sentence. Nobody who is new to a system knows `nil`.
-pub fn short(value: &Value) -> String {
-    if *value == Value::Nil { "nothing".to_owned() } else { clipped(&value.to_string(), 40) }
 }
 
 /// Returns the version of its key with which an operation was answered.
