@@ -1,6 +1,7 @@
 //! A relational database with the protocol and the isolation levels of PostgreSQL.
 
 mod engine;
+mod evaluation;
 mod execute;
 mod expressions;
 mod functions;
@@ -14,6 +15,8 @@ mod state;
 mod statements;
 mod tables;
 mod terms;
+mod transaction;
+mod translator;
 mod values;
 
 use std::rc::Rc;

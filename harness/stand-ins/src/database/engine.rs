@@ -14,10 +14,12 @@ use shakedown_system::Node;
 use tokio::sync::{Mutex, Notify};
 
 use super::log::Log;
-use super::serializable::{CommittedTransaction, Read};
+use super::serializable::CommittedTransaction;
 use super::state::State;
-use super::statements::{Isolation, LockWait};
-use super::values::{EPOCH, Result, SqlError, Value, fail};
+use super::statements::Isolation;
+use super::terms::LockWait;
+use super::transaction::{Savepoint, Transaction};
+use super::values::{EPOCH, Result, SqlError, fail};
 
 pub struct Engine {
     pub node: Node,
@@ -25,52 +27,6 @@ pub struct Engine {
     log: Mutex<Log>,
     /// Tells waiting sessions that another one has released its locks.
     released: Notify,
-}
-
-/// A transaction of a session.
-#[derive(Clone, Debug)]
-pub struct Transaction {
-    /// The number of the session.
-    pub by: u64,
-    pub isolation: Isolation,
-    /// The last commit that it sees. `None` before its first statement.
-    sees: Option<u64>,
-    /// The start of the transaction, in microseconds since 2000.
-    pub began: i64,
-    /// The longest time to wait for a lock. `None` if there is no limit.
-    pub lock_timeout: Option<Duration>,
-    pub changes: Vec<RowChange>,
-    /// The rows that the transaction has read. Only serializable transactions record them.
-    pub reads: Vec<Read>,
-}
-
-/// A changed row, and what its transaction had made of it before.
-#[derive(Clone, Debug)]
-pub struct RowChange {
-    pub table: String,
-    pub row: u64,
-    pub before: Option<Option<Vec<Value>>>,
-}
-
-/// A point in a transaction: the numbers of its changes, of its locked rows and of its changes to tables.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Savepoint {
-    pub changes: usize,
-    pub locked: usize,
-    pub schema: usize,
-}
-
-impl Transaction {
-    /// The last commit that it sees.
-    pub fn sees(&self) -> u64 {
-        self.sees.unwrap_or(0)
-    }
-
-    pub fn read(&mut self, read: Read) {
-        if self.isolation == Isolation::Serializable {
-            self.reads.push(read);
-        }
-    }
 }
 
 fn log_failed(error: &io::Error) -> SqlError {

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 
-use super::engine::{Engine, Transaction};
-use super::serializable::Read;
-use super::statements::{
-    Conflict, ConflictUpdate, Delete, Insert, Isolation, LockWait, Output, Rows, Select, Source, Statement, Update,
-};
+use super::engine::Engine;
+use super::evaluation::{Context, by_keys};
+use super::statements::{Conflict, ConflictUpdate, Delete, Insert, Isolation, Rows, Statement, Update};
 use super::tables::ColumnDefault;
-use super::terms::{Context, LockRequest, SubqueryUse, Term, by_keys};
+use super::terms::{LockRequest, LockWait, Output, Select, Source, SubqueryUse, Term};
+use super::transaction::{Read, Transaction};
 use super::values::{Result, SqlError, Value, fail};
 
 /// The result of a statement: its rows, and how many it concerned.

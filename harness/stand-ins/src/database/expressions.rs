@@ -1,68 +1,13 @@
-//! Translates SQL expressions: finds their columns, and infers the types of parameters and results.
+//! Translates SQL expressions and queries, and infers the types of parameters and results. Each can contain the other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use sqlparser::ast::{self, BinaryOperator as Sql, Expr, SetExpr};
 
-use sqlparser::ast::{self, BinaryOperator as Sql, Expr};
-
-use super::queries::select_of;
-use super::schema::column_type;
-use super::statements::Select;
-use super::tables::{Column, Table, name_of};
-use super::terms::{Comparison, Operator, SubqueryUse, Term};
+use super::tables::{column_type, last_name, name_of};
+use super::terms::{Comparison, LockWait, Operator, Order, Output, Select, Source, SubqueryUse, Term};
+use super::translator::{Translator, table_of};
 use super::values::{Result, Type, Value, fail, unsupported};
 
-/// A column that an expression may name.
-struct Known {
-    table: String,
-    name: String,
-    of: Type,
-}
-
-#[derive(Default)]
-pub struct Translator<'a> {
-    /// All tables that a statement may use.
-    tables: Option<&'a BTreeMap<String, Table>>,
-    /// The types of the parameters so far.
-    pub parameters: Vec<Option<Type>>,
-    /// The parameters that are lists.
-    pub lists: BTreeSet<usize>,
-    columns: Vec<Known>,
-    /// The columns of the statement around a subquery. They exist, but a subquery cannot use them.
-    around: Vec<Known>,
-}
-
-impl<'a> Translator<'a> {
-    pub fn new(tables: &'a BTreeMap<String, Table>, parameters: Vec<Option<Type>>) -> Translator<'a> {
-        Translator { tables: Some(tables), parameters, ..Translator::default() }
-    }
-
-    /// Translates a query that does not depend on the statement around it.
-    pub fn apart<T>(&mut self, translate: impl FnOnce(&mut Translator<'a>) -> T) -> T {
-        let columns = std::mem::take(&mut self.columns);
-        let around = std::mem::replace(&mut self.around, columns);
-        let translated = translate(self);
-        self.columns = std::mem::replace(&mut self.around, around);
-        translated
-    }
-
-    /// Makes the columns of a table available under a name, after those of earlier tables.
-    pub fn add_table(&mut self, table: &Table, name: &str) {
-        let known = |column: &Column| Known { table: name.to_owned(), name: column.name.clone(), of: column.of };
-        self.columns.extend(table.columns.iter().map(known));
-    }
-
-    pub fn table(&self, name: &str) -> Result<&'a Table> {
-        let known = self.tables.and_then(|tables| tables.get(name));
-        known.map_or_else(|| fail("42P01", format!("relation \"{name}\" does not exist")), Ok)
-    }
-
-    /// The columns of a table, or of all, with their names and types.
-    pub fn all_columns(&self, table: Option<&str>) -> Vec<(String, Type, Term)> {
-        let is_wanted = |(_, known): &(usize, &Known)| table.is_none_or(|table| known.table == table);
-        let columns = self.columns.iter().enumerate().filter(is_wanted);
-        columns.map(|(at, known)| (known.name.clone(), known.of, Term::Column(at))).collect()
-    }
-
+impl Translator<'_> {
     /// Translates an expression whose value must have a type.
     pub fn wanted(&mut self, expression: &Expr, of: Type) -> Result<Term> {
         let (term, found) = self.term(expression, Some(of))?;
@@ -150,63 +95,6 @@ impl<'a> Translator<'a> {
             }
             Expr::Function(function) => self.call(function, hint),
             _ => unsupported(expression),
-        }
-    }
-
-    fn value(&mut self, value: &ast::Value, hint: Option<Type>) -> Result<(Term, Type)> {
-        let of = hint.unwrap_or(Type::Text);
-        Ok(match value {
-            ast::Value::Placeholder(name) => {
-                let at = number_of(name)?;
-                if self.parameters.len() <= at {
-                    self.parameters.resize(at + 1, None);
-                }
-                let known = &mut self.parameters[at];
-                *known = known.or(hint);
-                (Term::Parameter(at), known.unwrap_or(of))
-            }
-            ast::Value::Null => (Term::Value(Value::Null), of),
-            ast::Value::Boolean(is_true) => (Term::Value(Value::Boolean(*is_true)), Type::Boolean),
-            ast::Value::Number(digits, _) => {
-                let whole = [Type::Integer, Type::Bigint].into_iter().find_map(|of| {
-                    let value = Value::parse(digits, of).ok()?;
-                    Some((Term::Value(value), of))
-                });
-                match (whole, hint) {
-                    (Some(whole), _) => whole,
-                    (None, Some(Type::Real | Type::Double)) => (Term::Value(Value::parse(digits, of)?), of),
-                    _ => return unsupported(format!("the type numeric: write {digits}::float8")),
-                }
-            }
-            ast::Value::SingleQuotedString(text) | ast::Value::EscapedStringLiteral(text) => {
-                (Term::Value(Value::parse(text, of)?), of)
-            }
-            other => return unsupported(other),
-        })
-    }
-
-    fn column(&self, table: Option<&str>, name: &str) -> Result<(Term, Type)> {
-        let is_meant = |known: &Known| known.name == name && table.is_none_or(|table| known.table == table);
-        let mut found = self.columns.iter().enumerate().filter(|(_, known)| is_meant(known));
-        match (found.next(), found.next()) {
-            (Some((at, known)), None) => Ok((Term::Column(at), known.of)),
-            (Some(_), Some(_)) => fail("42702", format!("column reference \"{name}\" is ambiguous")),
-            _ if self.around.iter().any(is_meant) => {
-                unsupported("a subquery that uses columns of the statement around it")
-            }
-            _ => fail("42703", format!("column \"{name}\" does not exist")),
-        }
-    }
-
-    /// True if the expression has no type of its own, and gets the one that is needed.
-    pub fn is_open(&self, expression: &Expr) -> bool {
-        let Expr::Value(value) = expression else { return false };
-        match &value.value {
-            ast::Value::Null | ast::Value::SingleQuotedString(_) => true,
-            // A fraction gets the precision of the other side.
-            ast::Value::Number(digits, _) => digits.parse::<i64>().is_err(),
-            ast::Value::Placeholder(name) => number_of(name).ok().and_then(|at| *self.parameters.get(at)?).is_none(),
-            _ => false,
         }
     }
 
@@ -389,11 +277,135 @@ impl<'a> Translator<'a> {
     }
 }
 
-/// The number of a parameter, from 0.
-fn number_of(placeholder: &str) -> Result<usize> {
-    match placeholder.strip_prefix('$').and_then(|digits| digits.parse::<u16>().ok()) {
-        Some(number @ 1..) => Ok(usize::from(number) - 1),
-        _ => fail("42P02", format!("there is no parameter {placeholder}")),
+pub fn condition(translator: &mut Translator<'_>, expression: Option<&Expr>) -> Result<Option<Term>> {
+    expression.map(|expression| translator.wanted(expression, Type::Boolean)).transpose()
+}
+
+pub fn select_of(translator: &mut Translator<'_>, query: &ast::Query) -> Result<Select> {
+    let SetExpr::Select(from) = &*query.body else { return unsupported(format!("the query {}", query.body)) };
+    if query.with.is_some() || !from.named_window.is_empty() || query.fetch.is_some() {
+        return unsupported("WITH, WINDOW and FETCH");
+    }
+    let mut select = Select { from: sources(translator, &from.from)?, ..Select::default() };
+    select.condition = condition(translator, from.selection.as_ref())?;
+    select.output = outputs(translator, &from.projection)?;
+    select.is_distinct = match &from.distinct {
+        None | Some(ast::Distinct::All) => false,
+        Some(ast::Distinct::Distinct) => true,
+        Some(ast::Distinct::On(_)) => return unsupported("DISTINCT ON"),
+    };
+    select.having = condition(translator, from.having.as_ref())?;
+    let ast::GroupByExpr::Expressions(groups, _) = &from.group_by else { return unsupported("GROUP BY ALL") };
+    let groups: Vec<Term> =
+        groups.iter().map(|group| by_output(translator, &select.output, group)).collect::<Result<_>>()?;
+    let is_grouped = !groups.is_empty()
+        || select.having.is_some()
+        || select.output.iter_mut().any(|output| output.term.has_aggregate());
+    select.groups = is_grouped.then_some(groups);
+    if let Some(order) = &query.order_by {
+        let ast::OrderByKind::Expressions(keys) = &order.kind else { return unsupported("ORDER BY ALL") };
+        for key in keys {
+            let is_descending = match &key.options.sort {
+                None | Some(ast::OrderBySort::Asc) => false,
+                Some(ast::OrderBySort::Desc) => true,
+                Some(ast::OrderBySort::Using(_)) => return unsupported("ORDER BY with USING"),
+            };
+            let nulls_first = key.options.nulls_first.unwrap_or(is_descending);
+            let by = by_output(translator, &select.output, &key.expr)?;
+            select.order.push(Order { by, is_descending, nulls_first });
+        }
+    }
+    if let Some(ast::LimitClause::LimitOffset { limit, offset, .. }) = &query.limit_clause {
+        let mut number = |expression: &Expr| translator.wanted(expression, Type::Bigint);
+        select.limit = limit.as_ref().map(&mut number).transpose()?;
+        select.offset = offset.as_ref().map(|offset| number(&offset.value)).transpose()?;
+    }
+    if query.locks.iter().any(|lock| lock.lock_type == ast::LockType::Share) {
+        return unsupported("FOR SHARE");
+    }
+    select.locks = query.locks.first().map(|lock| match lock.nonblock {
+        None => LockWait::Wait,
+        Some(ast::NonBlock::Nowait) => LockWait::Fail,
+        Some(ast::NonBlock::SkipLocked) => LockWait::Skip,
+    });
+    if select.locks.is_some() && (select.from.len() != 1 || select.groups.is_some()) {
+        return unsupported("FOR UPDATE with several tables or with aggregates");
+    }
+    Ok(select)
+}
+
+fn sources(translator: &mut Translator<'_>, from: &[ast::TableWithJoins]) -> Result<Vec<Source>> {
+    let mut sources = Vec::new();
+    for with_joins in from {
+        let table = table_of(translator, &with_joins.relation)?;
+        sources.push(Source { table, joined_if: None, keeps_others: false });
+        for join in &with_joins.joins {
+            use ast::JoinOperator as Join;
+            let table = table_of(translator, &join.relation)?;
+            let (constraint, keeps_others) = match &join.join_operator {
+                Join::Join(constraint) | Join::Inner(constraint) | Join::CrossJoin(constraint) => (constraint, false),
+                Join::Left(constraint) | Join::LeftOuter(constraint) => (constraint, true),
+                _ => return unsupported("joins other than INNER, LEFT and CROSS"),
+            };
+            let joined_if = match constraint {
+                ast::JoinConstraint::On(on) => Some(translator.wanted(on, Type::Boolean)?),
+                ast::JoinConstraint::None => None,
+                _ => return unsupported("joins with USING or NATURAL"),
+            };
+            sources.push(Source { table, joined_if, keeps_others });
+        }
+    }
+    Ok(sources)
+}
+
+/// Translates an expression that may also be the name or the number of a column in the result.
+fn by_output(translator: &mut Translator<'_>, output: &[Output], expression: &Expr) -> Result<Term> {
+    let column = match expression {
+        Expr::Value(value) => match &value.value {
+            ast::Value::Number(digits, _) => {
+                digits.parse::<usize>().ok().and_then(|nth| output.get(nth.checked_sub(1)?))
+            }
+            _ => None,
+        },
+        Expr::Identifier(name) => output.iter().find(|column| column.name == name_of(name)),
+        _ => None,
+    };
+    column.map_or_else(|| Ok(translator.term(expression, None)?.0), |column| Ok(column.term.clone()))
+}
+
+pub fn outputs(translator: &mut Translator<'_>, items: &[ast::SelectItem]) -> Result<Vec<Output>> {
+    let mut outputs = Vec::new();
+    for item in items {
+        let (expression, name) = match item {
+            ast::SelectItem::UnnamedExpr(expression) => (expression, usual_name(expression)),
+            ast::SelectItem::ExprWithAlias { expr, alias } => (expr, name_of(alias)),
+            ast::SelectItem::Wildcard(_) => {
+                let all = translator.all_columns(None).into_iter();
+                outputs.extend(all.map(|(name, of, term)| Output { name, of, term }));
+                continue;
+            }
+            ast::SelectItem::QualifiedWildcard(ast::SelectItemQualifiedWildcardKind::ObjectName(table), _) => {
+                let all = translator.all_columns(Some(&last_name(table)?)).into_iter();
+                outputs.extend(all.map(|(name, of, term)| Output { name, of, term }));
+                continue;
+            }
+            other => return unsupported(other),
+        };
+        let (term, of) = translator.term(expression, None)?;
+        outputs.push(Output { name, of, term });
+    }
+    Ok(outputs)
+}
+
+/// The name of a column in the result that the query does not name.
+fn usual_name(expression: &Expr) -> String {
+    match expression {
+        Expr::Identifier(name) => name_of(name),
+        Expr::CompoundIdentifier(names) => names.last().map_or_else(String::new, name_of),
+        Expr::Function(function) => last_name(&function.name).unwrap_or_default(),
+        Expr::Cast { expr, .. } | Expr::Nested(expr) => usual_name(expr),
+        Expr::Exists { .. } => "exists".to_owned(),
+        _ => "?column?".to_owned(),
     }
 }
 

@@ -2,9 +2,9 @@
 
 use sqlparser::ast::{self, Expr};
 
-use super::expressions::Translator;
 use super::tables::last_name;
 use super::terms::{Aggregate, Function, LockRequest, Term};
+use super::translator::Translator;
 use super::values::{Result, Type, Value, fail, unsupported};
 
 impl Translator<'_> {

@@ -22,11 +22,12 @@ use sqlparser::ast;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::engine::Engine;
-use super::expressions::Translator;
 use super::parse;
 use super::queries::statement_of;
 use super::session::{Session, Status};
-use super::statements::{Output, Scope, Statement};
+use super::statements::{Scope, Statement};
+use super::terms::Output;
+use super::translator::Translator;
 use super::values::{Result, SqlError, Type, Value, decode_list, fail, unsupported};
 
 /// The server parameters that a client receives when it connects.

@@ -2,14 +2,12 @@
 
 use sqlparser::ast::{self, Expr, SetExpr};
 
-use super::expressions::Translator;
-use super::statements::{
-    Conflict, ConflictUpdate, Delete, Insert, Isolation, LockWait, Output, Rows, Scope, Select, Source, Statement,
-    Update,
-};
+use super::expressions::{condition, outputs, select_of};
+use super::statements::{Conflict, ConflictUpdate, Delete, Insert, Isolation, Rows, Scope, Statement, Update};
 use super::tables::{Table, last_name, name_of};
-use super::terms::{Order, Term};
-use super::values::{Result, Type, Value, fail, unsupported};
+use super::terms::{Output, Term};
+use super::translator::{Translator, table_of};
+use super::values::{Result, Value, fail, unsupported};
 
 pub fn statement_of(translator: &mut Translator<'_>, statement: &ast::Statement) -> Result<Statement> {
     use ast::Statement as Sql;
@@ -84,153 +82,11 @@ fn isolation(modes: &[ast::TransactionMode]) -> Option<Isolation> {
     })
 }
 
-/// Adds a table to the translator and returns its name.
-fn table_of(translator: &mut Translator<'_>, factor: &ast::TableFactor) -> Result<String> {
-    let ast::TableFactor::Table { name, alias, args: None, .. } = factor else { return unsupported(factor) };
-    let name = last_name(name)?;
-    let table = translator.table(&name)?;
-    let alias = alias.as_ref().map_or_else(|| name.clone(), |alias| name_of(&alias.name));
-    translator.add_table(table, &alias);
-    Ok(name)
-}
-
 fn single_table(translator: &mut Translator<'_>, table: &ast::TableWithJoins) -> Result<String> {
     if !table.joins.is_empty() {
         return unsupported("JOIN in a statement that writes");
     }
     table_of(translator, &table.relation)
-}
-
-fn condition(translator: &mut Translator<'_>, expression: Option<&Expr>) -> Result<Option<Term>> {
-    expression.map(|expression| translator.wanted(expression, Type::Boolean)).transpose()
-}
-
-pub fn select_of(translator: &mut Translator<'_>, query: &ast::Query) -> Result<Select> {
-    let SetExpr::Select(from) = &*query.body else { return unsupported(format!("the query {}", query.body)) };
-    if query.with.is_some() || !from.named_window.is_empty() || query.fetch.is_some() {
-        return unsupported("WITH, WINDOW and FETCH");
-    }
-    let mut select = Select { from: sources(translator, &from.from)?, ..Select::default() };
-    select.condition = condition(translator, from.selection.as_ref())?;
-    select.output = outputs(translator, &from.projection)?;
-    select.is_distinct = match &from.distinct {
-        None | Some(ast::Distinct::All) => false,
-        Some(ast::Distinct::Distinct) => true,
-        Some(ast::Distinct::On(_)) => return unsupported("DISTINCT ON"),
-    };
-    select.having = condition(translator, from.having.as_ref())?;
-    let ast::GroupByExpr::Expressions(groups, _) = &from.group_by else { return unsupported("GROUP BY ALL") };
-    let groups: Vec<Term> =
-        groups.iter().map(|group| by_output(translator, &select.output, group)).collect::<Result<_>>()?;
-    let is_grouped = !groups.is_empty()
-        || select.having.is_some()
-        || select.output.iter_mut().any(|output| output.term.has_aggregate());
-    select.groups = is_grouped.then_some(groups);
-    if let Some(order) = &query.order_by {
-        let ast::OrderByKind::Expressions(keys) = &order.kind else { return unsupported("ORDER BY ALL") };
-        for key in keys {
-            let is_descending = match &key.options.sort {
-                None | Some(ast::OrderBySort::Asc) => false,
-                Some(ast::OrderBySort::Desc) => true,
-                Some(ast::OrderBySort::Using(_)) => return unsupported("ORDER BY with USING"),
-            };
-            let nulls_first = key.options.nulls_first.unwrap_or(is_descending);
-            let by = by_output(translator, &select.output, &key.expr)?;
-            select.order.push(Order { by, is_descending, nulls_first });
-        }
-    }
-    if let Some(ast::LimitClause::LimitOffset { limit, offset, .. }) = &query.limit_clause {
-        let mut number = |expression: &Expr| translator.wanted(expression, Type::Bigint);
-        select.limit = limit.as_ref().map(&mut number).transpose()?;
-        select.offset = offset.as_ref().map(|offset| number(&offset.value)).transpose()?;
-    }
-    if query.locks.iter().any(|lock| lock.lock_type == ast::LockType::Share) {
-        return unsupported("FOR SHARE");
-    }
-    select.locks = query.locks.first().map(|lock| match lock.nonblock {
-        None => LockWait::Wait,
-        Some(ast::NonBlock::Nowait) => LockWait::Fail,
-        Some(ast::NonBlock::SkipLocked) => LockWait::Skip,
-    });
-    if select.locks.is_some() && (select.from.len() != 1 || select.groups.is_some()) {
-        return unsupported("FOR UPDATE with several tables or with aggregates");
-    }
-    Ok(select)
-}
-
-fn sources(translator: &mut Translator<'_>, from: &[ast::TableWithJoins]) -> Result<Vec<Source>> {
-    let mut sources = Vec::new();
-    for with_joins in from {
-        let table = table_of(translator, &with_joins.relation)?;
-        sources.push(Source { table, joined_if: None, keeps_others: false });
-        for join in &with_joins.joins {
-            use ast::JoinOperator as Join;
-            let table = table_of(translator, &join.relation)?;
-            let (constraint, keeps_others) = match &join.join_operator {
-                Join::Join(constraint) | Join::Inner(constraint) | Join::CrossJoin(constraint) => (constraint, false),
-                Join::Left(constraint) | Join::LeftOuter(constraint) => (constraint, true),
-                _ => return unsupported("joins other than INNER, LEFT and CROSS"),
-            };
-            let joined_if = match constraint {
-                ast::JoinConstraint::On(on) => Some(translator.wanted(on, Type::Boolean)?),
-                ast::JoinConstraint::None => None,
-                _ => return unsupported("joins with USING or NATURAL"),
-            };
-            sources.push(Source { table, joined_if, keeps_others });
-        }
-    }
-    Ok(sources)
-}
-
-/// Translates an expression that may also be the name or the number of a column in the result.
-fn by_output(translator: &mut Translator<'_>, output: &[Output], expression: &Expr) -> Result<Term> {
-    let column = match expression {
-        Expr::Value(value) => match &value.value {
-            ast::Value::Number(digits, _) => {
-                digits.parse::<usize>().ok().and_then(|nth| output.get(nth.checked_sub(1)?))
-            }
-            _ => None,
-        },
-        Expr::Identifier(name) => output.iter().find(|column| column.name == name_of(name)),
-        _ => None,
-    };
-    column.map_or_else(|| Ok(translator.term(expression, None)?.0), |column| Ok(column.term.clone()))
-}
-
-fn outputs(translator: &mut Translator<'_>, items: &[ast::SelectItem]) -> Result<Vec<Output>> {
-    let mut outputs = Vec::new();
-    for item in items {
-        let (expression, name) = match item {
-            ast::SelectItem::UnnamedExpr(expression) => (expression, usual_name(expression)),
-            ast::SelectItem::ExprWithAlias { expr, alias } => (expr, name_of(alias)),
-            ast::SelectItem::Wildcard(_) => {
-                let all = translator.all_columns(None).into_iter();
-                outputs.extend(all.map(|(name, of, term)| Output { name, of, term }));
-                continue;
-            }
-            ast::SelectItem::QualifiedWildcard(ast::SelectItemQualifiedWildcardKind::ObjectName(table), _) => {
-                let all = translator.all_columns(Some(&last_name(table)?)).into_iter();
-                outputs.extend(all.map(|(name, of, term)| Output { name, of, term }));
-                continue;
-            }
-            other => return unsupported(other),
-        };
-        let (term, of) = translator.term(expression, None)?;
-        outputs.push(Output { name, of, term });
-    }
-    Ok(outputs)
-}
-
-/// The name of a column in the result that the query does not name.
-fn usual_name(expression: &Expr) -> String {
-    match expression {
-        Expr::Identifier(name) => name_of(name),
-        Expr::CompoundIdentifier(names) => names.last().map_or_else(String::new, name_of),
-        Expr::Function(function) => last_name(&function.name).unwrap_or_default(),
-        Expr::Cast { expr, .. } | Expr::Nested(expr) => usual_name(expr),
-        Expr::Exists { .. } => "exists".to_owned(),
-        _ => "?column?".to_owned(),
-    }
 }
 
 fn returning(translator: &mut Translator<'_>, items: Option<&Vec<ast::SelectItem>>) -> Result<Vec<Output>> {

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sqlparser::ast;
 
-use super::expressions::Translator;
-use super::tables::{Column, ColumnDefault, Table, last_name, name_of};
+use super::tables::{Column, ColumnDefault, Table, column_type, last_name, name_of};
 use super::terms::Term;
+use super::translator::Translator;
 use super::values::{Result, Type, Value, fail, unsupported};
 
 /// The reverse of a change to the tables, for a rollback.
@@ -170,35 +170,4 @@ fn indexed(table: &Table, columns: &[ast::IndexColumn]) -> Result<Vec<usize>> {
         other => unsupported(format!("an index over {other}")),
     };
     columns.iter().map(column).collect()
-}
-
-/// The type of a column, and whether rows get the next number of a sequence.
-pub fn column_type(data_type: &ast::DataType) -> Result<(Type, bool)> {
-    use ast::DataType as Sql;
-    let of = match data_type {
-        Sql::Bool | Sql::Boolean => Type::Boolean,
-        Sql::SmallInt(_) | Sql::Int2(_) => Type::Smallint,
-        Sql::Int(_) | Sql::Integer(_) | Sql::Int4(_) => Type::Integer,
-        Sql::BigInt(_) | Sql::Int8(_) => Type::Bigint,
-        Sql::Real | Sql::Float4 => Type::Real,
-        Sql::DoublePrecision | Sql::Float8 | Sql::Double(_) | Sql::Float(_) => Type::Double,
-        Sql::Text => Type::Text,
-        Sql::Varchar(_) | Sql::CharacterVarying(_) => Type::Varchar,
-        Sql::Bytea => Type::Bytea,
-        Sql::Uuid => Type::Uuid,
-        Sql::JSON => Type::Json,
-        Sql::JSONB => Type::Jsonb,
-        Sql::Timestamp(_, ast::TimezoneInfo::Tz | ast::TimezoneInfo::WithTimeZone) => Type::Timestamptz,
-        Sql::Timestamp(..) => Type::Timestamp,
-        Sql::Interval { .. } => Type::Interval,
-        Sql::Custom(name, _) => match last_name(name)?.as_str() {
-            "serial" | "serial4" => return Ok((Type::Integer, true)),
-            "bigserial" | "serial8" => return Ok((Type::Bigint, true)),
-            "smallserial" | "serial2" => return Ok((Type::Smallint, true)),
-            "timestamptz" => Type::Timestamptz,
-            _ => return unsupported(format!("the type {name}")),
-        },
-        other => return unsupported(format!("the type {other}")),
-    };
-    Ok((of, false))
 }

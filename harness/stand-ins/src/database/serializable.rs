@@ -1,18 +1,7 @@
 //! Which serializable transactions could have run one after the other.
 
-use std::collections::BTreeMap;
-
-use super::engine::Transaction;
-use super::state::State;
-use super::statements::Isolation;
+use super::transaction::{Read, Transaction};
 use super::values::{Result, Value, fail};
-
-/// The rows of a table that have certain values, as a transaction has read them.
-#[derive(Clone, Debug)]
-pub struct Read {
-    pub table: String,
-    pub values: BTreeMap<usize, Value>,
-}
 
 impl Read {
     /// True if a write would have changed what was read.
@@ -24,9 +13,9 @@ impl Read {
 
 /// A row before and after a transaction.
 #[derive(Clone, Debug)]
-struct Write {
-    table: String,
-    rows: [Option<Vec<Value>>; 2],
+pub struct Write {
+    pub table: String,
+    pub rows: [Option<Vec<Value>>; 2],
 }
 
 /// A serializable transaction that has committed.
@@ -44,27 +33,23 @@ fn misses(reads: &[Read], writes: &[Write]) -> bool {
     reads.iter().any(|read| writes.iter().any(|write| read.is_changed_by(write)))
 }
 
-impl State {
-    /// Returns what to remember of a serializable transaction that is about to commit.
-    ///
-    /// # Errors
-    /// If it and others that have committed could not have run one after the other.
-    pub fn check_serializable(&self, transaction: &Transaction) -> Result<Option<CommittedTransaction>> {
-        if transaction.isolation != Isolation::Serializable {
-            return Ok(None);
-        }
-        let before = |name: &str, id: u64| self.tables.get(name)?.rows.get(&id)?.versions.last()?.1.clone();
-        let write = |(table, id, after): (String, u64, _)| Write { rows: [before(&table, id), after], table };
-        let writes: Vec<Write> = self.changed_rows(transaction).into_iter().map(write).collect();
-        let beside = || self.remembered.iter().filter(|other| other.commit > transaction.sees());
-        let mut missed = beside().filter(|other| misses(&transaction.reads, &other.writes)).peekable();
-        let missed_writes = missed.peek().is_some();
-        let is_missed = beside().any(|other| misses(&other.reads, &writes));
-        // This transaction, or a committed one whose writes it missed, has conflicts in both directions.
-        if missed_writes && is_missed || missed.any(|other| other.missed_writes) {
-            return fail("40001", "could not serialize access due to read/write dependencies among transactions");
-        }
-        let (commit, reads) = (self.commits + 1, transaction.reads.clone());
-        Ok(Some(CommittedTransaction { commit, reads, writes, missed_writes }))
+/// Checks a transaction against the `remembered` ones, and returns its own record, with the commit number `commit`.
+///
+/// # Errors
+/// If the transaction and those that have committed may have no serial order.
+pub fn check(
+    transaction: &Transaction,
+    writes: Vec<Write>,
+    commit: u64,
+    remembered: &[CommittedTransaction],
+) -> Result<CommittedTransaction> {
+    let beside = || remembered.iter().filter(|other| other.commit > transaction.sees());
+    let mut missed = beside().filter(|other| misses(&transaction.reads, &other.writes)).peekable();
+    let missed_writes = missed.peek().is_some();
+    let is_missed = beside().any(|other| misses(&other.reads, &writes));
+    // This transaction, or a committed one whose writes it missed, has conflicts in both directions.
+    if missed_writes && is_missed || missed.any(|other| other.missed_writes) {
+        return fail("40001", "could not serialize access due to read/write dependencies among transactions");
     }
+    Ok(CommittedTransaction { commit, reads: transaction.reads.clone(), writes, missed_writes })
 }

@@ -3,9 +3,10 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::engine::{Engine, Savepoint, Transaction};
+use super::engine::Engine;
 use super::execute::{Done, Execution};
 use super::statements::{Isolation, Scope, Statement};
+use super::transaction::{Savepoint, Transaction};
 use super::values::{Result, Type, Value, fail, unsupported};
 
 pub struct Session {

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use sqlparser::ast;
 
-use super::engine::{RowChange, Savepoint, Transaction};
 use super::log::{ChangedRow, Record};
 use super::parse;
 use super::schema::{self, Undo};
-use super::serializable::CommittedTransaction;
+use super::serializable::{self, CommittedTransaction, Write};
+use super::statements::Isolation;
 use super::tables::Table;
+use super::transaction::{RowChange, Savepoint, Transaction};
 use super::values::{Result, Value, fail};
 
 #[derive(Default)]
@@ -200,6 +201,20 @@ impl State {
             }
         }
         rows.into_iter().map(|((table, row), values)| (table, row, values)).collect()
+    }
+
+    /// Returns what to remember of a serializable transaction that is about to commit.
+    ///
+    /// # Errors
+    /// If it and others that have committed could not have run one after the other.
+    pub fn check_serializable(&self, transaction: &Transaction) -> Result<Option<CommittedTransaction>> {
+        if transaction.isolation != Isolation::Serializable {
+            return Ok(None);
+        }
+        let before = |name: &str, id: u64| self.tables.get(name)?.rows.get(&id)?.versions.last()?.1.clone();
+        let write = |(table, id, after): (String, u64, _)| Write { rows: [before(&table, id), after], table };
+        let writes: Vec<Write> = self.changed_rows(transaction).into_iter().map(write).collect();
+        serializable::check(transaction, writes, self.commits + 1, &self.remembered).map(Some)
     }
 
     pub fn record(&self, transaction: &Transaction) -> Record {

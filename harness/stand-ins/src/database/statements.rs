@@ -2,8 +2,7 @@
 
 use sqlparser::ast;
 
-use super::terms::{Order, Term};
-use super::values::Type;
+use super::terms::{Output, Select, Term};
 
 #[derive(Clone, Debug)]
 pub enum Statement {
@@ -54,47 +53,6 @@ impl Isolation {
             Isolation::Serializable => "serializable",
         }
     }
-}
-
-/// A column of a result.
-#[derive(Clone, Debug)]
-pub struct Output {
-    pub name: String,
-    pub of: Type,
-    pub term: Term,
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct Select {
-    pub from: Vec<Source>,
-    pub condition: Option<Term>,
-    /// The values that the rows of a group share. `None` if each row counts for itself.
-    pub groups: Option<Vec<Term>>,
-    pub having: Option<Term>,
-    pub output: Vec<Output>,
-    pub is_distinct: bool,
-    pub order: Vec<Order>,
-    pub limit: Option<Term>,
-    pub offset: Option<Term>,
-    pub locks: Option<LockWait>,
-}
-
-/// A table of a query.
-#[derive(Clone, Debug)]
-pub struct Source {
-    pub table: String,
-    /// The condition under which a row is joined to those of the tables before.
-    pub joined_if: Option<Term>,
-    /// True if a row of the tables before is kept without a match.
-    pub keeps_others: bool,
-}
-
-/// The behaviour of a query when another transaction has locked a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LockWait {
-    Wait,
-    Fail,
-    Skip,
 }
 
 #[derive(Clone, Debug)]

@@ -1,0 +1,60 @@
+//! A running transaction: its snapshot, and the rows that it has read and changed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::statements::Isolation;
+use super::values::Value;
+
+/// A transaction of a session.
+#[derive(Clone, Debug)]
+pub struct Transaction {
+    /// The number of the session.
+    pub by: u64,
+    pub isolation: Isolation,
+    /// The last commit that it sees. `None` before its first statement.
+    pub sees: Option<u64>,
+    /// The start of the transaction, in microseconds since 2000.
+    pub began: i64,
+    /// The longest time to wait for a lock. `None` if there is no limit.
+    pub lock_timeout: Option<Duration>,
+    pub changes: Vec<RowChange>,
+    /// The rows that the transaction has read. Only serializable transactions record them.
+    pub reads: Vec<Read>,
+}
+
+/// A changed row, and what its transaction had made of it before.
+#[derive(Clone, Debug)]
+pub struct RowChange {
+    pub table: String,
+    pub row: u64,
+    pub before: Option<Option<Vec<Value>>>,
+}
+
+/// A point in a transaction: the numbers of its changes, of its locked rows and of its changes to tables.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Savepoint {
+    pub changes: usize,
+    pub locked: usize,
+    pub schema: usize,
+}
+
+/// The rows of a table that have certain values, as a transaction has read them.
+#[derive(Clone, Debug)]
+pub struct Read {
+    pub table: String,
+    pub values: BTreeMap<usize, Value>,
+}
+
+impl Transaction {
+    /// The last commit that it sees.
+    pub fn sees(&self) -> u64 {
+        self.sees.unwrap_or(0)
+    }
+
+    pub fn read(&mut self, read: Read) {
+        if self.isolation == Isolation::Serializable {
+            self.reads.push(read);
+        }
+    }
+}
