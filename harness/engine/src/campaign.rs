@@ -56,8 +56,8 @@ impl Campaign<'_> {
         records
     }
 
-    /// Like [`Campaign::run`], for long campaigns and long runs. It holds no records, and writes a long trace to a file
-    /// while it grows. Only [`JudgedRun::trace`] has all events then.
+    /// Like [`Campaign::run`], for long campaigns and long runs. Keeps no records in memory, and streams a long trace
+    /// to a file. Use [`JudgedRun::trace`] to get all events of such a run.
     pub fn for_each(&self, jobs: &[Job<'_>], finished: impl FnMut(JudgedRun, Option<WriteError>)) {
         self.execute(jobs, Some(self.out.unwrap_or(&std::env::temp_dir())), finished);
     }
@@ -96,7 +96,7 @@ impl Campaign<'_> {
         let (begun, apart) = (ThreadTime::now(), machine::time_apart());
         // The caller has checked every scenario against its system.
         let plan = job.pairing.draw(job.scenario, job.seed).expect("a plan that is drawn makes sense");
-        let run = |plan: Plan| job.pairing.run_drawn(plan, traces).expect("a plan that was drawn makes sense");
+        let run = |plan: Plan| job.pairing.run_drawn(plan, traces).expect("a drawn plan is valid");
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
         judged.record.place = job.scenario.place.clone();

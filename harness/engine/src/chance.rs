@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub struct Seed(pub u64);
 
 impl Seed {
-    /// Derives the seed with this name.
+    /// Derives a child seed from this seed and a name.
     pub fn below(self, name: &str) -> Seed {
         Seed(xxh3_64_with_seed(name.as_bytes(), self.0))
     }

@@ -41,7 +41,7 @@ pub struct Shared {
     pub done: Cell<usize>,
     /// Set when a client completes one of its final reads. The runner resets it.
     pub has_seen: Cell<bool>,
-    /// The number of times that all clients were told to open new sessions.
+    /// The number of `churn` faults so far. Each makes all clients open new sessions.
     pub churns: Cell<u32>,
     /// Number of additional copies of each operation of an open load.
     pub more: Cell<u64>,
@@ -51,8 +51,8 @@ pub struct Shared {
     pub last_error: RefCell<Option<String>>,
     /// The history so far.
     pub history: RefCell<HistoryBuilder>,
-    /// True during the idle phase, if no client was still busy when it began. Clients then wait for `entered` and do not
-    /// poll. A client that joined later would wake up in another order than with polling.
+    /// True during the idle phase, if no client was still busy when the phase began. Clients then wait for `entered`
+    /// instead of polling. With a late client, waiting would change the order in which clients wake up.
     all_rest: Cell<bool>,
     /// Notified by [`Shared::enter`].
     entered: Notify,
@@ -112,7 +112,7 @@ impl Shared {
             value,
             error,
         };
-        let position = self.history.borrow_mut().push(event).expect("a client does one thing at a time");
+        let position = self.history.borrow_mut().push(event).expect("a client has at most one operation in progress");
         u64::from(position)
     }
 }
@@ -183,8 +183,8 @@ pub async fn client(shared: Rc<Shared>, task: Task, begin: impl Fn() -> Box<dyn 
     client.shared.done.set(client.shared.done.get() + 1);
 }
 
-/// Invokes each operation at its planned time, whether or not others were answered. Each runs on a client without an
-/// operation in progress, if there is one, otherwise on a new one. Returns one of them after all answers.
+/// Invokes each operation at its planned time, without waiting for earlier answers. Each operation runs on an idle
+/// client, or on a new client if none is idle. Returns one of the clients once all operations have completed.
 async fn arrivals(first: ClientRun, operations: Vec<Step>, begin: impl Fn() -> Box<dyn AnyClient>) -> ClientRun {
     let (shared, host, processes) = (Rc::clone(&first.shared), first.host, Rc::clone(&first.processes));
     let (idle, mut count) = (Rc::new(RefCell::new(vec![first])), 1);
@@ -238,7 +238,7 @@ struct ClientRun {
     /// The process number in the history. After an operation with the outcome `info`, the client continues as a new
     /// process.
     process: u32,
-    /// The number of those requests that this client has followed.
+    /// The value of `Shared::churns` when this client last opened a new session for it.
     churns: u32,
     system_client: Box<dyn AnyClient>,
 }
@@ -249,7 +249,7 @@ impl ClientRun {
         ClientRun { shared, host, processes, process, churns, system_client }
     }
 
-    /// Opens a new session if all clients were told to.
+    /// Opens a new session if a `churn` fault has occurred since the last call.
     fn follow_churn(&mut self) {
         if self.shared.churns.get() > self.churns {
             self.churns = self.shared.churns.get();
@@ -290,8 +290,8 @@ impl ClientRun {
         true
     }
 
-    /// The same for operations that are repeated until they succeed. Without a pause, a client that fails at once would
-    /// fail thousands of times.
+    /// Like `perform_all`, for operations that are retried until they succeed. Without a pause, a client that fails
+    /// immediately would fail thousands of times.
     async fn perform_with_pause(&mut self, planned: &[Planned]) -> bool {
         let begun = host_context::now();
         let succeeded = self.perform_all(planned).await;
@@ -301,7 +301,7 @@ impl ClientRun {
         succeeded
     }
 
-    /// Reports that this client has finished the phase, and waits for another one.
+    /// Reports that this client has finished the current phase, and waits until `phase` begins.
     async fn done_until(&self, phase: Phase) {
         self.shared.done.set(self.shared.done.get() + 1);
         while self.shared.phase.get() < phase {

@@ -25,7 +25,7 @@ pub struct Recorded {
 impl Recorded {
     pub fn of(judged: &JudgedRun) -> Recorded {
         let mut history = Vec::new();
-        write_json_lines(&judged.execution.history, &mut history).expect("memory takes it");
+        write_json_lines(&judged.execution.history, &mut history).expect("writing to memory cannot fail");
         let history = String::from_utf8_lossy(&history).lines().map(str::to_owned).collect();
         let events_hash = Some(judged.record.events_hash.clone());
         Recorded { trace: judged.trace(), history, messages: judged.messages(), events_hash }
@@ -79,7 +79,7 @@ impl Recorded {
     fn messages_differ_from(&self, other: &Recorded) -> String {
         let same = "trace and history are the same, but messages differ";
         let (one, other) = (&self.messages, &other.messages);
-        // Their sizes may differ, for example if a library counts its requests in a static variable.
+        // Ignores message sizes. They may differ, for example if a library counts its requests in a static variable.
         let passages = |messages: &[MessageLine]| {
             messages.iter().map(|message| MessageLine { bytes: 0, ..message.clone() }).collect::<Vec<_>>()
         };

@@ -100,7 +100,8 @@ trait FaultFamily: Clone + PartialEq + std::fmt::Debug {
     /// One line for `shakedown list faults`, including what is not modelled.
     const SUMMARY: &'static str;
     const GROUP: Group;
-    /// True if few systems claim anything under this fault. It is drawn only for systems that list it.
+    /// True if few systems guarantee anything under this fault. It is drawn only for systems that declare they tolerate
+    /// it.
     const IS_BEYOND_MOST: bool = false;
     /// The smallest cluster on which the fault has an effect.
     const LEAST_NODES: usize = 1;
@@ -181,7 +182,7 @@ macro_rules! families {
                     .collect()
             }
 
-            /// True if few systems claim anything under this kind of fault.
+            /// True if few systems guarantee anything under this kind of fault.
             pub fn is_beyond_most(name: &str) -> bool {
                 match name {
                     $(name if name == $family::NAME => $family::IS_BEYOND_MOST,)*

@@ -12,9 +12,9 @@
 //! # }
 //! ```
 //!
-//! The faults of disks take effect here too: a full disk, slow, failing and lying syncs, misreads, bit rot, lost files.
-//! The files are separate from those of [`Node::disk`](shakedown_system::Node::disk). At the first start, the disk holds only an
-//! empty directory for temporary files; a service creates its own with [`create_dir_all`].
+//! Disk faults apply to these files too: a full disk, slow, failing and lying syncs, misreads, bit rot, lost files. The
+//! files are separate from those of [`Node::disk`](shakedown_system::Node::disk). At the first start, the disk holds
+//! only an empty directory for temporary files; a service creates its own directories with [`create_dir_all`].
 
 pub mod blocking;
 
@@ -40,7 +40,7 @@ impl File {
     /// Opens a file for reading.
     ///
     /// # Errors
-    /// If it does not exist.
+    /// If the file does not exist.
     pub async fn open(path: impl AsRef<Path>) -> io::Result<File> {
         blocking::File::open(path).map(File::from_std)
     }
@@ -48,7 +48,7 @@ impl File {
     /// Opens a file for writing. Creates it, or truncates it if it exists.
     ///
     /// # Errors
-    /// If its directory does not exist.
+    /// If the parent directory does not exist.
     pub async fn create(path: impl AsRef<Path>) -> io::Result<File> {
         blocking::File::create(path).map(File::from_std)
     }
@@ -56,7 +56,7 @@ impl File {
     /// Creates a file for reading and writing.
     ///
     /// # Errors
-    /// If it exists, or its directory does not.
+    /// If the file exists, or the parent directory does not.
     pub async fn create_new(path: impl AsRef<Path>) -> io::Result<File> {
         blocking::File::create_new(path).map(File::from_std)
     }
@@ -76,7 +76,7 @@ impl File {
         self.file
     }
 
-    /// Makes the content durable; for a directory, the names in it.
+    /// Makes the content of a file durable, or the entries of a directory.
     ///
     /// # Errors
     /// If the disk fails. After a failure it is unknown how much is durable.
@@ -95,7 +95,7 @@ impl File {
     /// Truncates or extends the file.
     ///
     /// # Errors
-    /// If it is not open for writing, or the disk is full.
+    /// If the file is not open for writing, or the disk is full.
     pub async fn set_len(&self, size: u64) -> io::Result<()> {
         self.file.set_len(size)
     }
@@ -165,7 +165,7 @@ macro_rules! options {
 }
 
 impl OpenOptions {
-    /// Returns options that allow nothing.
+    /// Returns options with every flag set to false.
     pub fn new() -> OpenOptions {
         OpenOptions::default()
     }
@@ -175,7 +175,7 @@ impl OpenOptions {
         read,
         /// Allows writing.
         write,
-        /// Writes always to the end of the file.
+        /// Makes every write go to the end of the file.
         append,
         /// Truncates the file.
         truncate,
@@ -188,7 +188,7 @@ impl OpenOptions {
     /// Opens a file.
     ///
     /// # Errors
-    /// If it does not exist and is not to be created, or if the options exclude each other.
+    /// If the file does not exist and the options do not create it, or if the options conflict.
     pub async fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
         self.0.open(path).map(File::from_std)
     }
@@ -231,7 +231,7 @@ impl DirEntry {
         self.0.metadata()
     }
 
-    /// Says whether it is a file or a directory. [`Metadata`] has the same methods as [`std::fs::FileType`].
+    /// Returns the type of the entry. [`Metadata`] has the same methods as [`std::fs::FileType`].
     ///
     /// # Errors
     /// Never, in a simulation.
@@ -243,12 +243,12 @@ impl DirEntry {
 /// Lists a directory.
 ///
 /// # Errors
-/// If it does not exist.
+/// If the directory does not exist.
 pub async fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     blocking::read_dir(path).map(ReadDir)
 }
 
-/// Defines the functions that only differ from the blocking ones in being asynchronous.
+/// Defines asynchronous wrappers of the blocking functions.
 macro_rules! same_as_blocking {
     ($($(#[$doc:meta])* $name:ident($($argument:ident: $kind:ty),*) -> $result:ty;)*) => {
         $($(#[$doc])*
@@ -282,7 +282,7 @@ same_as_blocking! {
     remove_file(path: Path) -> ();
     /// Renames a file or directory. An existing file is replaced in one step.
     rename(from: Path, to: Path) -> ();
-    /// Gives a file a second name.
+    /// Creates a hard link to a file.
     hard_link(original: Path, link: Path) -> ();
     /// Returns information about a file or directory.
     metadata(path: Path) -> Metadata;

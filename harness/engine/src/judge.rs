@@ -22,12 +22,12 @@ use crate::plan::Plan;
 use crate::runner::{Execution, Finding};
 use crate::shell::quoted;
 
-/// The search budget for one run. It is deterministic, and much larger than valid histories of this size need. States can
-/// be large, such as the content of a shopping cart, so their number alone does not bound the search.
+/// The search budget for one run. It is deterministic, and much larger than valid histories of this size need. It also
+/// limits bytes, because a single state can be large, such as the content of a shopping cart.
 const BUDGET: Budget = Budget { bytes: Some(64 << 20), ..Budget::of_configurations(3_000_000) };
 
 /// Invariants of built-in systems that break before clients can notice. For example, a node has forgotten its vote, but
-/// no other candidate has asked for it yet. A violation that follows is more informative, so it is reported first.
+/// no other candidate has asked for it yet. A later violation is more informative, so it is reported before these.
 const PRECURSORS: [&str; 6] =
     ["persistent-state", "current-reads", "stable-answers", "cache-coherence", "deletions-kept", "features-known"];
 
@@ -48,7 +48,7 @@ pub(crate) fn judge_hashed<W: Workload>(
     record(plan, plan_hash, mode, Judgement::of(&checks, execution), &figures, execution)
 }
 
-/// The part that does not depend on the type of the workload.
+/// Builds the record of a run, independently of the workload's type.
 fn record(
     plan: &Plan,
     plan_hash: String,
@@ -58,7 +58,7 @@ fn record(
     execution: &Execution,
 ) -> RunRecord {
     let history = &execution.history;
-    // Stand-ins follow the nodes of the system, and have no versions.
+    // Stand-ins are listed after the nodes of the system, and have no versions.
     let own_nodes = plan.nodes.split(|node| mode.stand_ins.contains(node)).next().unwrap_or_default();
     let anomalies = anomalies(&judged, mode, execution);
     let Decision { verdict, claims, undecided } = Decision::of(&judged, mode, execution, &anomalies);
@@ -108,7 +108,7 @@ fn record(
     }
 }
 
-/// All anomalies, those that break a claim first.
+/// All anomalies. Those that break a claim come first.
 fn anomalies(judged: &Judgement, mode: &ModeInfo, execution: &Execution) -> Vec<AnomalyRecord> {
     let history = &execution.history;
     let mut anomalies: Vec<AnomalyRecord> = execution.findings.iter().map(|finding| found(finding, mode)).collect();
@@ -191,7 +191,7 @@ pub fn judged_claims(claims: &[Claim], checks: &[Check], inside: &[Claim]) -> Ve
 #[derive(Default)]
 struct Judgement {
     fingerprint: Fingerprint,
-    /// The reason why the history has no fingerprint, if it should have one.
+    /// The reason why the history has no fingerprint, although one was expected.
     misfit: Option<String>,
     claims: Vec<(Claim, Verdict)>,
     figures: Vec<(&'static str, u64)>,
@@ -251,7 +251,7 @@ impl Judgement {
     }
 }
 
-/// Adds the number of operations that overlapped with the fault.
+/// Returns a copy of the fault's record, with the number of operations that overlapped the fault.
 fn met(fault: &FaultRecord, history: &History) -> FaultRecord {
     let operations = fault.began.map_or(0, |began| {
         let is_met = |operation: &Operation<'_>| {
@@ -263,8 +263,8 @@ fn met(fault: &FaultRecord, history: &History) -> FaultRecord {
     FaultRecord { operations, ..fault.clone() }
 }
 
-/// The broken levels to report: the best-known ones, the claims, and those directly above the strongest levels that
-/// held.
+/// The broken levels to report: `linearizable` and `eventual`, the claimed levels, and the levels directly above the
+/// strongest ones that held.
 fn broken<'a>(fingerprint: &'a Fingerprint, mode: &ModeInfo) -> Vec<(Level, Vec<&'a Anomaly>)> {
     let mut reported: Vec<(Level, Vec<&Anomaly>)> = Vec::new();
     let claims = mode.claims.iter().filter_map(|claim| claim.level());
@@ -312,7 +312,7 @@ fn found(finding: &Finding, mode: &ModeInfo) -> AnomalyRecord {
     }
 }
 
-/// Converts an anomaly for a record, with operations by index.
+/// Converts an anomaly to its record, which refers to operations by index.
 pub fn proved(anomaly: &Anomaly, breaks: &str, claimed: bool, history: &History) -> AnomalyRecord {
     let operations = anomaly.operations();
     let index = |id: &OperationId| history.operation(*id).index();

@@ -31,7 +31,7 @@ pub struct Nemesis {
     cluster: Cluster,
     kind_of: KindOf,
     faults: Vec<ActiveFault>,
-    /// The positions of those that begin after an event.
+    /// The indices of the faults that begin after an event.
     triggered: Vec<usize>,
     rules: Vec<ActiveRule>,
     /// Number of faults that keep each node down.
@@ -49,15 +49,15 @@ pub struct Nemesis {
     restarting: Vec<Host>,
     /// The nodes that are healed, once healing has started.
     healed: Option<Vec<bool>>,
-    /// In milliseconds.
+    /// The current time, in milliseconds.
     now: u64,
-    /// No fault begins, ends or acts before this time. Most steps need not look at the faults.
+    /// No fault begins, ends or acts before this time, so most steps can skip the faults.
     idle_until: u64,
 }
 
 struct ActiveFault {
     plan: Fault,
-    /// The time at which it starts, once known.
+    /// The start time of the fault, once known.
     due: Option<u64>,
     /// The node on which the triggering event occurred.
     there: Option<Host>,
@@ -218,8 +218,8 @@ impl Nemesis {
 
     /// Heals the given nodes. Faults on the other nodes continue, and faults that have not started never do.
     ///
-    /// If no lasting fault has started, all nodes are healed. Clients cannot reach the other nodes, and a healthy one
-    /// among them could remain the leader forever.
+    /// If no lasting fault has started, all nodes are healed. Clients cannot reach unhealed nodes, so an unhealed node
+    /// without a fault could remain the leader forever.
     pub fn heal(&mut self, healed: &[String], now: u64) -> Vec<Action> {
         self.now = now;
         let mut actions = Vec::new();
@@ -247,7 +247,8 @@ impl Nemesis {
             }
         }
         if !all {
-            // Clients cannot reach the other nodes, because the system gives no guarantee about their answers.
+            // Cuts clients off from unhealed nodes, because the system gives no guarantee about the answers of those
+            // nodes.
             let mut rows = self.cluster.rows();
             for (node, _) in mask.iter().enumerate().filter(|(_, healed)| !**healed) {
                 for clients in self.cluster.clients() {
@@ -263,17 +264,18 @@ impl Nemesis {
         actions
     }
 
-    /// Records that a process crashed by itself. It stays down until its node is healed.
+    /// Records a crash that no fault requested. The process stays down until its node is healed.
     pub fn died(&mut self, node: Host) {
         self.down[node] += 1;
     }
 
-    /// Records that a process exited, and whether the reason was an error of its disk. Returns true if the exit is
-    /// excused, by a rollback or by a fault of that disk. The process restarts when the fault ends. It restarts at once
-    /// if the fault has just ended or if the process refused the rollback, and not at all if its data is damaged.
+    /// Records that a process exited. Returns true if a rollback or a fault of the node's disk explains the exit. The
+    /// process then restarts when the fault ends. It restarts immediately if the fault has just ended or if it refused
+    /// the rollback, and never if its data is damaged.
     pub fn gave_up(&mut self, node: Host, is_disk_error: bool) -> bool {
         self.died(node);
-        // The files may also be damaged. But the old version would refuse them again, so the newer one is tried first.
+        // The files may also be damaged. But the old version would refuse them again, so the newer version is tried
+        // first.
         if !is_disk_error && self.refuses_rollback(node) {
             self.restarting.push(node);
             return true;
@@ -330,7 +332,7 @@ impl Nemesis {
     }
 }
 
-/// An fsync that started during a fault may still fail within this time after it.
+/// An fsync that started during a fault may still fail this long after the fault has ended.
 const AFTERMATH_MS: u64 = 1_000;
 fn count(faults: &mut [ActiveFault], id: u32, effect: &str, times: u64) {
     if times == 0 {

@@ -1,4 +1,4 @@
-//! Simulated TCP and UDP. Use these in place of `tokio::net` on platforms where that is not simulated.
+//! Simulated TCP and UDP. Use these types on platforms where `tokio::net` is not simulated.
 
 #[doc(inline)]
 pub use crate::simulation::streams::{OwnedReadHalf, OwnedWriteHalf, TcpListener, TcpStream};

@@ -8,7 +8,7 @@ use shakedown_system::Client;
 use crate::clients::Shared;
 use crate::untyped::Cluster;
 
-/// Sends the commands, each over a new client.
+/// Sends the commands, each through a new client.
 pub async fn run(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() -> Client) {
     let commands = &shared.commands;
     while commands.are_expected(shared.phase.get()) {

@@ -39,7 +39,7 @@ pub struct Plan {
     /// The Shakedown version that drew the plan.
     #[serde(default)]
     pub version: String,
-    /// A hash of all other fields when the plan was drawn. It reveals later edits.
+    /// A hash of all other fields, taken when the plan was drawn. A mismatch shows that the plan was edited.
     #[serde(default)]
     pub hash: String,
     /// The system under test.
@@ -59,7 +59,7 @@ pub struct Plan {
     pub nodes: Vec<String>,
     /// The minimum and maximum latency of a message, in milliseconds.
     pub latency_ms: [u64; 2],
-    /// Changes the message latencies from some moment on.
+    /// Switches to other message latencies partway through the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branch: Option<Branch>,
     /// The minimum and maximum duration of an fsync, in milliseconds.
@@ -70,7 +70,7 @@ pub struct Plan {
     pub recovery_ms: u64,
     /// The idle time before the final reads, in milliseconds. 0 skips the final reads.
     pub quiet_ms: u64,
-    /// The nodes that are healed at the end: all, or a majority. Faults on the others last until the run ends.
+    /// The nodes that are healed at the end: all, or a majority. Faults on the other nodes last until the run ends.
     pub healed: Vec<String>,
     /// The faults, in any order.
     pub faults: Vec<Fault>,
@@ -78,7 +78,7 @@ pub struct Plan {
     pub clients: Vec<ClientPlan>,
 }
 
-/// Draws new message latencies from some moment on. Everything else stays as planned.
+/// A point in a run from which message latencies are drawn from another seed. The rest of the plan is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Branch {
@@ -114,7 +114,7 @@ impl Step {
         self.operation.get("at")?.as_str()
     }
 
-    /// The operation without the field `at`, which workloads do not know.
+    /// The operation without the field `at`, which is not part of any workload's format.
     fn of_workload(&self) -> Cow<'_, Json> {
         match &self.operation {
             Json::Object(fields) if fields.contains_key("at") => {
@@ -159,10 +159,10 @@ pub enum Moment {
     On {
         /// An event that nodes emit, such as `elected`, or a role that a node takes, such as `candidate`.
         on: String,
-        /// The node that must emit it; any node if absent.
+        /// The node that must emit the event; any node if absent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         node: Option<String>,
-        /// The occurrence that counts, from 1.
+        /// The occurrence of the event that triggers the fault, from 1.
         nth: u32,
         /// The delay after the event, in milliseconds.
         plus_ms: u64,
@@ -202,7 +202,7 @@ pub enum PlanError {
     },
 }
 
-/// `unwrap` prints this, so it is the readable message.
+/// Prints the same message as `Display`, because `unwrap` shows this output.
 impl fmt::Debug for PlanError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -228,7 +228,7 @@ impl Plan {
         };
         // Editors on Windows begin files with a byte order mark.
         let text = text.trim_start_matches('\u{feff}');
-        // With another schema, every other error would mislead.
+        // Checks the schema first: in a file of another schema, any other error would be misleading.
         let Head { schema } = serde_json::from_str(text).map_err(malformed)?;
         if schema != PLAN_SCHEMA && schema != FIRST_SCHEMA {
             return Err(invalid_at(format!("{file}: schema"), format!("found {schema:?}, expected {PLAN_SCHEMA:?}")));
@@ -253,10 +253,10 @@ impl Plan {
     pub fn content_hash(&self) -> String {
         // Releases before 0.2 hashed their version, which was always 0.1.0. Plans of schema 1 have none.
         let version = if self.version.is_empty() { "" } else { "0.1.0" };
-        let mut text = serde_json::to_string(self).expect("a plan has a JSON form");
-        let json = |text: &str| serde_json::to_string(text).expect("text has a JSON form");
+        let mut text = serde_json::to_string(self).expect("a plan serializes to JSON");
+        let json = |text: &str| serde_json::to_string(text).expect("a string serializes to JSON");
         let own = format!("\"version\":{},\"hash\":{},", json(&self.version), json(&self.hash));
-        let at = text.find(&own).expect("these fields follow each other");
+        let at = text.find(&own).expect("the serialized plan has these fields in this order");
         text.replace_range(at..at + own.len(), &format!("\"version\":{},", json(version)));
         format!("{:016x}", xxh3_64(text.as_bytes()))
     }
@@ -282,7 +282,7 @@ impl Plan {
         if hash == self.hash { drawn } else { format!("{drawn}-edited-{}", &hash[..8]) }
     }
 
-    /// True if a fault treats the two halves of the clients differently.
+    /// True if a fault names one half of the clients, so that each half needs its own host.
     pub fn clients_are_apart(&self) -> bool {
         let mut named = self.faults.iter().flat_map(|fault| fault.fault.groups()).flatten();
         named.any(|name| HALVES.contains(&name.as_str()))
@@ -312,7 +312,7 @@ impl Plan {
     }
 }
 
-/// Names the most similar known name in an error about an unknown one: "unknown variant `x`, expected one of `a`, `b`".
+/// Adds the most similar known name to an error such as "unknown variant `x`, expected one of `a`, `b`".
 fn with_suggestion(problem: &str) -> Option<String> {
     let names: Vec<&str> = problem.split('`').skip(1).step_by(2).collect();
     let (unknown, known) = names.split_first().filter(|_| problem.starts_with("unknown "))?;

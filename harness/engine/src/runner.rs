@@ -69,7 +69,7 @@ where
 /// The inputs of a run that do not affect what happens in it.
 #[derive(Clone, Copy)]
 pub(crate) struct Options<'a> {
-    /// [`Plan::content_hash`], which takes a hundredth of the time of a run.
+    /// The result of [`Plan::content_hash`]. Computing it again would add 1 % to the time of a run.
     pub plan_hash: &'a str,
     /// The directory to which a long trace is written while it grows. Without one, it stays in memory.
     pub traces: Option<&'a Path>,
@@ -98,7 +98,7 @@ where
 /// A generous guess at the number of events, and of messages, for each planned operation.
 const ITEMS_PER_OPERATION: usize = 20;
 
-/// The part that does not depend on the types of system and workload.
+/// Executes a plan, independently of the types of system and workload.
 fn execute(
     plan: &Plan,
     operations: Vec<Vec<Step>>,
@@ -201,7 +201,7 @@ struct Run {
     findings: Vec<Finding>,
     reach: FxHashMap<&'static str, u64>,
     digest: Digest,
-    /// True if the simulation itself failed. The run ends then.
+    /// True if the simulation itself failed, which ends the run.
     broken: bool,
 }
 
@@ -368,8 +368,8 @@ impl Run {
                 Exit::Failure => "exited",
             };
             let sentence = format!("{name} {what}: {}", exit.message);
-            // A process may refuse to continue with a faulty disk. A panic counts as such a refusal only if its message names
-            // an error of the disk.
+            // A process may refuse to continue with a faulty disk. A panic counts as such a refusal only if its message
+            // names an error of the disk.
             let is_disk_error = disk::is_refusal(&exit.message);
             let may_be_excused = exit.how == Exit::Failure || is_disk_error;
             let is_excused =
@@ -395,7 +395,7 @@ impl Run {
         self.observe_from(known);
     }
 
-    /// Passes the end of the trace to the nemesis, the invariants and the digest.
+    /// Passes the events that start at index `first` to the nemesis, the invariants and the digest.
     fn observe_from(&mut self, first: usize) {
         for event in &self.trace[first..] {
             let (role, epoch) = match event.event {
@@ -410,7 +410,7 @@ impl Run {
     }
 
     fn finish(self, phases: Phases, quiet: Option<EventPosition>) -> Execution {
-        // Processes must end first, because some still hold references to the rest.
+        // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
         let history = self.shared.history.take().finish();
         let hash = self.digest.finish(&history, self.fabric.digest.digest());
@@ -433,5 +433,5 @@ impl Run {
     }
 }
 
-/// In nanoseconds.
+/// A millisecond in nanoseconds.
 pub const MILLISECOND: u64 = 1_000_000;

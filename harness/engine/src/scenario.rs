@@ -203,8 +203,8 @@ impl Scenario {
         let mut healed = healed(own_nodes, recovery, &mut seed.stream("heal"));
         let mut faults = schedule::faults(self, own_nodes, &healed, mode, has_open_load, seed);
         twins::add(self, own_nodes, mode, &mut faults, seed);
-        // Without a lasting fault, all nodes are healed. Clients cannot reach the other nodes, and a healthy one among
-        // them could remain the leader forever.
+        // Without a lasting fault, all nodes are healed. Clients cannot reach unhealed nodes, so an unhealed node
+        // without a fault could remain the leader forever.
         if faults.iter().all(|fault| fault.lasts_ms != LASTING_MS) {
             healed = own_nodes.to_vec();
         }
@@ -240,7 +240,7 @@ impl Scenario {
                 Some(arrivals) => arrivals.next_pause(&mut rests),
                 None => rests.random_range(0..=18),
             },
-            operation: serde_json::to_value(operation).expect("a planned operation has a JSON form"),
+            operation: serde_json::to_value(operation).expect("a planned operation serializes to JSON"),
         });
         ClientPlan { operations: steps.collect() }
     }
@@ -293,11 +293,11 @@ fn healed(nodes: &[String], recovery: Recovery, chance: &mut Xoshiro256PlusPlus)
     healed.into_iter().map(|node| nodes[node].clone()).collect()
 }
 
-/// The distribution of cluster sizes. A system that needs more than three nodes gets no more than it needs. Nearly all
+/// The distribution of cluster sizes. A system that needs more than three nodes gets exactly its minimum. Nearly all
 /// failures need no more than three nodes (Yuan et al., OSDI 2014).
 const NODES: [u32; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 4];
 
-/// Joins the names of kinds, and abbreviates complete groups.
+/// Joins the names of fault kinds. A complete group is replaced by its name.
 fn fault_names(kinds: &[&str], between: &str) -> String {
     if kinds.is_empty() {
         return "none".to_owned();

@@ -9,7 +9,7 @@ pub fn quoted(argument: &str) -> String {
     if !argument.contains(char::is_control) {
         return format!("'{}'", argument.replace('\'', "'\\''"));
     }
-    // A line break would begin a line that a CI system may take for a command.
+    // A raw line break would start a new line, which a CI system could interpret as a command.
     let escaped = argument.replace('\\', "\\\\").replace('\'', "\\'");
     let escape = |c: char| if c.is_control() { format!("\\u{:04x}", c as u32) } else { c.to_string() };
     format!("$'{}'", escaped.chars().map(escape).collect::<String>())

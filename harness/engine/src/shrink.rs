@@ -40,7 +40,7 @@ pub fn shrink(pairing: &dyn Pairing, failing: JudgedRun, effort: Effort) -> Opti
     shrink_and_report(pairing, failing, effort, &|_| {})
 }
 
-/// The same as [`shrink`]. Calls `report` with the number of operations that are left, each time after some plans.
+/// Like [`shrink`], but periodically calls `report` with the number of remaining operations.
 pub fn shrink_and_report(
     pairing: &dyn Pairing,
     failing: JudgedRun,
@@ -61,7 +61,7 @@ pub fn shrink_and_report(
         search.timings = timings;
         search.cut_early_events();
         if timings == TIMINGS {
-            // Restores the final reads, since a part may be needed only for what they show.
+            // Restores the final reads, since some parts of the plan may affect only those reads.
             search.best.plan.quiet_ms = quiet_ms;
         }
         loop {
@@ -102,14 +102,14 @@ pub fn shrink_and_report(
 /// The failure that a smaller plan must reproduce.
 pub struct Failure {
     breaks: String,
-    /// Set for failures inside the system. For violations that clients observed, the anomaly may differ.
+    /// The name of a failure inside the system. `None` for violations that clients observed, whose anomaly may change.
     name: Option<String>,
-    /// The reason of a panic or exit, which all have the same name.
+    /// The reason for a panic or an exit. The name alone does not tell two of them apart.
     reason: Option<String>,
 }
 
-/// The part of a panic or an exit that stays the same in smaller plans: the place in the source, or else the message
-/// without its numbers, which may be numbers of nodes or values.
+/// The part of a panic or an exit that stays the same in smaller plans: the source location, or else the message
+/// without its numbers, which may be node numbers or values.
 fn reason(anomaly: &AnomalyRecord) -> Option<String> {
     if !matches!(anomaly.name.as_str(), "panic" | "failure") {
         return None;
@@ -244,7 +244,7 @@ impl Search<'_> {
                     }
                 }
                 match taken {
-                    // The chunks behind it were tried and are needed.
+                    // The later chunks were already tried, and are needed.
                     Some(nth) => end = chunks[nth].0,
                     None => break,
                 }

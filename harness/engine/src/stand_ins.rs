@@ -1,25 +1,25 @@
-//! Services that the tested one depends on, such as an object store or a cache. Each runs as a node with faults of its own.
+//! Dependencies of the service under test, such as an object store or a cache. Each runs as a node with its own faults.
 
 use std::sync::Arc;
 
 use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Properties, System};
 
-/// A service on which the tested one depends. Add it with [`Test::with`](crate::Test::with).
+/// A dependency of the service under test. Add it with [`Test::with`](crate::Test::with).
 ///
-/// It runs on a node of its own, which can be cut off, slowed down, paused and killed, and loses power. It keeps
-/// acknowledged data, as the real service promises.
+/// A stand-in runs on its own node, which can be partitioned, slowed down, paused and killed, and can lose power. The
+/// stand-in keeps acknowledged data, as the real service promises.
 pub trait StandIn: Send + Sync + 'static {
     /// The name of its node, which is also its host name.
     fn name(&self) -> &str;
 
-    /// Runs its process, at each start, until it is dropped.
+    /// Runs the stand-in's process until the future is dropped. Called again for each restart.
     fn node(&self, node: Node) -> Local<'static, Result<(), Failure>>;
 }
 
 /// A system together with its versions and the stand-ins that it needs.
 pub(crate) struct Surrounded<S> {
     pub system: S,
-    /// The versions that nodes run. If there are none, they run the system itself.
+    /// The versions that nodes run. If the list is empty, nodes run the system itself.
     pub versions: Vec<S>,
     pub stand_ins: Vec<Arc<dyn StandIn>>,
 }

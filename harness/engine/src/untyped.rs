@@ -148,7 +148,7 @@ where
     }
 
     fn resolve(&mut self, planned: &Planned) -> Invocation {
-        let planned = planned.downcast_ref::<W::Planned>().expect("it is an operation of this workload");
+        let planned = planned.downcast_ref::<W::Planned>().expect("the operation belongs to this workload");
         let operation = W::resolve(planned, &self.memory);
         W::invocation(self.operation.insert(operation))
     }

@@ -8,8 +8,8 @@ use tokio::sync::Notify;
 
 use super::Sent;
 
-/// The clock of a machine. It survives process restarts, can be set ahead or back, and can run fast or slow. The time
-/// it shows and the duration of its sleeps follow the same rate. Clones are the same clock.
+/// The clock of a machine. It survives process restarts, can be set ahead or back, and can run fast or slow. Its rate
+/// applies to both readings and sleeps. Clones share one clock.
 #[derive(Clone, Debug)]
 pub struct Clock(Arc<Inner>);
 
@@ -52,12 +52,13 @@ impl State {
 }
 
 impl Clock {
-    /// Creates a correct clock. `elapsed` returns the time since the simulation began. Sleeps are those of tokio.
+    /// Creates a clock without offset or drift, which sleeps on tokio's timers. `elapsed` returns the time since the
+    /// simulation began.
     pub fn new(elapsed: fn() -> Duration) -> Clock {
         Clock::create(elapsed, None)
     }
 
-    /// Creates a correct clock for a simulator without tokio's timers.
+    /// Creates a clock without offset or drift, for a simulator without tokio's timers.
     pub fn with_sleep(elapsed: fn() -> Duration, sleep: fn(Duration) -> Sent<'static, ()>) -> Clock {
         Clock::create(elapsed, Some(sleep))
     }
@@ -105,7 +106,7 @@ impl Clock {
         true_time(duration, self.state().rate)
     }
 
-    /// Completes when the clock is next set or changes its rate. `None` if its sleeps are not those of tokio.
+    /// Completes when the clock is next set or changes its rate. `None` if the clock does not use tokio's timers.
     #[doc(hidden)]
     pub fn next_change(&self) -> Option<tokio::sync::futures::OwnedNotified> {
         self.0.sleep.is_none().then(|| Arc::clone(&self.0.changed).notified_owned())
@@ -212,7 +213,7 @@ mod tests {
         at(0);
         let clock = Clock::new(|| TRUE_TIME.get());
         let mover = clock.clone();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("there are threads");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("the runtime starts");
         let real = std::time::Instant::now();
         runtime.block_on(async move {
             let move_it = async {

@@ -67,17 +67,18 @@ pub type Failure = Box<dyn Error>;
 ///
 /// # Reproducibility
 ///
-/// A run is a pure function of its plan. The clocks, the randomness and the threads of `std` and tokio are simulated, on
-/// Linux with glibc; elsewhere, avoid `SystemTime::now`, `rand::rng`, threads and iteration over a `std` `HashMap`. Real
-/// files, real sockets and a `static` outlive a run, and make the next one differ.
+/// A run is a pure function of its plan. The clocks, the randomness and the threads of `std` and tokio are simulated,
+/// on Linux with glibc; elsewhere, avoid `SystemTime::now`, `rand::rng`, threads and iteration over a `std` `HashMap`.
+/// Real files, real sockets and a `static` outlive a run, and make the next one differ.
 pub trait System: 'static {
     /// The client of the system.
     type Client: 'static;
 
-    /// Runs the process of a node, at each start. It serves until it is dropped; returning is reported as a finding.
+    /// Runs the process of a node, and is called again for each restart. The future must serve until it is dropped: if
+    /// it returns, the run reports a finding.
     ///
-    /// An `async fn` does not compile here, because it would borrow `self` for as long as the process runs. Copy what the
-    /// process needs, and return an `async move` block.
+    /// An `async fn` does not compile here, because it would borrow `self` for as long as the process runs. Copy what
+    /// the process needs, and return an `async move` block.
     // The compiler quotes this line, with its comment, in the error for an `async fn`.
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static; // return `async move { … }`
 
@@ -89,7 +90,8 @@ pub trait System: 'static {
         kebab_case(std::any::type_name::<Self>())
     }
 
-    /// The optional facts about the system: roles, moments at which faults hurt, tolerated faults, and more.
+    /// Optional facts about the system: its roles, the events that should trigger faults, the faults it tolerates, and
+    /// more.
     fn properties(&self) -> Properties {
         // Systems written before `Properties` override the methods below.
         let faults = |names: &[&str]| names.iter().filter_map(|name| FaultName::named(name)).collect();
@@ -117,8 +119,8 @@ pub trait System: 'static {
         None
     }
 
-    /// Executes an administrative command. If one that ends a fault fails, such as `add` after `remove`, it is repeated
-    /// once when all nodes are healed and have recovered. The failed attempt may have taken effect.
+    /// Executes an administrative command. If a command that ends a fault fails, such as `add` after `remove`, it is
+    /// retried once after all nodes are healed and have recovered. The failed attempt may have taken effect.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         drop(client);
         std::future::ready(Err(format!("unsupported command: {}", command.name).into()))
@@ -221,7 +223,7 @@ pub enum Recovery {
     AllBut(usize),
     /// Any set that includes these nodes, by index, such as a fixed primary.
     With(&'static [usize]),
-    /// None: the system is allowed to block. The duration is reported, not judged.
+    /// No set: the system may block. The time for which it blocks is reported, but not judged.
     Never,
 }
 
@@ -238,7 +240,7 @@ impl Recovery {
     }
 }
 
-/// Forwards methods without arguments to the system inside.
+/// Forwards methods without arguments to the wrapped system.
 macro_rules! forward {
     ($($name:ident: $type:ty,)*) => { $(fn $name(&self) -> $type { S::$name(self) })* };
 }

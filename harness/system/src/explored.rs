@@ -1,5 +1,5 @@
-//! Systems as pure steps, for `shakedown explore`. Implement [`Explored`] to have every order of messages tried instead
-//! of a random sample.
+//! Systems as pure state machines, for `shakedown explore`. Implement [`Explored`] to try every order of messages
+//! instead of a random sample.
 
 use std::hash::Hash;
 use std::time::Duration;
@@ -85,14 +85,14 @@ pub trait Explored {
         sent: &mut Messages<Self::Message>,
     );
 
-    /// The monotonic time at which the node wants an [`Input::Timer`].
+    /// The monotonic time at which the node's next [`Input::Timer`] is due.
     fn deadline(&self, node: &Self::Node) -> Duration;
 
-    /// Creates a client, which first contacts the node with its own number.
+    /// Creates a client. Its number also selects the node that it contacts first.
     fn client(&self, client: u8, nodes: u8) -> Self::Client;
 
-    /// Returns true if the client of ordinary runs chooses its first node in another way, for instance at random. The
-    /// plan of a counterexample then names the node for each operation.
+    /// Returns true if, in ordinary runs, clients choose their first node differently from [`Explored::client`], for
+    /// instance at random. The plan of a counterexample then names the node for each operation.
     fn must_name_nodes(&self) -> bool {
         false
     }
@@ -115,7 +115,7 @@ pub trait Explored {
         sent: &mut Messages<Self::Message>,
     ) -> Option<Ended<Self::Workload>>;
 
-    /// The time at which a waiting client wants an [`Input::Timer`].
+    /// The time at which the next [`Input::Timer`] of a waiting client is due.
     fn patience(&self, client: &Self::Client) -> Duration;
 
     /// The kind of a message, as used in the names of faults.

@@ -55,7 +55,7 @@ pub trait Invariant {
     }
 }
 
-/// A description of a violated invariant, in one sentence.
+/// A one-sentence description of how an invariant was violated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation(pub String);
 

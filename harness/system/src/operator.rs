@@ -5,6 +5,6 @@
 pub struct Command {
     /// One of the names in [`Properties::operator`](super::Properties::operator).
     pub name: &'static str,
-    /// The nodes it applies to.
+    /// The nodes that the command applies to.
     pub nodes: Vec<String>,
 }

@@ -31,10 +31,10 @@ impl JudgedRun {
         self.execution.passages.iter().map(line).collect()
     }
 
-    /// The events of nodes and clients. If a user's own system does not report which node answered an operation, it is
-    /// derived from the messages.
+    /// The events of nodes and clients. If a user's own system does not report which node answered an operation, the
+    /// node is derived from the messages.
     pub fn trace(&self) -> Vec<TraceLine> {
-        // A part of a trace would suggest wrong causes. Saving the run reports the error.
+        // A partial trace would suggest wrong causes. Saving the run reports the error.
         self.read_trace().unwrap_or_default()
     }
 
@@ -48,8 +48,8 @@ impl JudgedRun {
         Ok(trace)
     }
 
-    /// The nodes that answered. If several nodes sent messages to the client, or if it worked on after the last one,
-    /// nobody knows which of them it believed.
+    /// Derives `answered` events from the messages. Skips an operation if several nodes sent messages to the client, or
+    /// if the client kept working after the last message: the source of the result is then unknown.
     fn answers(&self) -> impl Iterator<Item = TraceLine> {
         /// A client handles a message in the same step or in the next one.
         const AT_ONCE: u64 = 2 * MILLISECOND;

@@ -1,4 +1,4 @@
-//! Runs a system under other plans than it usually gets.
+//! Runs a system with custom plans instead of its usual ones.
 
 use shakedown_system::SystemInfo;
 

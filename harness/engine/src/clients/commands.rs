@@ -1,4 +1,4 @@
-//! The commands of faults, which wait for the operator.
+//! The queue of commands that faults send to the operator.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -46,7 +46,7 @@ impl Commands {
         self.completed.take()
     }
 
-    /// Queues the commands that failed to end their fault again. Returns their number.
+    /// Requeues the commands that failed to end their fault. Returns their number.
     pub fn repeat_failed(&self) -> usize {
         let failed = self.failed.take();
         let count = failed.len();

@@ -1,7 +1,7 @@
 //! Faults of clocks.
 //!
-//! A clock belongs to the machine, so it stays wrong when a process restarts. The time that it shows agrees with the
-//! duration of sleeps. Time that a service reads directly from tokio is not affected.
+//! A clock belongs to the machine, so it stays wrong when a process restarts. A change of its rate applies to both
+//! readings and sleeps. Time that a service reads directly from tokio is not affected.
 
 use super::*;
 

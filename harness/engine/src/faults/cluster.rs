@@ -1,4 +1,4 @@
-//! The names in the parameters of faults, and the hosts that they stand for.
+//! Resolves the names in the parameters of faults (nodes, roles, clients) to hosts.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -44,7 +44,7 @@ impl Cluster {
         self.nodes.len()..self.nodes.len() + 1 + usize::from(self.clients_are_apart)
     }
 
-    /// The hosts behind the names of nodes, roles and clients. A role without a holder adds none.
+    /// Resolves names of nodes, roles and clients to hosts. A role without a holder resolves to no host.
     pub fn hosts(&self, names: &[String]) -> Vec<Host> {
         let of = |name: &String| {
             if name == CLIENTS {
@@ -64,7 +64,7 @@ impl Cluster {
         hosts
     }
 
-    /// The set of the hosts behind these names.
+    /// Like [`Cluster::hosts`], as a set.
     pub(super) fn set(&self, names: &[String]) -> HostSet {
         self.hosts(names).into_iter().collect()
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Each message takes longer by a random time, so that messages overtake each other.
+/// Each message is delayed by a random time, so that messages overtake each other.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Delay {

@@ -8,8 +8,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 pub struct Draw<'a> {
     /// All nodes.
     pub nodes: &'a [String],
-    /// The nodes whose disks may be damaged beyond what most systems tolerate. They are fixed for a run and fewer than
-    /// half of the cluster.
+    /// The nodes whose disks may be damaged beyond what most systems tolerate. They are a minority of the cluster, and
+    /// the same throughout a run.
     pub frail: &'a [String],
     /// The roles that only one node at a time can hold.
     pub roles: &'a [&'a str],
@@ -59,7 +59,7 @@ impl Draw<'_> {
         }
     }
 
-    /// The name of a role, or of the only target. Draws no random number if there is only one role.
+    /// A random role, or the name in `Focus::Alone`. Draws no random number if there is only one role.
     pub(super) fn role(&mut self) -> String {
         if let Focus::Alone(name) = &self.focus { name.clone() } else { one_of(self.roles, self.chance) }
     }

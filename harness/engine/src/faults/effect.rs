@@ -41,7 +41,7 @@ pub enum Effect {
     Twin {
         /// The affected nodes.
         nodes: Vec<Host>,
-        /// For the first and the second process: the hosts that it does not reach.
+        /// The hosts that the first process cannot reach, and those that the second cannot.
         apart: [HostSet; 2],
     },
     /// Suspends processes.
@@ -83,7 +83,7 @@ pub enum Effect {
         command: &'static str,
         /// The nodes that the request names.
         nodes: Vec<String>,
-        /// The request that reverts it when the fault ends, with its nodes.
+        /// The request that reverts `command` when the fault ends, with its nodes.
         undo: Option<(&'static str, Vec<String>)>,
     },
 }
@@ -91,9 +91,9 @@ pub enum Effect {
 /// The version that replaces the current one of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Release {
-    /// The next newer one.
+    /// The next version.
     Next,
-    /// The one before.
+    /// The previous version.
     Previous,
 }
 
@@ -113,7 +113,7 @@ pub enum DiskLoss {
 pub enum LinkRule {
     /// Drops messages. For each sender: the receivers that are cut off.
     Cut(Vec<HostSet>),
-    /// Drops messages as `Cut` does, and delivers them, in turn.
+    /// Alternates between dropping messages, as `Cut` does, and delivering them.
     Flap {
         /// For each sender: the receivers that are cut off.
         rows: Vec<HostSet>,

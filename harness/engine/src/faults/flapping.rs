@@ -1,4 +1,4 @@
-//! A partition that comes and goes.
+//! A partition that repeatedly begins and heals.
 
 use super::*;
 

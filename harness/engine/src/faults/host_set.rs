@@ -1,4 +1,4 @@
-//! Sets of hosts, as compact as the rules for links need them.
+//! Fixed-size bit sets of hosts, for the rules that apply to links.
 
 use crate::plan::MOST_NODES;
 use crate::simulation::host::Host;

@@ -4,8 +4,8 @@ use super::*;
 
 /// Messages of one kind arrive late, or a second time. All other messages take their usual time.
 ///
-/// Only messages that are not lost count, from the start of the fault: `"nth": 3, "count": 1` delays the third one
-/// alone.
+/// Messages are counted from the start of the fault, and lost messages are not counted: `"nth": 3, "count": 1` delays
+/// only the third message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LateMessage {
@@ -41,9 +41,9 @@ impl FaultFamily for LateMessage {
         "datagrams of one kind, all or a few, arrive up to seconds late, or a late copy does; others are on time";
     const GROUP: Group = Group::Network;
 
-    /// Draws no kind of message, because only the scenario knows the kinds of the system. In most cases all messages
-    /// are late by about a timeout, which places them after later ones. Otherwise a few are so late that their purpose
-    /// is outdated.
+    /// Leaves the kind of message open, because only the scenario knows the system's kinds. Usually all messages are
+    /// delayed by about a timeout, so that later messages overtake them. Otherwise a few are delayed until they are
+    /// obsolete.
     fn draw(draw: &mut Draw<'_>) -> LateMessage {
         let nodes = if draw.way(1, 4) == 0 { vec![draw.role()] } else { draw.one_node() };
         let (from, to) = match draw.chance.random_range(0..4) {

@@ -43,8 +43,8 @@ impl FaultFamily for SlowLink {
     fn draw(draw: &mut Draw<'_>) -> SlowLink {
         let nodes = if draw.way(1, 4) == 0 { vec![draw.role()] } else { draw.minority() };
         let way = *[Way::Both, Way::Both, Way::From, Way::To].choose(draw.chance).unwrap_or(&Way::Both);
-        // A single slow direction can have longer delays, since the other one is fast. The messages arrive long
-        // outdated.
+        // A single slow direction can have longer delays, since the other direction is fast. Its messages are long
+        // obsolete when they arrive.
         let by_ms = draw.one_of_ms(if way == Way::Both { &[5, 20, 60, 150] } else { &[20, 60, 150, 350] });
         SlowLink { nodes, by_ms, way }
     }

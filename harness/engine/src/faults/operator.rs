@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Defines a family for each request. They differ only in their names.
+/// Defines a fault family for each request. The families differ only in their names.
 macro_rules! commands {
     ($($family:ident, $name:literal, from $least:literal nodes, $doc:literal;)*) => {$(
         #[doc = $doc]
@@ -129,7 +129,7 @@ impl FaultFamily for Reconfigure {
     }
 }
 
-/// Caches lose their contents. They are restored when the fault ends.
+/// Caches lose their contents, and are restored when the fault ends.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EmptyCache {

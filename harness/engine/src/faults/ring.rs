@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Every node reaches a majority, but no two nodes reach the same one: each reaches its neighbours on a ring.
+/// Every node reaches a majority, but no two nodes reach the same majority: each node reaches its neighbours on a ring.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Ring {

@@ -59,7 +59,7 @@ installs! {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Flag {
-    /// True to allow them.
+    /// True to allow the features, false to forbid them.
     pub on: bool,
 }
 

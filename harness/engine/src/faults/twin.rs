@@ -1,20 +1,22 @@
-//! Nodes that contradict themselves.
+//! Byzantine nodes, simulated by running a node twice.
 
 use super::*;
 
-/// Machines are copied, and the copies run under the same names (Twins, Bano et al., OPODIS 2021). Neither process knows of
-/// the other, so that a node makes two proposals, votes twice, and forgets what it promised, without any code that lies.
+/// Machines are copied, and the copies run under the same names (Twins, Bano et al., OPODIS 2021). The two processes of
+/// a node share no state. The node can therefore make two proposals, vote twice and forget its promises, without any
+/// malicious code.
 ///
 /// A copy has a disk of its own, without faults. It stops and restarts with the node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Twin {
-    /// The affected nodes. First processes reach each other, and so do second ones.
+    /// The affected nodes. Their first processes reach each other, and so do their second processes.
     pub nodes: Vec<String>,
-    /// Nodes that reach only the first process of each.
+    /// Nodes that reach only the first process of each affected node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub first: Vec<String>,
-    /// Nodes that reach only the second process of each. Clients and all other nodes reach both.
+    /// Nodes that reach only the second process of each affected node. Clients and all other nodes reach both
+    /// processes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub second: Vec<String>,
 }

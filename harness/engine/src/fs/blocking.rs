@@ -1,5 +1,5 @@
-//! The files of a simulated node, with the functions and types of [`std::fs`]. They also work in `spawn_blocking` and in
-//! threads that the node starts.
+//! The files of a simulated node, with the functions and types of [`std::fs`]. They also work in `spawn_blocking` and
+//! in threads that the node starts.
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ impl File {
     /// Opens a file for reading.
     ///
     /// # Errors
-    /// If it does not exist.
+    /// If the file does not exist.
     pub fn open(path: impl AsRef<Path>) -> io::Result<File> {
         OpenOptions::new().read(true).open(path)
     }
@@ -27,7 +27,7 @@ impl File {
     /// Opens a file for writing. Creates it, or truncates it if it exists.
     ///
     /// # Errors
-    /// If its directory does not exist.
+    /// If the parent directory does not exist.
     pub fn create(path: impl AsRef<Path>) -> io::Result<File> {
         OpenOptions::new().write(true).create(true).truncate(true).open(path)
     }
@@ -35,7 +35,7 @@ impl File {
     /// Creates a file for reading and writing.
     ///
     /// # Errors
-    /// If it exists, or its directory does not.
+    /// If the file exists, or the parent directory does not.
     pub fn create_new(path: impl AsRef<Path>) -> io::Result<File> {
         OpenOptions::new().read(true).write(true).create_new(true).open(path)
     }
@@ -45,7 +45,7 @@ impl File {
         OpenOptions::new()
     }
 
-    /// Makes the content durable; for a directory, the names in it.
+    /// Makes the content of a file durable, or the entries of a directory.
     ///
     /// # Errors
     /// If the disk fails. After a failure it is unknown how much is durable.
@@ -64,7 +64,7 @@ impl File {
     /// Truncates or extends the file.
     ///
     /// # Errors
-    /// If it is not open for writing, or the disk is full.
+    /// If the file is not open for writing, or the disk is full.
     pub fn set_len(&self, size: u64) -> io::Result<()> {
         self.0.set_length(size)
     }
@@ -156,7 +156,7 @@ macro_rules! options {
 }
 
 impl OpenOptions {
-    /// Returns options that allow nothing.
+    /// Returns options with every flag set to false.
     pub fn new() -> OpenOptions {
         OpenOptions::default()
     }
@@ -166,7 +166,7 @@ impl OpenOptions {
         read,
         /// Allows writing.
         write,
-        /// Writes always to the end of the file.
+        /// Makes every write go to the end of the file.
         append,
         /// Truncates the file.
         truncate,
@@ -179,7 +179,7 @@ impl OpenOptions {
     /// Opens a file.
     ///
     /// # Errors
-    /// If it does not exist and is not to be created, or if the options exclude each other.
+    /// If the file does not exist and the options do not create it, or if the options conflict.
     pub fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
         Handle::open(path.as_ref(), self.0).map(File)
     }
@@ -211,7 +211,7 @@ impl DirEntry {
         Ok(self.metadata.clone())
     }
 
-    /// Says whether it is a file or a directory. [`Metadata`] has the same methods as [`std::fs::FileType`].
+    /// Returns the type of the entry. [`Metadata`] has the same methods as [`std::fs::FileType`].
     ///
     /// # Errors
     /// Never, in a simulation.
@@ -261,7 +261,7 @@ pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
 /// Replaces the content of a file, and creates it if necessary.
 ///
 /// # Errors
-/// If its directory does not exist, or the disk is full.
+/// If the parent directory does not exist, or the disk is full.
 pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
     File::create(path)?.write_all(contents.as_ref())
 }
@@ -287,7 +287,7 @@ pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
 /// Creates a directory and its parents.
 ///
 /// # Errors
-/// If one of them is a file.
+/// If a component of the path is a file.
 pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     change(|files| files.create_directory(path.as_ref(), true))
 }
@@ -324,10 +324,10 @@ pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     change(|files| files.rename(from.as_ref(), to.as_ref()))
 }
 
-/// Gives a file a second name.
+/// Creates a hard link to a file.
 ///
 /// # Errors
-/// If it does not exist, or the name is taken.
+/// If `original` does not exist, or `link` already exists.
 pub fn hard_link(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io::Result<()> {
     change(|files| files.link(original.as_ref(), link.as_ref()))
 }

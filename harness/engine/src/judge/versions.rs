@@ -1,10 +1,11 @@
-//! Finds the mixture of versions in which a claim broke.
+//! Finds the versions that the nodes were running when a claim broke.
 
 use shakedown_results::{AnomalyRecord, MixedVersions};
 
 use crate::runner::Execution;
 
-/// The mixture in which the first claimed anomaly was complete, or the last one before it.
+/// The mix of versions at the time of the first anomaly that breaks a claim. If all nodes ran one version by then, the
+/// last mix before that time.
 pub(super) fn mixture(anomalies: &[AnomalyRecord], execution: &Execution, nodes: &[String]) -> Option<MixedVersions> {
     let at = anomalies.iter().find(|anomaly| anomaly.claimed)?.at.unwrap_or(u64::MAX);
     let mut versions = vec![1; nodes.len()];

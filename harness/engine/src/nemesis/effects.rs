@@ -9,7 +9,7 @@ use crate::simulation::host::Host;
 use super::links::ActiveRule;
 use super::{Action, ActiveFault, Nemesis};
 
-/// In nanoseconds.
+/// A millisecond in nanoseconds.
 pub(super) const MILLISECOND: i64 = 1_000_000;
 /// The speed of a stopped clock. It cannot be zero.
 const FROZEN: f64 = 1e-6;
@@ -182,7 +182,7 @@ impl Nemesis {
         }
     }
 
-    /// Keeps the greatest error of any clock. The errors of several nodes are not added up.
+    /// Records the largest error of any single clock, not the sum over all nodes.
     fn record_skew(&mut self, id: u32, milliseconds: u64) {
         const SKEW: &str = "milliseconds of skew";
         let fault = self.faults.iter().find(|fault| fault.plan.id == id);
@@ -221,7 +221,7 @@ impl Nemesis {
         *holders += 1;
     }
 
-    /// When no fault stops the clock any more, makes it run and corrects it.
+    /// Restarts and corrects a clock once no fault stops it any more.
     fn resume_clock(&mut self, node: Host, actions: &mut Vec<Action>) {
         let (holders, since) = &mut self.frozen[node];
         if *holders == 1 {

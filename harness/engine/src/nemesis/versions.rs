@@ -1,4 +1,4 @@
-//! The version that each node runs. It changes while the node is down.
+//! The version that each node runs. A version changes only while its node is down.
 
 use crate::faults::Release;
 use crate::simulation::host::Host;
@@ -33,7 +33,7 @@ impl Nemesis {
             Release::Next => (before + 1).min(self.newest),
             Release::Previous => (before - 1).max(1),
         };
-        // A second rollback may begin before the node has run the version of the first one.
+        // A second rollback may begin before the node has run the version that the first rollback installed.
         let newest = installed.before_rollback.unwrap_or((before, fault));
         installed.before_rollback = Some(newest).filter(|(version, _)| installed.version < *version);
         let changed = u64::from(installed.version != before);
@@ -50,8 +50,9 @@ impl Nemesis {
         actions.push(Action::Start { node });
     }
 
-    /// Returns true if a process that exited had been rolled back: then it refuses to run on the files of the newer
-    /// version, or beside it, and the operator installs that version again.
+    /// Returns true if the exited process had been rolled back, and then reinstalls the newer version as an operator
+    /// would. Such an exit means that the old version refuses to run on the newer version's files, or in a cluster with
+    /// it.
     pub(super) fn refuses_rollback(&mut self, node: Host) -> bool {
         let Some((newer, fault)) = self.installed[node].before_rollback.take() else { return false };
         self.installed[node].version = newer;

@@ -1,4 +1,4 @@
-//! Checks that a plan makes sense, in itself and for its system. Errors name the position and the alternatives.
+//! Validates a plan, on its own and against its system. Errors name the position and the alternatives.
 
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
@@ -147,8 +147,8 @@ impl Plan {
         Ok(mode)
     }
 
-    /// Checks a plan with an open load: all faults must end while the load continues, or nothing could show whether the
-    /// system recovers.
+    /// Checks a plan with an open load. All faults must end while the load continues, because only then can the run
+    /// show whether the system recovers.
     ///
     /// # Errors
     /// The first fault that lasts too long.
@@ -238,7 +238,7 @@ impl Plan {
     }
 }
 
-/// Explains why a system does not support a fault in a mode. Returns nothing if it does.
+/// Explains why a system does not support a fault in a mode. Returns `None` if the fault is supported.
 pub fn refusal(fault: &str, system: &SystemInfo, mode: &ModeInfo) -> Option<String> {
     if FaultKind::group(fault) == Some(Group::Cluster) && !mode.operator.contains(&fault) {
         return Some(format!("{} has no operator interface for {fault}", system.name));
@@ -255,8 +255,8 @@ pub fn refusal(fault: &str, system: &SystemInfo, mode: &ModeInfo) -> Option<Stri
         return Some(format!("{} does not support {fault} ({about})", system.name));
     }
     if fault == "twin" {
-        // Systems that trust their nodes may be tested with it, too. But the two processes need ports and files of their
-        // own, which only `system::Node` provides.
+        // `twin` is also allowed for systems that are not Byzantine. But the two processes need separate ports and
+        // files, which only `system::Node` provides.
         let has_streams = !mode.never_meets.contains(&"stall");
         return has_streams.then(|| format!("{} does not support twin, because it can use streams", system.name));
     }

@@ -68,8 +68,8 @@ pub(super) fn nodes(
     nodes.iter().enumerate().map(host).collect()
 }
 
-/// Creates the client hosts: one for all clients, or one for each half of them. Their numbers follow those of the
-/// nodes. The operator runs on the first.
+/// Creates the client hosts: one for all clients, or one for each half. They are numbered after the nodes. The operator
+/// runs on the first client host.
 pub(super) fn clients(
     plan: &Plan,
     operations: Vec<Vec<Step>>,
@@ -80,7 +80,7 @@ pub(super) fn clients(
     hosts: &[Arc<str>],
 ) -> Vec<(Arc<str>, Process)> {
     let (nodes, seed) = (Arc::<[_]>::from(&hosts[..plan.nodes.len()]), Seed(plan.seed));
-    // Clients read only from the nodes of the system itself.
+    // Stand-ins take no part in the final reads.
     let stand_ins = cluster.stand_ins();
     let healed: Arc<[String]> = plan.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();
     let process = |(host, operations): (Host, Vec<_>)| {

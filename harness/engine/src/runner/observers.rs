@@ -7,7 +7,7 @@ use super::{Finding, host_name};
 use crate::simulation::host_context::TraceEvent;
 
 pub(super) struct Observers {
-    /// Each invariant, and true once it is broken. Only its first violation is reported.
+    /// Each invariant, with a flag that is set once it is broken. Only its first violation is reported.
     invariants: Vec<(Box<dyn Invariant>, bool)>,
     nodes: Vec<String>,
 }
@@ -22,7 +22,7 @@ impl Observers {
         self.invariants.iter().any(|(invariant, _)| invariant.name() == name)
     }
 
-    /// Adds the invariants that an event breaks.
+    /// Adds a finding for each invariant that the event breaks.
     pub fn observe(&mut self, event: &TraceEvent, findings: &mut Vec<Finding>) {
         let observed = Observed { event, nodes: &self.nodes };
         for (invariant, broken) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
@@ -34,7 +34,7 @@ impl Observers {
         }
     }
 
-    /// Adds the invariants that are still unmet at the end, after all nodes were healed and answered.
+    /// Adds a finding for each invariant that is still unmet at the end, after all nodes were healed and have answered.
     pub fn finish(&mut self, at: u64, findings: &mut Vec<Finding>) {
         for (invariant, _) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
             if let Err(violation) = invariant.finish() {

@@ -1,4 +1,4 @@
-//! The phases of a run: setup, faults, recovery, rest and final reads.
+//! The phases of a run: setup, faults, recovery, idle phase and final reads.
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_results::Phases;
@@ -36,7 +36,7 @@ impl Run {
         }
         let begun = self.time();
         self.shared.enter(Phase::Faults);
-        // Faults end with the clients, because they have no visible effect on an idle cluster.
+        // Faults end when the clients stop, because a fault has no visible effect on an idle cluster.
         self.advance_until(stop_ms, Run::all_done).await;
         let actions = self.nemesis.heal(healed, self.step);
         self.perform(actions);

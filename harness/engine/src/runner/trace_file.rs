@@ -1,6 +1,7 @@
 //! Writes the trace of a long run while it grows, so that only its newest events are in memory.
 //!
-//! The file has the lines of `trace.jsonl`. It is deleted with the run, and stays if the process ends early.
+//! The file has the format of `trace.jsonl`. It is deleted when the run is dropped, but remains if the process ends
+//! early.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Seek, Write};
@@ -21,11 +22,11 @@ pub(super) const BATCH: usize = 1 << 16;
 pub struct TraceFile {
     /// `None` if the file has no name.
     path: Option<PathBuf>,
-    /// Read through this handle, so that it does not matter if somebody deletes the file.
+    /// The file is read through this handle, so deleting its path does no harm.
     file: Mutex<File>,
-    /// The number of events in the file. After an error, a part of a batch may follow them.
+    /// The number of events in the file. After a write error, a partial batch may follow them.
     events: usize,
-    /// Copies of the `role` and `installed` events in the file. The verdict needs them without reading it.
+    /// Copies of the `role` and `installed` events in the file, so that judging need not read the file.
     pub(super) landmarks: Vec<TraceEvent>,
 }
 
@@ -52,7 +53,7 @@ impl TraceFile {
         }
     }
 
-    /// Moves events to the file. After an error they are still in `events`, and nothing more may be appended.
+    /// Moves events to the file. After an error, the events remain in `events`, and the caller must not append again.
     pub(super) fn append(&mut self, events: &mut Vec<TraceEvent>, nodes: &[String]) -> io::Result<()> {
         let file = self.file.get_mut().unwrap_or_else(PoisonError::into_inner);
         let mut out = BufWriter::with_capacity(64 << 10, file);

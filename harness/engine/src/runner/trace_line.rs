@@ -19,7 +19,7 @@ impl<'a> Line<'a> {
         self.event.text("node").unwrap_or_else(|| host_name(self.nodes, self.event.host))
     }
 
-    /// The other fields. Those with a name that the line itself uses get an underscore.
+    /// The other fields. A field whose name collides with a key of the line gets an underscore.
     fn fields(self) -> impl Iterator<Item = (&'static str, &'a FieldValue)> {
         self.event.fields.iter().filter_map(|(name, value)| match (*name, value) {
             ("node", FieldValue::Text(_)) => None,

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::{Passage, host_name};
 
-/// Number of pairs to name.
+/// The maximum number of pairs of hosts in a description.
 const NAMED: usize = 4;
 
-/// Describes the hosts that sent messages since a step and got none back. Returns nothing if every host got some.
+/// Describes the hosts that sent messages from step `since` on and got no reply. Returns `None` if all got replies.
 pub fn describe(passages: &[Passage], since: u64, nodes: &[String]) -> Option<String> {
     let mut sent: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     for passage in passages.iter().rev().take_while(|passage| passage.sent >= since) {

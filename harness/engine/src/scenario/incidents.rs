@@ -29,7 +29,7 @@ pub(super) const SHARE: f64 = 0.7;
 /// Among the plans whose incident has no background faults, the share that alternates between several incidents.
 const MIXED: f64 = 0.75;
 
-/// The number of event occurrences that the faults of a plan follow.
+/// The number of event occurrences that trigger faults in one plan.
 const OCCURRENCES: u32 = 12;
 
 /// Among the plans whose faults follow events, the share that repeats other incidents at the same time.
@@ -82,7 +82,7 @@ struct Drawing<'a> {
     target: String,
     /// All other nodes, in random order.
     others: Vec<String>,
-    /// The event that the next faults follow, and its occurrence.
+    /// The event that triggers the next faults, and the number of its occurrence.
     follows: Option<(String, u32)>,
     /// The beginning, the duration and the kind of each fault.
     faults: Vec<(Moment, u64, FaultKind)>,
@@ -348,8 +348,8 @@ impl Drawing<'_> {
 
     fn delay_messages(&mut self, act: &Act, from: &[String], at: u64, lasts: u64) {
         let message = self.message_kind(act.what);
-        // A leader needs one follower that receives its messages in time. Without a leader, the other nodes stay out of
-        // date for longest if the message is late everywhere.
+        // A leader needs one follower that receives its messages in time. In a leaderless system, delaying the message
+        // to all nodes keeps them out of date for longest.
         let in_time = match act.what {
             What::ReachesFrail => self.targets(Target::Frail),
             What::ReachesOne => self.targets(Target::Second),

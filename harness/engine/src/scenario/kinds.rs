@@ -35,7 +35,7 @@ pub(super) fn possible(
     let wanted: Vec<&'static str> = scenario.kinds().unwrap_or_else(all);
     let can_meet = |kind: &str| {
         let is_offered = FaultKind::group(kind) != Some(Group::Cluster) || mode.operator.contains(&kind);
-        // A service with two versions and a constant load uses its operator interface for members only in rollouts.
+        // Under an open load, a service with several versions gets `reconfigure` only as part of a rollout.
         let suits_load = if has_open_load { kind != "reconfigure" || mode.versions < 2 } else { kind != "burst" };
         FaultKind::is_felt_by(kind, nodes.len()) && !mode.never_meets.contains(&kind) && is_offered && suits_load
     };

@@ -8,8 +8,8 @@
 //!   flag          n1 ── n2 ── n3                                   flag on ── off ── on
 //! ```
 //!
-//! Many plans go back half-way or at the end, because most systems are tested in one direction only. Other faults occur
-//! at the same time.
+//! Many plans roll back half-way or at the end, because most systems are tested in one direction only. Other faults
+//! occur at the same time.
 
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -27,7 +27,7 @@ const DOWN_MS: [u64; 4] = [2, 20, 60, 150];
 const PLAIN_DOWN_MS: u64 = 60;
 /// The part of a run during which the version changes, unless it has an open load.
 const TIME: [f64; 2] = [0.12, 0.75];
-/// The share of rolling upgrades that go back half-way.
+/// The share of rolling upgrades that are rolled back half-way.
 const INTERRUPTED: f64 = 0.25;
 /// The share of canaries that are withdrawn.
 const WITHDRAWN: f64 = 0.5;
@@ -46,15 +46,15 @@ const IS_REPLACED: &str = "learner-promoted";
 pub enum Rollout {
     /// All nodes restart together.
     AllAtOnce,
-    /// One node after the other.
+    /// The nodes are upgraded one after the other.
     Rolling,
-    /// One node first, which is watched for a while.
+    /// One node is upgraded first, and is watched for a while.
     Canary,
-    /// The nodes that do not serve are upgraded, and then take over from the others.
+    /// Standby nodes are upgraded, and then take over from the serving nodes.
     BlueGreen,
     /// The new version comes first, and its features are turned on and off later.
     Flag,
-    /// Another one of these for each seed.
+    /// One of the other strategies, drawn for each seed.
     Any,
 }
 
@@ -91,8 +91,8 @@ impl Rollout {
         }
     }
 
-    /// Returns false if some nodes are outside the cluster for a while. If disks were damaged at the same time, too few
-    /// copies of the data could be left.
+    /// Returns false if the strategy takes nodes out of the cluster for a while. Damaging disks at the same time could
+    /// leave too few copies of the data.
     #[doc(hidden)]
     pub fn allows_damage(self) -> bool {
         self != Rollout::BlueGreen
@@ -104,7 +104,7 @@ impl Rollout {
         all.filter(|rollout| *rollout != Rollout::Any && rollout.refusal("", mode).is_none()).collect()
     }
 
-    /// Explains why a system cannot be upgraded in this way. Returns nothing if it can.
+    /// Explains why a system does not support this strategy. Returns `None` if the strategy is supported.
     pub fn refusal(self, system: &str, mode: &ModeInfo) -> Option<String> {
         let lacks = |command| !mode.operator.contains(&command);
         match self {
@@ -164,7 +164,8 @@ pub struct Setting<'a> {
 }
 
 impl Setting<'_> {
-    /// The nodes in random order. Under an open load, the first and the last have special roles, so that others come first.
+    /// The nodes in random order. Under an open load, the cluster's first and last node have special roles, and come
+    /// last.
     fn order(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
         let mut nodes = self.nodes.to_vec();
         nodes.shuffle(chance);
@@ -191,7 +192,7 @@ pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed
     let replaced = replaced.filter(|_| planner.happens(REPLACED) && !has_damage).cloned();
     match rollout {
         Some(rollout) if has_open_load => {
-            // A system in which some nodes have special roles needs one for each of them, and one more. They come last.
+            // `least_nodes` counts the nodes with special roles plus one ordinary node. The special nodes come last.
             let equals = (nodes.len() + 1).saturating_sub(mode.least_nodes).max(1);
             planner.plan_until(until, rollout, &nodes, equals);
         }
@@ -230,7 +231,7 @@ struct Planner {
 }
 
 impl Planner {
-    /// Draws whether a variation takes place that this share of the rollouts has.
+    /// Returns true with probability `share`, and always false in a plain rollout.
     fn happens(&mut self, share: f64) -> bool {
         !self.is_plain && self.chance.random_bool(share)
     }
@@ -275,8 +276,8 @@ impl Planner {
         }
     }
 
-    /// Plans the rollout of a version that may fail. All upgraded nodes go back at the given time. Only the first nodes are
-    /// equals, which can take over from each other.
+    /// Plans the rollout of a version that may fail. All upgraded nodes are rolled back at `until`. Only the first
+    /// `equals` nodes can take over from each other.
     fn plan_until(&mut self, until: u64, rollout: Rollout, nodes: &[String], equals: usize) {
         let equals = &nodes[..equals.min(nodes.len())];
         let upgraded = match rollout {
@@ -300,7 +301,7 @@ impl Planner {
                 self.install_in_turn(equals, Release::Next);
                 self.turn_flag(true);
                 if self.is_plain {
-                    // Without its features, the new version can stay.
+                    // With its features turned off, the new version needs no rollback.
                     self.at_ms = until;
                     return self.turn_flag(false);
                 }

@@ -9,8 +9,8 @@
 //!   node or role as their target.
 //!
 //! In half of these plans, another fault follows the first few occurrences of an event. The remaining plans are calm,
-//! with a few independent faults. A quarter of these plans delay messages of one kind at a time, while all others arrive
-//! on time.
+//! with a few independent faults. A quarter of these plans delay messages of one kind at a time, while all others
+//! arrive on time.
 //!
 //! Most plans with the default faults repeat incidents instead: see `incidents.rs`.
 
@@ -31,14 +31,14 @@ use crate::chance::Seed;
 use crate::faults::{Draw, Focus, Kill, OneWay, Partition, THERE, largest_minority, one_of};
 use crate::plan::{Fault, FaultKind, LASTING_MS, Moment};
 
-/// Faults that separate nodes for a while, or take the leadership from its holder.
+/// Faults that separate nodes for a while, or depose the leader.
 const SEPARATING: [&str; 9] =
     ["partition", "partition", "one-way", "kill", "crash", "power-loss", "power-loss", "pause", "transfer"];
 
 /// The most frequent triggers of metastable failures (Huang et al., OSDI 2022).
 const TRIGGERS: [&str; 5] = ["slow-node", "kill", "partition", "burst", "empty-cache"];
 
-/// This fault has plans of its own. Among many others it would seldom show an effect.
+/// This fault gets dedicated plans, because it would seldom show an effect among many other faults.
 const LATE: &str = "late-message";
 /// The share of plans that delay messages of one kind.
 const LATE_PLANS: f64 = 0.25;
@@ -171,8 +171,8 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
     faults
 }
 
-/// A fault for the nodes that are not healed. It lasts until the end of the run. Half of them follow an event, because a
-/// system may recover from the same loss a moment earlier or later.
+/// A fault for the nodes that are not healed, which lasts until the end of the run. Half of these faults follow an
+/// event, because a system may recover from the same loss a moment earlier or later.
 fn lasting(
     faults: &[Fault],
     nodes: &[String],
@@ -299,8 +299,8 @@ impl ScheduleBuilder<'_> {
         begins.filter_map(|at_ms| Some(UnaimedFault::at(self.kinds.choose(chance)?, at_ms, ON_MS))).collect()
     }
 
-    /// One to four faults in most cases, of a random subset of the kinds, because faults can suppress each other (swarm
-    /// testing, Groce et al. 2012).
+    /// Draws a few independent faults, usually one to four. Their kinds are a random subset, because faults can
+    /// suppress each other (swarm testing, Groce et al. 2012).
     fn calm(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
         let some: Vec<&'static str> = self.kinds.iter().copied().filter(|_| chance.random_bool(0.5)).collect();
         let kinds = if some.is_empty() { self.kinds } else { &some };

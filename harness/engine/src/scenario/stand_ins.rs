@@ -1,4 +1,4 @@
-//! Chooses the faults of stand-ins, the simulated services that the tested one depends on.
+//! Chooses the faults of stand-ins, the simulated dependencies of the service under test.
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -15,7 +15,8 @@ const KINDS: [&str; 5] = ["partition", "kill", "power-loss", "pause", "slow-node
 /// The largest number of faults of one stand-in.
 const MOST: u32 = 4;
 
-/// Draws up to [`MOST`] faults for each stand-in. Under an open load, each has one that ends with the others.
+/// Draws up to [`MOST`] faults for each stand-in. Under an open load, each stand-in gets one fault, which ends together
+/// with the system's faults.
 pub(super) fn faults(
     scenario: &Scenario,
     nodes: &[String],

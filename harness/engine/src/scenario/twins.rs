@@ -27,9 +27,9 @@ pub(super) fn add(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, faults
     }
 }
 
-/// One node reaches only the first process of the twinned node; all others reach both. Messages to these others are
-/// late, one kind at a time. So the first process responds to clients like the single node, and the second process like
-/// the others.
+/// One node reaches only the first process of the twinned node; the other nodes reach both processes. Messages to those
+/// other nodes are late, one kind at a time. The first process therefore answers clients in step with the single node,
+/// and the second process in step with the other nodes.
 fn uneven(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, twin: &Fault, seed: Seed) -> Vec<Fault> {
     let twinned = match &twin.fault {
         FaultKind::Twin(Twin { nodes: twinned, .. }) if twinned.len() < nodes.len() => twinned,

@@ -65,7 +65,7 @@ impl Search<'_> {
     }
 
     /// Tries to keep only the operations that prove the failure, or only those on the same keys. Also keeps the very
-    /// last operation for now, because faults end with it.
+    /// last operation for now, because the faults end when that operation does.
     pub fn keep_proof(&mut self) {
         let Some(anomaly) = self.failure.shown_by(&self.best.record) else { return };
         if anomaly.operations.is_empty() {
@@ -253,7 +253,7 @@ impl Search<'_> {
     }
 }
 
-/// Removes operations. The others keep their times, counted from `from`, which becomes the start.
+/// Keeps only the operations for which `stays` is true. They keep their times, counted from `from`, the new start.
 fn keep_operations(plan: &mut Plan, times: &[Vec<Invoked>], from: u64, stays: impl Fn(usize, usize) -> bool) {
     for (number, client) in plan.clients.iter_mut().enumerate() {
         let (mut free_at, mut left) = (from, Vec::new());

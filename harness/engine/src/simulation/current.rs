@@ -5,8 +5,8 @@ use std::cell::Cell;
 use super::host::{Host, NOBODY};
 
 thread_local! {
-    /// The time of the run, in simulated nanoseconds. It is not part of the recorder, because memory allocators read the
-    /// clock while the recorder is borrowed.
+    /// The time of the run, in simulated nanoseconds. It is not part of the recorder, because memory allocators read
+    /// the clock while the recorder is borrowed.
     pub(super) static TIME: Cell<u64> = const { Cell::new(0) };
     /// The host and the operation whose future is being polled.
     pub(super) static CURRENT: Cell<(Host, Option<u64>)> = const { Cell::new((NOBODY, None)) };

@@ -35,8 +35,8 @@ struct State {
     removed: BTreeMap<String, File>,
     /// The files of services that use [`fs`](crate::fs).
     file_system: FileSystem,
-    /// The seed of the sync durations. Each depends on the time, and on its number among the syncs that start at that
-    /// time.
+    /// The seed of the sync durations. A duration depends on the start time of the sync, and on its position among the
+    /// syncs that start at that time.
     latency: u64,
     last_sync: (Duration, u64),
     /// Decides how much of a torn write remains. Each fault has its own random stream.
@@ -96,7 +96,7 @@ impl SimulatedDisk {
 
     /// Simulates a power loss. Returns the number of lost bytes.
     ///
-    /// A part of any length may remain of the data that was appended and not synced. Files whose names were not synced
+    /// Of the appended data that was not synced, a prefix of any length may remain. Files whose names were not synced
     /// are lost.
     pub fn lose_power(&self) -> u64 {
         let mut state = self.state();
@@ -183,7 +183,7 @@ impl SimulatedDisk {
                 if let Some((name, _)) = files.pop_last() {
                     names.remove(&name);
                     removed.remove(&name);
-                    // An operator notices an empty disk.
+                    // A disk that is now empty counts as replaced, because an operator would notice the loss.
                     *is_replacement |= files.is_empty();
                     effects.push((fault, "files lost", 1));
                 } else if file_system.lose_last() {
@@ -205,8 +205,8 @@ impl SimulatedDisk {
         std::mem::take(&mut self.state().effects)
     }
 
-    /// Set while the tasks of a stopped process end. Their destructors and its blocking tasks still run, but must not
-    /// change the files of services that use [`fs`](crate::fs).
+    /// Set while the tasks of a stopped process end. Destructors and blocking tasks still run then, but must not change
+    /// the files of services that use [`fs`](crate::fs).
     pub fn set_stopped(&self, stopped: bool) {
         self.state().is_stopped = stopped;
     }
@@ -232,7 +232,7 @@ impl SimulatedDisk {
         end_sync(inode, until, persisted)
     }
 
-    /// The same for code that blocks.
+    /// The blocking version of [`SimulatedDisk::sync_file`].
     ///
     /// # Errors
     /// If the disk fails.
@@ -254,7 +254,7 @@ impl SimulatedDisk {
         Ok(())
     }
 
-    /// The same for code that blocks.
+    /// The blocking version of [`SimulatedDisk::sync_names`].
     ///
     /// # Errors
     /// If the disk fails.
@@ -311,7 +311,7 @@ impl SimulatedDisk {
         (latency, if fails { Err(io::Error::other(FAILED)) } else { Ok(!lies) })
     }
 
-    /// Alters what a process reads, if a fault does so.
+    /// Corrupts the data of a read, if an active fault requires it.
     pub fn misread(&self, content: &mut [u8]) {
         let mut state = self.state();
         let State { faults, effects, .. } = &mut *state;
@@ -353,14 +353,14 @@ impl SimulatedDisk {
     }
 }
 
-/// The messages of errors that a process can't be blamed for.
+/// The messages of the errors that disk faults cause.
 const FULL: &str = "the disk is full";
 const FAILED: &str = "the disk failed to sync";
 
 /// The same errors, as `std::fs` reports them.
 const OF_SYSTEM: [&str; 2] = ["No space left on device", "Input/output error"];
 
-/// True if the message of a panic names such an error, as `unwrap` prints it.
+/// True if a panic message contains one of these errors, as `unwrap` prints it.
 pub fn is_refusal(message: &str) -> bool {
     [FULL, FAILED].iter().chain(&OF_SYSTEM).any(|error| message.contains(error))
 }

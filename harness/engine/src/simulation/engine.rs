@@ -72,7 +72,7 @@ pub fn at_once<T>(future: impl Future<Output = T>) -> T {
 /// Creates the future of a process. Called again for each restart.
 pub type Process = Box<dyn Fn() -> Local<'static, ()>>;
 
-/// Each host is one of turmoil's. Every link is held, so that turmoil never delivers messages itself.
+/// An engine with one turmoil host for each host. Every link is held, so that turmoil never delivers messages itself.
 pub struct Turmoil {
     sim: Sim<'static>,
     names: Vec<Arc<str>>,
@@ -105,10 +105,11 @@ impl Turmoil {
         streams::forget_all();
         let mut settings = simulation(seed);
         if shakedown_machine::IS_SUPPORTED {
-            // `tokio::net` needs it. It is simulated too.
+            // `tokio::net` needs tokio's I/O driver, which is simulated too.
             settings.enable_tokio_io();
         }
-        // At the end of a long partition, all held messages arrive at once. turmoil panics if its buffers are too small.
+        // At the end of a long partition, all held messages arrive at once. turmoil panics if its buffers are too
+        // small.
         let mut sim = settings.tcp_capacity(1 << 16).udp_capacity(4096).build();
         let names: Vec<Arc<str>> = hosts.iter().map(|(name, _)| Arc::clone(name)).collect();
         for (host, (name, process)) in hosts.into_iter().enumerate() {
@@ -193,7 +194,7 @@ impl Engine for Turmoil {
                             }
                             message.deliver();
                             handed_over = true;
-                            // turmoil removes it from the link before it adds another message.
+                            // turmoil removes the delivered message from the link before it adds another one.
                             messages.remove(at);
                         }
                         _ => at += 1,
@@ -272,8 +273,8 @@ impl Turmoil {
     /// program. A dropped stream sends FIN, or RST if data was unread, or both when its halves are dropped separately.
     /// The messages are therefore sorted by address, and if a stream sends both, only the RST counts.
     ///
-    /// `has_new` selects the links with new messages. On the others, only messages that were just delivered remain. With
-    /// `sudden`, the process loses all messages except the ends of its streams.
+    /// `has_new` selects the links with new messages. On the others, only messages that were just delivered remain.
+    /// With `sudden`, the process loses all messages except the ends of its streams.
     fn take_last_messages(
         &mut self,
         has_new: &[bool],

@@ -62,8 +62,8 @@ impl TraceEvent {
     }
 }
 
-/// Compares the names of fields, if possible without a call of `memcmp`. Equal literals often have the same address, and
-/// other names of the same length seldom have the same first letter.
+/// Compares the names of fields, if possible without a call of `memcmp`. Equal literals often have the same address,
+/// and other names of the same length seldom have the same first letter.
 #[inline]
 fn is_same_name(one: &str, other: &str) -> bool {
     one.len() == other.len()

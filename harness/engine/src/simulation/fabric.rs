@@ -52,7 +52,7 @@ pub struct Passage {
 
 pub struct Fabric {
     seed: u64,
-    /// A step, and the seed that applies from it on.
+    /// A step, and the seed that replaces `seed` from that step on.
     then: Option<(u64, u64)>,
     /// A hash of each host's name. All hosts of clients count as one, so that messages do not depend on the split of
     /// the clients.

@@ -54,10 +54,10 @@ impl Default for FileSystem {
 }
 
 impl FileSystem {
-    /// Returns what a path leads to.
+    /// Returns the file or directory at a path.
     ///
     /// # Errors
-    /// If nothing is there.
+    /// If the path does not exist.
     pub fn entry(&self, path: &Path) -> io::Result<Entry> {
         let path = absolute(path);
         if let Some(inode) = self.files.get(&path) {
@@ -233,8 +233,8 @@ impl FileSystem {
 
     /// Makes the changes of some names durable.
     fn persist_names(&mut self, is_concerned: impl Fn(&Path) -> bool) {
-        // Earlier changes elsewhere are kept too, as in a journal. Otherwise a file that was moved twice could appear in
-        // two places.
+        // Earlier changes elsewhere are kept too, as in a journal. Otherwise a file that was moved twice could appear
+        // in two places.
         let concerns = |change: &Vec<(PathBuf, _)>| change.iter().any(|(name, _)| is_concerned(name));
         let until = self.unsynced.iter().rposition(concerns).map_or(0, |last| last + 1);
         for change in self.unsynced.drain(..until) {
@@ -263,10 +263,10 @@ impl FileSystem {
         self.files.values()
     }
 
-    /// Removes the last file from the disk for good. Returns false if there is none.
+    /// Permanently removes the last file from the disk. Returns false if there is no file.
     pub fn lose_last(&mut self) -> bool {
         let Some((path, _)) = self.files.pop_last() else { return false };
-        // Otherwise a power loss could bring it back under the name that it had before a rename.
+        // Otherwise a power loss could restore the file under the name that it had before a rename.
         self.persist_names(|name| name == path);
         self.durable.remove(&path);
         true

@@ -1,5 +1,5 @@
-//! Open files of a node, over its [`file_system`](super::file_system). They serve both `shakedown::fs` and the system calls
-//! of `std::fs`.
+//! The open files of a node, on top of its [`file_system`](super::file_system). They serve both `shakedown::fs` and the
+//! system calls of `std::fs`.
 
 pub mod calls;
 pub mod handle;

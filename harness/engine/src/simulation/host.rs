@@ -1,6 +1,6 @@
 //! Types that the simulation, the nemesis and the runner share: hosts, delivery of messages, and exits of processes.
 
-/// A host: the position of a node in the plan, or a host of clients, which follow the nodes.
+/// The index of a host. Nodes come first, in the order of the plan, followed by the hosts of the clients.
 pub type Host = usize;
 
 /// A process of a host. A node can have a second one that sends and receives under the same name.
@@ -11,7 +11,7 @@ pub struct Instance {
 }
 
 impl Instance {
-    /// The only process of most hosts.
+    /// The first process of a host. Most hosts have no other.
     pub fn first(host: Host) -> Instance {
         Instance { host, is_second: false }
     }
@@ -58,7 +58,7 @@ pub trait LinkRules {
     /// True if streams between these hosts are held back.
     fn holds(&mut self, from: Host, to: Host) -> bool;
 
-    /// True if datagrams of one process reach the other. It matters only for hosts with two.
+    /// True if datagrams of one process reach the other. This matters only for hosts with two processes.
     fn are_linked(&mut self, from: Instance, to: Instance) -> bool;
 
     fn is_down(&self, host: Host) -> bool;

@@ -1,8 +1,8 @@
 //! Answers the system calls of the code that runs on a simulated host: the clocks of `std::time`, and random bytes.
 //!
-//! Each run has a thread of its own, for two reasons. The package `shakedown-machine` intercepts the calls of that thread
-//! alone. And libraries keep random state for each thread, such as the keys of `HashMap`, which a second run on the same
-//! thread would continue.
+//! Each run has a thread of its own, for two reasons. The package `shakedown-machine` intercepts the calls of that
+//! thread alone. And libraries keep random state for each thread, such as the keys of `HashMap`, which a second run on
+//! the same thread would continue.
 
 use std::cell::{Cell, RefCell};
 use std::future::Future;
@@ -33,8 +33,8 @@ pub use super::schedules::Schedules;
 const START_DATE: Duration = Duration::from_secs(START_SECONDS);
 /// The uptime of all machines at the start of a run.
 const START_UPTIME: Duration = Duration::from_secs(1);
-/// turmoil advances the clock of each new runtime by this time. Machines are ahead by as much, so that the instants of
-/// `std` and tokio are equal as long as the clock has no fault.
+/// turmoil advances the clock of each new runtime by this time. Machine clocks get the same offset, so that the
+/// instants of `std` and tokio are equal unless the clock has a fault.
 const RUNTIME_START: Duration = Duration::from_millis(1);
 /// The number of equal readings after which a stopped clock advances, so that a loop that waits for a time ends.
 const IDLE_READINGS: u32 = 1_000;
@@ -56,7 +56,7 @@ static ANSWERS: Answers = Answers {
 struct Machine {
     clock: Clock,
     random: Xoshiro256PlusPlus,
-    /// The uptime until which its code is busy, with blocking sleeps or busy waits.
+    /// The uptime until which the host is busy with blocking sleeps or busy waits.
     busy_until: Duration,
     /// The last reading of the uptime, and the number of equal readings.
     last: (Duration, u32),
@@ -80,7 +80,7 @@ pub fn run_apart<T: Send>(seed: u64, schedules: Schedules, run: impl FnOnce() ->
         schedules::choose(schedules);
         let random = Seed(seed).stream("machine");
         RANDOM.set(Some(random));
-        // It would use the number of threads that the program has started.
+        // By default, fastrand's seed depends on the number of threads that the program has started.
         fastrand::seed(Seed(seed).below("fastrand").0);
         let simulating = simulate(&ANSWERS);
         let result = run();
@@ -155,13 +155,13 @@ fn sleep(duration: Duration) {
     with_current(|machine| machine.busy_until = until);
 }
 
-/// Advances the clock of the host's runtime, within the current step. tokio does not advance it itself while a blocking
-/// task runs. Beyond the step, the node is busy.
+/// Advances the clock of the host's runtime, because tokio does not while a blocking task runs. If the duration does
+/// not fit into the current step, marks the node as busy instead.
 fn pass(duration: Duration) {
     let reached = time::elapsed().saturating_sub(Duration::from_nanos(host_context::now()));
     let is_within = time::can_pass() && reached + duration <= Duration::from_millis(1);
     if is_within && tokio::runtime::Handle::try_current().is_ok() {
-        // It advances the clock when it is first polled.
+        // The future advances the clock when it is first polled.
         _ = pin!(tokio::time::advance(duration)).poll(&mut Context::from_waker(Waker::noop()));
     } else {
         sleep(duration);

@@ -1,4 +1,4 @@
-//! Delivers datagrams: from the sender to the fabric, and when they are due to the port of the receiver.
+//! Delivers datagrams: from the sender to the fabric, and from there to the receiver's port when they are due.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -35,8 +35,8 @@ struct State {
     ports: FxHashMap<(Instance, u16), Arc<Mutex<Port>>>,
     /// True once a second process of a node has bound a port.
     has_twins: bool,
-    /// The last port assigned on each host. Ports are not reused soon, so that late datagrams for a closed socket reach
-    /// no other.
+    /// The last port assigned on each host. Ports are not reused soon, so that late datagrams for a closed socket do
+    /// not reach another socket.
     assigned: BTreeMap<Instance, u16>,
     /// For each client and each of its traces, the latest message that the client has sent. The keys are the first
     /// spans of the traces.
@@ -87,7 +87,7 @@ struct Datagram {
 #[derive(Default)]
 struct Port {
     arrived: VecDeque<Datagram>,
-    /// The tasks that wait for a datagram, and those that have given up since the last one.
+    /// The wakers of the tasks that wait for a datagram, including those that stopped waiting since the last datagram.
     waiting: Vec<Waker>,
 }
 

@@ -1,5 +1,5 @@
-//! Remembers the real files and sockets that simulated nodes open. All runs share them, so that a service may find what an
-//! earlier run has left.
+//! Records the real files and sockets that simulated nodes open. All runs share these resources, so a service may see
+//! state from an earlier run.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use shakedown_machine::Opened;
 
-/// The opened files and sockets, each with true once it was reported to the user.
+/// The opened files and sockets, each with a flag that is set once it was reported to the user.
 static SEEN: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
 
 /// Directories of the operating system. The standard library and others read files there, and no run changes them.
@@ -33,7 +33,7 @@ fn is_own(path: &Path) -> bool {
     std::env::current_exe().is_ok_and(|program| program == path)
 }
 
-/// Returns what has not been reported to the user yet.
+/// Returns the opened files and sockets that were not yet reported to the user.
 pub fn take_new() -> Vec<String> {
     let mut seen = seen();
     let new = seen.iter_mut().filter(|(_, is_told)| !**is_told);
@@ -44,7 +44,7 @@ pub fn take_new() -> Vec<String> {
     new.map(tell).collect()
 }
 
-/// Returns all that was opened.
+/// Returns all opened files and sockets.
 pub fn all() -> Vec<String> {
     seen().keys().cloned().collect()
 }

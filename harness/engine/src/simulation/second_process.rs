@@ -16,7 +16,7 @@ pub struct SecondProcess {
 }
 
 impl SecondProcess {
-    /// Starts a process on this disk, or ends it if there is none.
+    /// Starts a second process on `disk`, or ends that process if `disk` is `None`.
     pub fn set(&self, disk: Option<SimulatedDisk>) {
         self.disk.replace(disk.map(Arc::new));
         self.changed.notify_one();

@@ -1,4 +1,4 @@
-//! Sockets of the operating system over the simulated network. `tokio::net` and all libraries that use it call them.
+//! Implements the operating system's sockets on the simulated network, for `tokio::net` and the libraries built on it.
 
 use std::future::Future;
 use std::io;
@@ -58,7 +58,7 @@ enum Kind {
 
 #[derive(Default)]
 struct Datagrams {
-    /// It is bound when it is first used, if not before.
+    /// `None` until the socket is bound, explicitly or on first use.
     socket: Option<Arc<UdpSocket>>,
     peer: Option<SocketAddr>,
     /// Completes when a datagram arrives. It holds a lock of the socket.
@@ -98,7 +98,8 @@ impl Simulated {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns an error once the simulation has ended. Tasks are dropped after it, and some end their streams then.
+    /// Locks the state, or returns an error once the simulation has ended. Tasks are dropped after that end, and some
+    /// close their streams then.
     fn in_simulation(&self) -> io::Result<MutexGuard<'_, State>> {
         if turmoil::in_simulation() { Ok(self.lock()) } else { Err(io::ErrorKind::NotConnected.into()) }
     }

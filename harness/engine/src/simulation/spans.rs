@@ -1,4 +1,4 @@
-//! Follows each operation through the system: which message, disk sync or `tracing` span led to which.
+//! Traces each operation through the system: records the cause of each message, disk sync and `tracing` span.
 //!
 //! A task is attributed to the message that it received last, until it waits for another one. A response is attributed
 //! to its request, even if another node forwarded the request. A `tracing` span that the task has entered takes
@@ -81,7 +81,7 @@ impl State {
             ended: None,
             fields,
         });
-        self.spans.last_mut().expect("it was just added")
+        self.spans.last_mut().expect("the span was just added")
     }
 }
 

@@ -49,8 +49,8 @@ struct End {
 #[derive(Debug, Default)]
 struct State {
     is_reset: bool,
-    /// The request that the next written data answers. At the end that connected, the span in which it did so, until
-    /// the first response arrives: the request is written by a task that drives the connection and has no span of its
+    /// The request that the next write answers. On the connecting side, this is the span that opened the connection,
+    /// until the first response arrives: the task that writes the request drives the connection and has no span of its
     /// own.
     question: Option<SpanContext>,
     /// The wakers of the reader and the writer.
@@ -173,12 +173,12 @@ impl TcpStream {
         TcpStream::new(stream, false, spans::current(None))
     }
 
-    /// Connects to an address for a span that may have ended when the connection exists.
+    /// Connects to an address on behalf of the span `question`, which may end before the connection is established.
     pub(super) async fn connect_for(address: SocketAddr, question: Option<SpanContext>) -> io::Result<TcpStream> {
         TcpStream::new(net::TcpStream::connect(address).await?, false, question)
     }
 
-    /// Reads data that the next call returns again.
+    /// Reads data without consuming it.
     pub(super) fn poll_peek(&mut self, context: &mut Context<'_>, bytes: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         self.end.check(READER, context)?;
         self.stream.poll_peek(context, bytes).map_ok(|_| ())

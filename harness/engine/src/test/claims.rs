@@ -6,13 +6,13 @@ use shakedown_checkers::Claim;
 use shakedown_checkers::requests::RECOVERS;
 use shakedown_workloads::{OpenLoad, Requests};
 
-/// A claim about a system under the workload `W`. Every level and every rule is one.
+/// A claim about a system under the workload `W`. Every level and every rule implements this trait.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is no claim for the workload `{W}`",
     note = "call `workload` before `claim`; `Recovers` belongs to the workload `Requests`"
 )]
 pub trait ClaimFor<W> {
-    /// Returns the workload with the settings of the claim, and the claim.
+    /// Applies the settings of the claim to the workload, and returns both.
     fn with(self, workload: W) -> (W, Claim);
 
     /// The simulated time that a run needs to decide the claim.

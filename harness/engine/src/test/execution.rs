@@ -33,7 +33,8 @@ const OUT: &str = "SHAKEDOWN_OUT";
 
 /// Number of smaller plans to try before a failure is reported.
 const SMALLER_PLANS: usize = 1_500;
-/// The same under an open load. The load itself is the cause, so few of its thousands of requests can be left out.
+/// The same limit under an open load. The load itself causes the failure, so few of its thousands of requests can be
+/// removed.
 const SMALLER_PLANS_UNDER_LOAD: usize = 20;
 
 /// A [`Test`] with its types erased.
@@ -57,7 +58,7 @@ impl ErasedTest<'_> {
         let interrupted = AtomicBool::new(false);
         let mut progress = Progress::new(&self.pairing.system().name, seeds.end - seeds.start);
         let _root = directory::prepare(&self.out).map_err(test_failure)?;
-        // The first seed runs twice, because the verdict on a service that does not repeat would mean nothing.
+        // The first seed runs twice, because the verdict on a nondeterministic service would be meaningless.
         let (first_seed, first) = (seeds.start, Recorded::of(&self.run(seeds.start)?));
         let jobs: Vec<Job<'_>> =
             seeds.map(|seed| Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false }).collect();
@@ -107,7 +108,7 @@ impl ErasedTest<'_> {
         self.pairing.run(plan).map_err(test_failure)
     }
 
-    /// Returns the report of a minimal reproduction, or nothing if the run does not repeat.
+    /// Returns the report of a minimal reproduction, or `None` if the run is not reproducible.
     fn minimal_reproduction(&self, record: &RunRecord) -> Option<String> {
         let failing = self.pairing.run(self.pairing.draw(&self.scenario, record.seed).ok()?).ok()?;
         if failing.record.events_hash != record.events_hash {
@@ -211,7 +212,7 @@ impl ErasedTest<'_> {
         let program = env::current_exe().unwrap_or_default();
         if self.name != MAIN {
             let release = if program.ancestors().any(|folder| folder.ends_with("release")) { "--release " } else { "" };
-            // Without it, `cargo test` would leave out a test with `#[ignore]`.
+            // Without the flag, `cargo test` would skip a test with `#[ignore]`.
             let is_ignored = env::args_os().any(|argument| argument == "--ignored" || argument == "--include-ignored");
             let ignored = if is_ignored { " --include-ignored" } else { "" };
             return format!("cargo test {release}{}{} -- --exact{ignored}", target_of(&program), self.name);
@@ -230,7 +231,8 @@ impl ErasedTest<'_> {
     }
 }
 
-/// The failure of a service whose runs of one plan differ. It says nothing about the service's guarantees.
+/// The failure for a nondeterministic service: two runs of one plan differ. It says nothing about the service's
+/// guarantees.
 fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
     let opened = real_resources::all();
     let cause = match (cfg!(tokio_unstable), shakedown_machine::IS_SUPPORTED) {

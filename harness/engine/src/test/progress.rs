@@ -30,7 +30,7 @@ impl Progress<'_> {
     pub fn finished_one(&mut self, is_over: bool) {
         self.finished += 1;
         for opened in real_resources::take_new() {
-            // Tests run in parallel, so it may be a node of another one.
+            // Tests run in parallel, so the node may belong to another test.
             _ = writeln!(io::stderr(), "shakedown: a node opens {opened}");
         }
         // Runs that have already begun still end after the time limit.
@@ -52,7 +52,7 @@ impl Progress<'_> {
     }
 }
 
-/// Tells how to speed up a test whose dependencies were compiled without optimisation.
+/// Advice for a test whose dependencies were compiled without optimisation.
 const UNOPTIMISED: &str = "
   note: the simulation was compiled without optimisation, which makes long tests slow. In Cargo.toml, add
   `opt-level = 1` to the entry \"*\" of [profile.dev.package]";

@@ -1,9 +1,9 @@
-//! The seeds of a test in CI, where several machines share them.
+//! Selects the seeds of a test in CI, where they are split over several machines.
 
 use std::env;
 use std::ops::Range;
 
-/// The number of seeds of each test, in place of its own number.
+/// Overrides the number of seeds of every test.
 const SEEDS: &str = "SHAKEDOWN_SEEDS";
 /// The part of the seeds that this process runs, such as `2/4`.
 const SHARD: &str = "SHAKEDOWN_SHARD";
@@ -11,7 +11,7 @@ const SHARD: &str = "SHAKEDOWN_SHARD";
 /// The seeds that the environment asks for. The range can be empty.
 ///
 /// # Errors
-/// If a variable has a value that makes no sense.
+/// If an environment variable has an invalid value.
 pub fn asked_for(own: Range<u64>) -> Result<Range<u64>, String> {
     let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
     part_of(own, variable(SEEDS).as_deref(), variable(SHARD).as_deref())
@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn the_parts_of_all_machines_are_the_whole() {
         for all in [1, 3, 7, 50] {
-            let part = |nth| part_of(5..45, None, Some(&format!("{nth}/{all}"))).expect("it makes sense");
+            let part = |nth| part_of(5..45, None, Some(&format!("{nth}/{all}"))).expect("the settings are valid");
             assert_eq!((1..=all).flat_map(part).collect::<Vec<_>>(), (5..45).collect::<Vec<_>>(), "{all}");
         }
         assert_eq!(part_of(5..45, Some("1000"), Some("2/4")), Ok(255..505));

@@ -50,7 +50,7 @@ pub(super) enum Suits {
     PrimariesOfMany,
     /// Systems whose claims rely on clocks.
     Clocks,
-    /// Systems in which no node holds a role alone.
+    /// Systems without an exclusive role.
     Leaderless,
 }
 
@@ -104,7 +104,7 @@ impl Act {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum What {
-    /// The process restarts. It may lose unsynced data, or its disk if the node may lose it.
+    /// The process restarts. It may lose unsynced data, or its whole disk if the node's disk may be damaged.
     Restart,
     /// The process restarts and loses nothing.
     Kill,
@@ -120,7 +120,7 @@ pub(super) enum What {
     Isolate,
     /// The node does not receive messages from another one, or from the holder of a role.
     OneWay,
-    /// Only one other node still receives messages from the node. The rest do so again after different times.
+    /// Messages from the node reach only one other node. The remaining nodes reconnect after different times.
     ReachesOne,
     /// Messages of one kind from the node are late, with a different delay for each receiver.
     LateKind,
@@ -143,7 +143,7 @@ pub(super) enum What {
     /// The clock is set back.
     ClockBack,
     ClockFreeze,
-    /// The clock of the node is as slow as the mode allows, and all others are as fast.
+    /// The node's clock runs as slow as the mode allows, and all other clocks as fast as it allows.
     ClocksApart,
     Transfer,
     Snapshot,
@@ -159,9 +159,9 @@ pub(super) enum Target {
     Main,
     /// A random node, drawn for each fault.
     Random,
-    /// Another node than the target, the same for all faults.
+    /// A node other than the target, the same for all faults.
     Second,
-    /// Another node than the target, the same for all faults, which may lose its disk.
+    /// A node other than the target whose disk may be damaged, the same for all faults.
     Frail,
     /// A minority of the nodes, without the target.
     Minority,

@@ -1,4 +1,4 @@
-//! The orders of faults from which plans are drawn.
+//! The incidents from which plans are drawn.
 
 mod failovers;
 
@@ -50,7 +50,7 @@ pub(super) const INCIDENTS: &[Incident] = &[
     )
     .suits(Suits::Leaders)
     .weight(3),
-    // A node restarts. Responses to its first process arrive at the second one, which misses newer messages.
+    // A node restarts. Responses to its old process arrive at the new process, which misses newer messages.
     incident(
         &[
             act(What::SlowTo, Target::Main).after(2, 30).lasts(5, 30).size(120, 220),
@@ -152,7 +152,8 @@ pub(super) const INCIDENTS: &[Incident] = &[
         ])
         .follows_event()
         .weight(3),
-    // After an event, messages of its node reach only one other node, and the node becomes unavailable.
+    // After an event, messages from the event's node reach only one other node. Then the event's node becomes
+    // unavailable.
     incident(
         &[
             act(What::ReachesOne, Target::EventNode).size(30, 400),
@@ -260,7 +261,7 @@ pub(super) const INCIDENTS: &[Incident] = &[
         .during(&[act(What::Delay, Target::Main).size(12, 28)])
         .suits(Suits::Leaderless)
         .weight(2),
-    // The clock of one node is behind for a while, so that its writes seem older than those that they replace.
+    // The clock of one node is behind for a while, so that its writes seem older than the values that they replace.
     incident(&[act(What::ClockBack, Target::Main).lasts(200, 900).size(20, 500)], 20, 200)
         .suits(Suits::Leaderless)
         .weight(2),

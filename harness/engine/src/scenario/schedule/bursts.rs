@@ -38,8 +38,8 @@ const MISLEADING: [&str; 7] =
 /// the system has no roles.
 const ISOLATIONS: f64 = 0.5;
 
-/// Maximum number of membership changes or damaged disks in a plan with bursts. A membership change takes the operator
-/// a while, and none is abandoned.
+/// Maximum number of membership changes or damaged disks in a plan with bursts. Membership changes are slow, and the
+/// operator completes every one.
 const MAX_RARE: usize = 2;
 
 /// The share of plans with bursts in which a fault follows an event.
@@ -127,7 +127,7 @@ impl ScheduleBuilder<'_> {
             planned.push(UnaimedFault::at(kind, at as u64, lasts as u64).aimed(target));
             let apart = chance.random_range(0.0..TOGETHER.1.ln()).exp() - 1.0;
             if is_isolation {
-                let kind = misleading.choose(chance).expect("there is one");
+                let kind = misleading.choose(chance).expect("an isolation has a misleading fault");
                 let begins = if chance.random_bool(0.5) { at + apart } else { at - apart };
                 let part = chance.random_range(0.3..1.0);
                 planned.push(UnaimedFault::at(kind, begins as u64, (lasts * part) as u64).aimed(target));

@@ -1,4 +1,5 @@
-//! The files that built-in systems keep through [`Files`]: one directory, changed by appends, overwrites and truncation.
+//! The files that built-in systems keep through [`Files`]: one directory, changed by appends, overwrites and
+//! truncation.
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;
@@ -12,7 +13,7 @@ pub(super) struct File {
     pub(super) content: Vec<u8>,
     /// The length of the durable part of the content.
     pub(super) durable: usize,
-    /// Durable bytes after that part. The process has truncated them, but the truncation is not synced yet.
+    /// Durable bytes after the first `durable` ones. The process has truncated them, but has not synced the truncation.
     pub(super) cut: Vec<u8>,
     /// Ranges that a failed sync did not write. Later syncs succeed without writing them (PostgreSQL's fsyncgate). They
     /// can be read until the power fails.

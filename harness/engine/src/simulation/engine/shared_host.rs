@@ -1,8 +1,8 @@
 //! Runs all nodes and clients on one turmoil host, for systems that allow it with `Properties::shares_runtime`.
 //!
-//! In each step, turmoil runs one tokio runtime for its network and one for each host, busy or not. That would take more
-//! than half of the time of a run. Here the runner itself is the task of the only host: it polls the nodes that have
-//! something to do, and sleeps until the next millisecond. One step of turmoil then covers 100 steps of the run.
+//! In each step, turmoil runs one tokio runtime for its network and one for each host, busy or not. That would take
+//! more than half of the time of a run. Here the runner itself is the task of the only host: it polls the nodes that
+//! have something to do, and sleeps until the next millisecond. One step of turmoil then covers 100 steps of the run.
 
 use std::cell::{OnceCell, RefCell};
 use std::future::{Future, poll_fn};
@@ -31,7 +31,7 @@ pub struct SharedHost {
     processes: Vec<Process>,
     hosts: Vec<Tasks>,
     runner: Arc<Runner>,
-    /// Ends the current step. It is created in the first one, because it needs the runtime.
+    /// The timer that ends the current step. It is created in the first step, because it needs the runtime.
     end: Option<Pin<Box<Sleep>>>,
     failure: Failure,
 }
@@ -57,7 +57,7 @@ struct Signal {
 #[derive(Default)]
 struct Runner {
     waker: OnceLock<Waker>,
-    /// False while it runs or has been woken. It then sees every signal without another wake-up.
+    /// False while the runner is running or has been woken. In that state it sees every signal without another wake-up.
     is_asleep: AtomicBool,
 }
 
@@ -171,12 +171,13 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Returns the output of the future. If turmoil fails, the future is completed outside of it, and its next step fails.
+    /// Returns the output of the future. If turmoil fails, the future is completed outside turmoil, and its next step
+    /// returns the error.
     pub fn complete<T: 'static>(self, future: impl Future<Output = T> + 'static) -> T {
         let (future, output) = (Rc::new(RefCell::new(Box::pin(future))), Rc::new(RefCell::new(None)));
         let (inner_future, inner_output) = (Rc::clone(&future), Rc::clone(&output));
         let task = poll_fn(move |context| {
-            // A panic of the runner, such as in a user's invariant, belongs to the caller. tokio would catch it.
+            // A panic of the runner, such as in a user's invariant, must reach the caller. tokio would swallow it.
             let ended = match catch_unwind(AssertUnwindSafe(|| inner_future.borrow_mut().as_mut().poll(context))) {
                 Ok(Poll::Pending) => return Poll::Pending,
                 Ok(Poll::Ready(value)) => Ok(value),

@@ -56,7 +56,7 @@ impl Inode {
 }
 
 impl Content {
-    /// Writes at a position. A gap behind the end is filled with zeros.
+    /// Writes at a position. A gap after the previous end is filled with zeros.
     pub fn write(&mut self, at: usize, bytes: &[u8], now: Duration) {
         self.record(Change::Write { at, bytes: bytes.to_vec() }, now);
     }
@@ -103,7 +103,7 @@ impl Content {
             let survives = chance.random_bool(rate);
             match change {
                 Change::Write { at, mut bytes } => {
-                    // The disk writes in any order, but a file never grows by data that did not reach it.
+                    // The disk writes in any order, but a file grows only by data that reached the disk.
                     let whole = bytes.len();
                     bytes.truncate(match (at > self.durable.len(), survives) {
                         (true, _) => 0,

@@ -1,4 +1,4 @@
-//! Serves `std::fs`, `tokio::fs` and every library below from the simulated disk of the node whose code runs.
+//! Serves `std::fs`, `tokio::fs` and the libraries built on them from the simulated disk of the current node.
 //!
 //! ```text
 //!   a path under the temporary directory, outside the project ─────► simulated disk
@@ -7,8 +7,8 @@
 //!   any other path ─────────────────────────────────────────────────► simulated disk
 //! ```
 //!
-//! A service can therefore read its configuration and its certificates, but a run never changes a real file and never finds
-//! what another run has written. Directories that exist for real exist on the simulated disk too.
+//! A service can therefore read its configuration and its certificates, but a run never changes a real file and never
+//! sees the files of another run. Real directories exist on the simulated disk too.
 
 use std::ffi::OsString;
 use std::io::{self, SeekFrom};
@@ -43,15 +43,15 @@ fn real(path: &Path) -> Option<std::fs::FileType> {
     })
 }
 
-/// True for a path in the temporary directory, where a service may have left files outside the simulation. A project may
-/// lie there too, and its own files are not temporary.
+/// True for a path in the temporary directory, where a service may have left files outside the simulation. If the
+/// project itself is in that directory, the project's files do not count as temporary.
 fn is_temporary(path: &Path, temporary: &Path, here: &Path) -> bool {
     let top = |path: &Path| path.strip_prefix(temporary).ok().map(|inside| inside.iter().next().map(OsString::from));
     top(path).is_some_and(|of_path| of_path.is_none() || Some(of_path) != top(here))
 }
 
-/// True if the disk of the current node has a file or directory here. Returns `None` if the operating system should answer:
-/// clients have no disk.
+/// True if the disk of the current node has a file or directory here. Returns `None` if the operating system should
+/// answer: clients have no disk.
 fn is_simulated(path: &Path) -> Option<bool> {
     if OF_SYSTEM.iter().any(|system| path.starts_with(system)) {
         return None;
@@ -59,7 +59,7 @@ fn is_simulated(path: &Path) -> Option<bool> {
     Some(mount::disk().ok()?.with_files(|files| files.entry(path).is_ok()))
 }
 
-/// Creates the directory on the simulated disk if it exists for real.
+/// Creates the parent directory on the simulated disk if it exists on the real disk.
 fn mirror_parent(path: &Path) -> io::Result<()> {
     let Some(parent) = path.parent() else { return Ok(()) };
     if is_simulated(parent) == Some(false) && real(parent).is_some_and(|real| real.is_dir()) {

@@ -189,7 +189,7 @@ impl Visit for Fields {
     }
 }
 
-/// Removes times of the machine from `Debug` output, because they differ from run to run.
+/// Removes real timestamps from `Debug` output, because they differ from run to run.
 fn without_instants(text: String) -> String {
     const BEGIN: &str = "Instant { tv_sec: ";
     if !text.contains(BEGIN) {
@@ -204,7 +204,7 @@ fn without_instants(text: String) -> String {
     out
 }
 
-/// Interns the name of an event. There are few, so they are never freed. Each thread remembers the names that it met.
+/// Interns the name of an event. There are few names, so they are never freed. Each thread caches those it has seen.
 fn name(event: &str) -> &'static str {
     static ALL: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     thread_local! {
