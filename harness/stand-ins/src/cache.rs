@@ -21,7 +21,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use commands::{Request, execute, ok, refused};
 use data::{Data, Key};
 
-/// A stand-in for a cache such as Redis or Valkey, on port 6379 of the host with its name.
+/// A stand-in for a cache such as Redis or Valkey. It listens on port 6379, and its name is its host name.
 ///
 /// It has strings, counters, expiry, conditional writes, transactions with `WATCH`, and channels. Like a cache without
 /// persistence, it is empty after a crash, unless it is [durable](Cache::durable).
@@ -46,7 +46,7 @@ impl Cache {
         Cache { name: name.into(), is_durable: false }
     }
 
-    /// Writes each change to its disk before it answers, as Redis does with `appendfsync always`.
+    /// Makes the cache write each change to disk before it answers, as Redis does with `appendfsync always`.
     pub fn durable(self) -> Cache {
         Cache { is_durable: true, ..self }
     }
@@ -79,7 +79,7 @@ impl StandIn for Cache {
 /// The file of a durable cache.
 const LOG: &str = "appendonly";
 
-/// Reads what an earlier process wrote. A record that is not complete was never acknowledged, and is removed.
+/// Restores the data of an earlier process. An incomplete record was never acknowledged, and is removed.
 async fn open(data: &mut Data) -> io::Result<File> {
     let mut file = OpenOptions::new().create(true).read(true).append(true).open(LOG).await?;
     let mut bytes = Vec::new();
@@ -151,7 +151,7 @@ impl Server {
         }
     }
 
-    /// The answers to a request. Only those for channels have several.
+    /// The replies to a request. Only channel commands have more than one.
     async fn answer(&self, session: &mut Session, request: Request) -> io::Result<Vec<Frame>> {
         let mut state = self.state.lock().await;
         let answer = match (&*request.name, &mut session.queued) {
@@ -222,7 +222,7 @@ impl State {
         answers
     }
 
-    /// Without names, it ends all subscriptions.
+    /// Unsubscribes from `channels`, or from all channels if the list is empty.
     fn unsubscribe(&mut self, session: &mut Session, mut channels: Vec<Key>) -> Vec<Frame> {
         let is_own = |known: &UnboundedSender<Frame>| known.same_channel(&session.messages);
         if channels.is_empty() {

@@ -32,14 +32,15 @@ use engine::Engine;
 use protocol::Connection;
 use values::{Result, SqlError};
 
-/// A stand-in for PostgreSQL, on port 5432 of the host with its name. Any user and password may connect.
+/// A stand-in for PostgreSQL. It listens on port 5432, and its name is its host name. Any user and password may
+/// connect.
 ///
 /// It has tables with keys, defaults and checks, `SELECT` with joins and aggregates, `INSERT` with `ON CONFLICT`,
 /// `UPDATE`, `DELETE`, `RETURNING`, row locks, savepoints, advisory locks, and the three isolation levels with their
 /// anomalies, deadlocks and serialization failures. Acknowledged transactions survive every restart.
 ///
-/// Other sessions see a new table before its transaction commits. Foreign keys are not enforced, and requests to cancel a
-/// statement are ignored. A statement that it does not know fails, and the message names the unknown part.
+/// Other sessions see a new table before its transaction commits. Foreign keys are not enforced, and requests to cancel
+/// a statement are ignored. An unsupported statement fails, and the message names the unsupported part.
 ///
 /// ```no_run
 /// # use shakedown::prelude::*;
@@ -79,7 +80,7 @@ impl StandIn for Database {
     }
 }
 
-/// Reads statements that are separated by semicolons.
+/// Parses statements that are separated by semicolons.
 fn parse(text: &str) -> Result<Vec<Statement>> {
     Parser::parse_sql(&PostgreSqlDialect {}, text).map_err(|error| {
         let message = error.to_string().trim_start_matches("sql parser error: ").to_owned();

@@ -1,6 +1,6 @@
-//! Imitations of services that a tested service depends on. Each runs as a node of the simulation, with faults of its own.
+//! Imitations of the services that a service under test depends on. Each runs as a simulated node with its own faults.
 //!
-//! Tests use them through `shakedown::stand_ins`. Each has a feature, so that a test compiles only the ones that it uses.
+//! Tests use them through `shakedown::stand_ins`. Each has a Cargo feature, so that a test compiles only those it uses.
 
 #[cfg(feature = "cache")]
 mod cache;

@@ -24,7 +24,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use requests::{Object, perform, problem};
 
-/// A stand-in for an object store such as Amazon S3, on port 80 of the host with its name.
+/// A stand-in for an object store such as Amazon S3. It listens on port 80, and its name is its host name.
 ///
 /// It serves `PUT`, `GET`, `HEAD` and `DELETE` of `/BUCKET/KEY`, and lists `/BUCKET?list-type=2`. Any bucket exists.
 /// Reads see every acknowledged write. `If-Match` and `If-None-Match` make writes conditional. Signatures are ignored.
@@ -50,8 +50,8 @@ impl ObjectStore {
         ObjectStore { name: name.into(), errors: 0.0 }
     }
 
-    /// Answers this share of the requests with an error: half of them with 503, without executing them, and half with
-    /// 500 after they took effect.
+    /// Answers this share of the requests with an error. Half of these requests get a 503 and have no effect; the other
+    /// half get a 500 after they took effect.
     pub fn errors(self, share: f64) -> ObjectStore {
         ObjectStore { errors: share, ..self }
     }
@@ -83,7 +83,7 @@ impl StandIn for ObjectStore {
     }
 }
 
-/// The directory of the objects. Each has a file that is named after its key, in hexadecimal digits.
+/// The directory of the objects. Each object has a file whose name is its key in hexadecimal.
 const OBJECTS: &str = "objects";
 /// The suffix of files that are not complete.
 const PART: &str = ".part";
@@ -162,14 +162,14 @@ fn file_of(key: &str) -> String {
     format!("{OBJECTS}/{digits}")
 }
 
-/// The key of a file; none if the file is not complete.
+/// The key of the object in a file; `None` if the file is incomplete.
 fn key_of(file: &str) -> Option<String> {
     let byte = |at: usize| u8::from_str_radix(file.get(at..at + 2)?, 16).ok();
     let bytes: Option<Vec<u8>> = (0..file.len()).step_by(2).map(byte).collect();
     String::from_utf8(bytes?).ok()
 }
 
-/// As in S3, the tag depends on the content alone: a value that returns has its old tag again.
+/// As in S3, the ETag depends only on the content: writing an old value again restores its old ETag.
 fn tag_of(content: &[u8]) -> String {
     format!("\"{:032x}\"", xxh3_128(content))
 }
@@ -182,7 +182,7 @@ mod tests {
     fn file_names_hold_any_key() {
         for key in ["a/b", "", "ü %/..", "x.part"] {
             let file = file_of(key);
-            let name = file.strip_prefix("objects/").expect("it lies in the directory");
+            let name = file.strip_prefix("objects/").expect("the entry is in the directory");
             assert_eq!(key_of(name).as_deref(), Some(key));
             assert_eq!(key_of(&format!("{name}{PART}")), None);
         }

@@ -8,7 +8,7 @@ use redis_protocol::resp2::types::OwnedFrame as Frame;
 use super::data::{Data, Key, Value};
 
 pub struct Request {
-    /// In capital letters.
+    /// The name of the command, in upper case.
     pub name: String,
     pub arguments: Vec<Key>,
 }
@@ -53,7 +53,7 @@ fn found(value: Option<&Value>) -> Frame {
 /// Executes a command.
 ///
 /// # Errors
-/// The reason for which it is refused.
+/// The error message for the client.
 pub fn execute(data: &mut Data, request: &Request) -> Result<Frame, String> {
     let in_seconds = |text: &[u8]| positive(text).map(Duration::from_secs);
     let in_milliseconds = |text: &[u8]| positive(text).map(Duration::from_millis);
@@ -164,7 +164,7 @@ fn expire(data: &mut Data, key: &Key, after: Option<Duration>) -> Frame {
     Frame::Integer(1)
 }
 
-/// In milliseconds. Otherwise -1 if the value never expires, and -2 if there is none.
+/// The time to live in milliseconds. The error is -1 if the key never expires, and -2 if it does not exist.
 fn time_left(data: &Data, key: &Key) -> Result<i64, i64> {
     let value = data.get(key).ok_or(-2)?;
     Ok(value.expires.ok_or(-1)?.saturating_sub(data.now()).as_millis() as i64)

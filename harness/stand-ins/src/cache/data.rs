@@ -12,7 +12,7 @@ pub type Key = Vec<u8>;
 #[derive(Clone)]
 pub struct Value {
     pub bytes: Vec<u8>,
-    /// Since the Unix epoch.
+    /// The expiry time, since the Unix epoch.
     pub expires: Option<Duration>,
 }
 
@@ -56,7 +56,7 @@ impl Data {
         self.values.keys().filter(|key| self.get(key).is_some()).cloned().collect()
     }
 
-    /// The number of the last change of a key. It differs once its value has expired.
+    /// The number of the last change of a key, or `u64::MAX` if its value has expired: expiry counts as a change.
     pub fn last_change(&self, key: &[u8]) -> u64 {
         let change = self.changes.get(key).copied().unwrap_or(0);
         if self.values.contains_key(key) && self.get(key).is_none() { u64::MAX } else { change }

@@ -1,9 +1,8 @@
-//! Transactions: what each one sees, which rows it has locked, and how it becomes durable.
+//! Runs transactions: snapshots, waiting for locks, and durable commits.
 //!
-//! As in PostgreSQL, readers never wait. `READ COMMITTED` sees what was committed before each statement, the other levels
-//! what was committed before their first one. A writer locks its rows until it ends. `SERIALIZABLE` transactions also
-//! remember what they read, and one of them fails if they could not have run one after the other (Cahill et al., SIGMOD
-//! 2008).
+//! As in PostgreSQL, readers never wait. `READ COMMITTED` takes a snapshot before each statement, the other levels
+//! before the first statement. A writer holds its row locks until it ends. `SERIALIZABLE` transactions also record
+//! their reads, and one of them fails if they may have no serial order (Cahill et al., SIGMOD 2008).
 
 use std::cell::RefCell;
 use std::io;
@@ -25,7 +24,7 @@ pub struct Engine {
     pub node: Node,
     pub state: RefCell<State>,
     log: Mutex<Log>,
-    /// Tells waiting sessions that another one has released its locks.
+    /// Wakes waiting sessions when a session has released locks.
     released: Notify,
 }
 
@@ -49,7 +48,7 @@ impl Engine {
         Transaction { by, isolation, sees: None, began, lock_timeout: None, changes: Vec::new(), reads: Vec::new() }
     }
 
-    /// Decides what the next statement of a transaction sees.
+    /// Takes a snapshot for the next statement, if the transaction needs a new one.
     pub fn refresh(&self, transaction: &mut Transaction) {
         if transaction.isolation == Isolation::ReadCommitted || transaction.sees.is_none() {
             transaction.sees = Some(self.state.borrow_mut().begin_to_see(transaction.by));
@@ -82,7 +81,7 @@ impl Engine {
         Ok(remembered)
     }
 
-    /// Takes back what a transaction has changed and locked since a savepoint.
+    /// Undoes the changes and releases the row locks of a transaction since a savepoint.
     pub fn roll_back_to(&self, transaction: &mut Transaction, savepoint: Savepoint) {
         self.state.borrow_mut().roll_back_to(transaction, savepoint);
         self.wake();
@@ -92,7 +91,7 @@ impl Engine {
         self.state.borrow().savepoint(transaction)
     }
 
-    /// Ends a session's transaction: releases its locks, and forgets what it has not committed.
+    /// Ends a session's transaction: releases its locks, and discards its uncommitted changes.
     pub fn end(&self, by: u64) {
         self.state.borrow_mut().end(by);
         self.wake();
@@ -107,9 +106,9 @@ impl Engine {
     /// Waits until a session releases locks.
     ///
     /// # Errors
-    /// If that session waits for this one, or the time is over.
+    /// If waiting for `holder` would deadlock, or `limit` has passed.
     pub async fn wait(&self, by: u64, holder: u64, limit: Option<Duration>) -> Result<()> {
-        // It notices all releases from here on.
+        // The future sees every release from this point on.
         let released = self.released.notified();
         self.state.borrow_mut().begin_to_wait(by, holder)?;
         match limit {
@@ -142,7 +141,7 @@ impl Engine {
         }
     }
 
-    /// Releases an advisory lock of a session. Returns false if it has none.
+    /// Releases an advisory lock of a session. Returns false if the session does not hold the lock.
     pub fn release(&self, number: i64, by: u64) -> bool {
         let is_released = self.state.borrow_mut().release_advisory_lock(number, by);
         self.wake();

@@ -89,7 +89,7 @@ impl Term {
         Ok(matches!(self.evaluate(with)?, Value::Boolean(true)))
     }
 
-    /// The columns that must have certain values for the term to hold.
+    /// Collects the columns that the term requires to equal a constant, with those constants.
     pub fn fixed(&self, with: Context<'_>, into: &mut BTreeMap<usize, Value>) {
         match self {
             Term::And(one, two) => {
@@ -133,7 +133,7 @@ fn is_among(one: &Value, many: &[Value]) -> Value {
     found
 }
 
-/// `AND` and `OR`: the result if one of two values is `deciding`.
+/// Evaluates `AND` (`deciding` is false) or `OR` (`deciding` is true). Skips `two` if `one` equals `deciding`.
 fn either(deciding: bool, one: Value, two: &Term, with: Context<'_>) -> Result<Value> {
     if one == Value::Boolean(deciding) {
         return Ok(one);

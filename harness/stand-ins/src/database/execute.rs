@@ -11,7 +11,7 @@ use super::terms::{LockRequest, LockWait, Output, Select, Source, SubqueryUse, T
 use super::transaction::{Read, Transaction};
 use super::values::{Result, SqlError, Value, fail};
 
-/// The result of a statement: its rows, and how many it concerned.
+/// The result of a statement: the returned rows, and the number of affected rows.
 pub struct Done {
     pub rows: Vec<Vec<Value>>,
     pub count: usize,
@@ -28,13 +28,13 @@ pub struct Execution<'a> {
 enum Resolved {
     /// No other row has the key.
     New,
-    /// The row with the key has these values now.
+    /// The conflicting row was updated to these values.
     Updated(Vec<Value>),
-    /// The row with the key stays as it is.
+    /// The conflicting row is unchanged.
     Kept,
 }
 
-/// The values of a result, and those by which it is ordered.
+/// A result row and its sort key.
 type Keyed = (Vec<Value>, Vec<Value>);
 
 type Later<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + 'a>>;
@@ -124,7 +124,7 @@ impl Execution<'_> {
             ([source], Some(_)) => self.found(&source.table, select.condition.as_ref())?,
             _ => (self.joined(&select.from, select.condition.as_ref())?, Vec::new()),
         };
-        // The values of each result with its keys, and the row that is to be locked.
+        // Each result row with its sort key, and the table row to lock.
         let mut results = Vec::new();
         match &select.groups {
             None => {
@@ -149,7 +149,7 @@ impl Execution<'_> {
                 continue;
             };
             let table = &select.from[0].table;
-            // The row may have changed while this waited for its lock.
+            // The row may have changed while the transaction waited for its lock.
             if let Some(row) = self.lock(table, id, select.condition.as_ref(), wait).await? {
                 chosen.push(self.result(&select, &row, &[])?.0);
             }
@@ -178,7 +178,7 @@ impl Execution<'_> {
         Ok(results)
     }
 
-    /// The values of a result, and those by which it is ordered.
+    /// Computes a result row and its sort key.
     fn result(&self, select: &Select, row: &[Value], group: &[Vec<Value>]) -> Result<Keyed> {
         let context = Context { group, ..self.context(row) };
         let values = select.output.iter().map(|output| output.term.evaluate(context)).collect::<Result<_>>()?;
@@ -210,7 +210,7 @@ impl Execution<'_> {
 
     fn joined(&mut self, from: &[Source], condition: Option<&Term>) -> Result<Vec<Vec<Value>>> {
         let [first, others @ ..] = from else { return Ok(vec![Vec::new()]) };
-        // With one table, the condition also tells which rows to look at.
+        // With a single table, the condition also narrows the scan.
         let (mut rows, _) = self.found(&first.table, condition.filter(|_| others.is_empty()))?;
         for source in others {
             let (added, _) = self.found(&source.table, None)?;
@@ -302,7 +302,7 @@ impl Execution<'_> {
         }
     }
 
-    /// Writes a row that exists or a new one, if it keeps the constraints of its table.
+    /// Updates or inserts a row, if it satisfies the constraints of its table.
     async fn write(&mut self, table: &str, id: Option<u64>, values: Vec<Value>) -> Result<()> {
         self.engine.state.borrow().table(table)?.check(&values, self.context(&values))?;
         if let Some((unique, _)) = self.conflicting_row(table, id, &values, None).await? {
@@ -393,7 +393,7 @@ impl Execution<'_> {
                 return fail("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time");
             }
             let Some(row) = self.lock(table, id, None, LockWait::Wait).await? else { continue };
-            // Its key may have changed while this transaction waited.
+            // The row's key may have changed while this transaction waited.
             let found = self.conflicting_row(table, None, values, only).await?;
             if found.is_none_or(|(_, found)| found != id) {
                 continue;

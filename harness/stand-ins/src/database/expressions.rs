@@ -8,7 +8,7 @@ use super::translator::{Translator, table_of};
 use super::values::{Result, Type, Value, fail, unsupported};
 
 impl Translator<'_> {
-    /// Translates an expression whose value must have a type.
+    /// Translates an expression and casts it to the type `of`.
     pub fn wanted(&mut self, expression: &Expr, of: Type) -> Result<Term> {
         let (term, found) = self.term(expression, Some(of))?;
         let converts = found == of
@@ -21,7 +21,8 @@ impl Translator<'_> {
         fail("42804", format!("expected type {of}, but {expression} is of type {found}"))
     }
 
-    /// Translates an expression and returns its type. A parameter or a string without a type gets the `hint`, or is a text.
+    /// Translates an expression and returns its type. An untyped parameter or string gets the type `hint`, or else
+    /// `text`.
     pub fn term(&mut self, expression: &Expr, hint: Option<Type>) -> Result<(Term, Type)> {
         let boolean = |term| Ok((term, Type::Boolean));
         match expression {
@@ -183,7 +184,7 @@ impl Translator<'_> {
         self.calculate(left, operator, right, hint)
     }
 
-    /// Calculates with numbers, times and intervals.
+    /// Translates arithmetic on numbers, times and intervals.
     fn calculate(&mut self, left: &Expr, operator: Operator, right: &Expr, hint: Option<Type>) -> Result<(Term, Type)> {
         let mut known = [None, None];
         for (side, expression) in known.iter_mut().zip([left, right]) {
@@ -191,7 +192,7 @@ impl Translator<'_> {
                 *side = Some(self.term(expression, hint)?);
             }
         }
-        // The type of a side that has none, next to the type of the other.
+        // Infers the type of an untyped operand from the other operand.
         let beside = |other: &Option<(Term, Type)>| match (other, operator) {
             (None, _) => hint.unwrap_or(Type::Integer),
             (Some((_, of)), Operator::Add) if of.is_time() => Type::Interval,
@@ -227,7 +228,7 @@ impl Translator<'_> {
         Ok((Term::Calculate(operator, result, one.boxed(), two.boxed()), result))
     }
 
-    /// Translates expressions to the same type. Those without a type of their own get that of the others.
+    /// Translates expressions to a common type. Untyped expressions get the type of the others.
     pub fn unified(&mut self, expressions: &[&Expr], hint: Option<Type>) -> Result<(Vec<Term>, Type)> {
         let (mut known, mut common) = (Vec::new(), None);
         for expression in expressions {
@@ -269,7 +270,7 @@ impl Translator<'_> {
         Ok((Term::Case(conditions.into_iter().zip(results).collect(), last.boxed()), of))
     }
 
-    /// Translates a query that does not depend on the row around it.
+    /// Translates an uncorrelated subquery.
     fn subquery(&mut self, query: &ast::Query) -> Result<(Select, Type)> {
         let select = self.apart(|inner| select_of(inner, query))?;
         let of = select.output.first().map_or(Type::Text, |output| output.of);
@@ -397,7 +398,7 @@ pub fn outputs(translator: &mut Translator<'_>, items: &[ast::SelectItem]) -> Re
     Ok(outputs)
 }
 
-/// The name of a column in the result that the query does not name.
+/// The default name of a result column without an alias.
 fn usual_name(expression: &Expr) -> String {
     match expression {
         Expr::Identifier(name) => name_of(name),

@@ -26,11 +26,10 @@ const FILE: &str = "wal";
 pub struct Log(File);
 
 impl Log {
-    /// Reads what an earlier process has committed. A last line that is not complete was never acknowledged, and is
-    /// removed.
+    /// Reads the commits of earlier processes. An incomplete last line was never acknowledged, and is removed.
     ///
     /// # Errors
-    /// If the log cannot be read, or a complete line makes no sense.
+    /// If the log cannot be read, or a complete line cannot be parsed.
     pub async fn open() -> io::Result<(Log, Vec<Record>)> {
         let mut file = OpenOptions::new().create(true).read(true).append(true).open(FILE).await?;
         let mut text = Vec::new();

@@ -1,4 +1,4 @@
-//! A connection: the messages of PostgreSQL.
+//! Serves one connection with the wire protocol of PostgreSQL.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -50,7 +50,7 @@ pub struct Connection {
     replies: BytesMut,
     statements: BTreeMap<String, Prepared>,
     portals: BTreeMap<String, Portal>,
-    /// True from an error until the client synchronises.
+    /// True from an error until the client's next `Sync`. Messages are skipped meanwhile.
     skips: bool,
 }
 
@@ -59,12 +59,12 @@ pub struct Connection {
 struct Prepared {
     source: Option<ast::Statement>,
     statement: Statement,
-    /// The types that the client has chosen.
+    /// The OIDs of the parameter types that the client specified.
     given: Vec<u32>,
     parameters: Vec<Parameter>,
     /// The name of the command.
     name: &'static str,
-    /// The state of the schema.
+    /// The version of the schema when the statement was prepared.
     schema: u64,
 }
 
@@ -79,7 +79,7 @@ struct Portal {
     prepared: Prepared,
     parameters: Vec<Value>,
     formats: Vec<i16>,
-    /// The rows that have not been sent, once it has been executed, and the name of the command.
+    /// Once the portal has been executed: the rows that have not been sent, and the name of the command.
     rest: Option<(std::vec::IntoIter<Vec<Value>>, String)>,
 }
 
@@ -95,7 +95,7 @@ impl Connection {
         }
     }
 
-    /// Answers until the client leaves. Its transaction is rolled back, and its locks are released.
+    /// Serves the client until it disconnects. Then rolls back its transaction and releases its locks.
     pub async fn serve(mut self) {
         // The client may disconnect at any time.
         let _ = self.answer_all().await;
@@ -131,7 +131,8 @@ impl Connection {
                     message => {
                         let is_awaited = matches!(message, Message::Query(_) | Message::Sync(_) | Message::Flush(_));
                         self.answer(message).await?;
-                        // Until then, the client may have sent only a part of its requests.
+                        // Replies are flushed only on these messages. Before them, the client may still be sending its
+                        // requests.
                         if is_awaited {
                             self.flush().await?;
                         }
@@ -237,7 +238,7 @@ impl Connection {
         }
     }
 
-    /// Executes statements that need no preparation.
+    /// Executes a query of the simple protocol.
     async fn query(&mut self, text: &str) -> Result<()> {
         let statements = parse(text)?;
         let problem = |error: io::Error| SqlError { code: "XX000", message: error.to_string(), constraint: None };
@@ -309,7 +310,7 @@ impl Connection {
     fn bind(&mut self, message: Bind) -> Result<Vec<Reply>> {
         let mut prepared = self.prepared(message.statement_name.as_deref().unwrap_or_default())?.clone();
         if prepared.schema != self.session.engine.state.borrow().schema {
-            // Its tables may have other columns now.
+            // The statement's tables may have other columns now.
             prepared = self.prepared_from(prepared.source, prepared.given)?;
         }
         if prepared.parameters.len() != message.parameters.len() {

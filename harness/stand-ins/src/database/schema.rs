@@ -13,7 +13,7 @@ use super::values::{Result, Type, Value, fail, unsupported};
 pub enum Undo {
     /// Removes a new table.
     Remove(String),
-    /// Returns a table that was removed.
+    /// Restores a dropped table.
     Restore(Box<Table>),
     /// Removes the last unique index of a table.
     RemoveIndex(String),
@@ -33,7 +33,7 @@ impl Undo {
     }
 }
 
-/// Executes a statement that changes tables. Returns the name of the command, and how to take its changes back.
+/// Executes a statement that changes the schema. Returns the name of the command, and the steps that undo it.
 pub fn change(tables: &mut BTreeMap<String, Table>, statement: &ast::Statement) -> Result<(&'static str, Vec<Undo>)> {
     match statement {
         ast::Statement::CreateTable(create) => {
@@ -116,7 +116,7 @@ fn new_table(create: &ast::CreateTable) -> Result<Table> {
         let mut translator = Translator::default();
         translator.add_table(&table, &table.name);
         let mut term = translator.wanted(&check.expr, Type::Boolean)?;
-        // The name tells which column is checked, if it is a single one.
+        // The default name includes the column, if the check uses exactly one.
         let columns: Vec<usize> = term.columns().into_iter().collect();
         let usual = match columns[..] {
             [at] => format!("{}_{}_check", table.name, table.columns[at].name),

@@ -1,4 +1,4 @@
-//! Which serializable transactions could have run one after the other.
+//! Serializable snapshot isolation: detects the read-write conflicts that can rule out a serial order.
 
 use super::transaction::{Read, Transaction};
 use super::values::{Result, Value, fail};
@@ -24,11 +24,11 @@ pub struct CommittedTransaction {
     pub commit: u64,
     reads: Vec<Read>,
     writes: Vec<Write>,
-    /// True if it did not see the writes of one that had committed before.
+    /// True if this transaction missed the writes of a concurrent transaction that committed earlier.
     missed_writes: bool,
 }
 
-/// True if a transaction did not see the writes of another one.
+/// True if any of the writes would have changed any of the reads.
 fn misses(reads: &[Read], writes: &[Write]) -> bool {
     reads.iter().any(|read| writes.iter().any(|write| read.is_changed_by(write)))
 }

@@ -18,7 +18,7 @@ pub struct Session {
 
 #[derive(Clone, Copy, Default)]
 struct Settings {
-    /// The isolation of transactions that do not say theirs.
+    /// The isolation level of transactions that do not specify one.
     isolation: Isolation,
     lock_timeout: Option<Duration>,
     statement_timeout: Option<Duration>,
@@ -27,11 +27,11 @@ struct Settings {
 /// The transaction that is open.
 struct Open {
     transaction: Transaction,
-    /// True after `BEGIN`. Otherwise, it ends with the statement.
+    /// True after `BEGIN`. Otherwise, the transaction is implicit, and `Session::finish` commits it.
     is_block: bool,
     has_failed: bool,
     savepoints: Vec<(String, Savepoint)>,
-    /// Those of the session, and those that last as long as the transaction.
+    /// The session's settings, plus those set for this transaction only.
     settings: Settings,
 }
 
@@ -42,7 +42,7 @@ pub enum Status {
     Failed,
 }
 
-/// Settings that change nothing about what a client sees here.
+/// Settings that are accepted and ignored, because they do not affect results here.
 const HARMLESS: [&str; 12] = [
     "application_name",
     "client_encoding",
@@ -112,7 +112,8 @@ impl Session {
         if scope == Scope::Session { self.settings.set(name, value) } else { Ok(()) }
     }
 
-    /// Handles an error: rolls back to the last savepoint, or else the whole transaction. A block then waits for its end.
+    /// Handles an error: rolls back to the last savepoint, or else the whole transaction. An explicit transaction stays
+    /// open, marked as failed.
     pub fn fail(&mut self) {
         self.open.take_if(|open| !open.is_block);
         match &mut self.open {
@@ -125,7 +126,7 @@ impl Session {
         }
     }
 
-    /// Commits a transaction that consists of single statements.
+    /// Commits the open transaction if it is implicit.
     pub async fn finish(&mut self) -> Result<()> {
         match self.open.take_if(|open| !open.is_block) {
             Some(open) => self.engine.commit(open.transaction).await,

@@ -16,7 +16,7 @@ use super::values::{Result, Value, fail};
 #[derive(Default)]
 pub struct State {
     pub tables: BTreeMap<String, Table>,
-    /// The number of changes to the tables themselves. Statements that were prepared before need another look.
+    /// The version of the schema. Statements that were prepared under an older version must be translated again.
     pub schema: u64,
     /// The number of the last commit.
     pub commits: u64,
@@ -27,13 +27,13 @@ pub struct State {
     /// The rows that the transaction of each session has locked.
     locked: BTreeMap<u64, Vec<(String, u64)>>,
     pub advisory_locks: BTreeMap<i64, AdvisoryLock>,
-    /// The changes to tables that each session has not committed: the statements, and how to take each back.
+    /// The uncommitted schema changes of each session: the statements, and the steps that undo each.
     schema_changes: BTreeMap<u64, Vec<(String, Vec<Undo>)>>,
-    /// Serializable transactions that committed while one ran that still runs.
+    /// Committed serializable transactions that overlap a transaction that is still running.
     pub remembered: Vec<CommittedTransaction>,
 }
 
-/// A lock with a number, which means something to the application only.
+/// A numbered lock whose meaning the application defines.
 pub struct AdvisoryLock {
     pub holder: u64,
     /// The number of times that the session has taken the lock without releasing it.
@@ -47,16 +47,16 @@ impl State {
         self.tables.get(name).map_or_else(|| fail("42P01", format!("relation \"{name}\" does not exist")), Ok)
     }
 
-    /// Lets the transaction of a session see all commits so far. Returns the last one.
+    /// Takes a snapshot for the transaction of a session. Returns the last commit in the snapshot.
     pub fn begin_to_see(&mut self, by: u64) -> u64 {
         self.running.insert(by, self.commits);
         self.commits
     }
 
-    /// Notes that a session waits for another one.
+    /// Records that session `by` waits for session `holder`.
     ///
     /// # Errors
-    /// If the other one waits for this one.
+    /// If `holder` already waits for `by`, directly or indirectly.
     pub fn begin_to_wait(&mut self, by: u64, holder: u64) -> Result<()> {
         let mut last = holder;
         while let Some(next) = self.waits.get(&last) {
@@ -69,7 +69,7 @@ impl State {
         Ok(())
     }
 
-    /// Takes an advisory lock. Returns the session that has it, if that is another one.
+    /// Takes an advisory lock. If another session holds the lock, returns that session instead.
     pub fn take_advisory_lock(&mut self, number: i64, by: u64, of_transaction: bool) -> Option<u64> {
         let free = AdvisoryLock { holder: by, by_session: 0, by_transaction: false };
         let lock = self.advisory_locks.entry(number).or_insert(free);
@@ -84,7 +84,7 @@ impl State {
         None
     }
 
-    /// Returns false if the session has not taken the lock for itself.
+    /// Releases a session-level advisory lock once. Returns false if the session holds no such lock.
     pub fn release_advisory_lock(&mut self, number: i64, by: u64) -> bool {
         let lock = self.advisory_locks.get_mut(&number);
         let Some(lock) = lock.filter(|lock| lock.holder == by && lock.by_session > 0) else { return false };
@@ -155,7 +155,7 @@ impl State {
         self.undo_schema_changes(transaction.by, savepoint.schema);
     }
 
-    /// Takes back the changes to tables that a session has not committed, but for the first ones.
+    /// Undoes a session's uncommitted schema changes, except for the first `kept`.
     fn undo_schema_changes(&mut self, by: u64, kept: usize) {
         let Some(changes) = self.schema_changes.get_mut(&by) else { return };
         let undone = changes.split_off(kept.min(changes.len()));
@@ -179,7 +179,7 @@ impl State {
         }
     }
 
-    /// Ends a session's transaction: releases its locks, and forgets what it has not committed.
+    /// Ends a session's transaction: releases its locks, and discards its uncommitted changes.
     pub fn end(&mut self, by: u64) {
         self.running.remove(&by);
         let locked = self.locked.remove(&by).unwrap_or_default();
@@ -203,10 +203,10 @@ impl State {
         rows.into_iter().map(|((table, row), values)| (table, row, values)).collect()
     }
 
-    /// Returns what to remember of a serializable transaction that is about to commit.
+    /// Checks a serializable transaction that is about to commit, and returns the record for checking later ones.
     ///
     /// # Errors
-    /// If it and others that have committed could not have run one after the other.
+    /// If the transaction and those that have committed may have no serial order.
     pub fn check_serializable(&self, transaction: &Transaction) -> Result<Option<CommittedTransaction>> {
         if transaction.isolation != Isolation::Serializable {
             return Ok(None);
@@ -252,7 +252,7 @@ impl State {
         }
     }
 
-    /// Repeats a commit of an earlier process.
+    /// Replays a commit from the log.
     pub fn restore(&mut self, record: Record) -> Result<()> {
         for text in record.schema {
             for statement in parse(&text)? {
@@ -278,8 +278,8 @@ impl State {
         Ok(())
     }
 
-    /// Creates or removes tables in the transaction of a session. Other sessions see this at once. Returns the name of the
-    /// command.
+    /// Creates or removes tables in the transaction of a session. Other sessions see this at once. Returns the name of
+    /// the command.
     pub fn change_schema(&mut self, by: u64, statement: &ast::Statement) -> Result<&'static str> {
         let (command, undo) = schema::change(&mut self.tables, statement)?;
         if !undo.is_empty() {
@@ -305,8 +305,8 @@ mod tests {
             sequences: vec![("t".to_owned(), 2)],
         };
         let created = record(&["create table t (id serial primary key)"], vec![row(1, values(1)), row(2, values(2))]);
-        state.restore(created).expect("it was written by a database");
-        state.restore(record(&[], vec![row(1, None)])).expect("it was written by a database");
+        state.restore(created).expect("the record is valid");
+        state.restore(record(&[], vec![row(1, None)])).expect("the record is valid");
         assert_eq!(state.tables["t"].rows.keys().copied().collect::<Vec<_>>(), [2]);
         assert_eq!((state.next_in_sequence("t"), state.new_row("t")), (3, 3));
     }

@@ -22,9 +22,9 @@ pub enum Statement {
     Isolate(Isolation),
     /// Changes a setting: its name, its value if it is not the default, and for how long.
     Set(String, Option<String>, Scope),
-    /// Gives up what belongs to the session.
+    /// `DISCARD`: resets the session's settings and releases its locks.
     Discard,
-    /// Has no effect here, such as a comment.
+    /// A statement without effect here, such as `COMMENT`, with the name of its command.
     Nothing(&'static str),
 }
 
@@ -65,7 +65,7 @@ pub struct Insert {
 
 #[derive(Clone, Debug)]
 pub enum Rows {
-    /// The terms of each row; none where the column has its default.
+    /// The terms of each row; `None` where a column gets its default.
     Values(Vec<Vec<Option<Term>>>),
     /// The results of a query, and the column for each.
     Query(Box<Select>, Vec<usize>),
@@ -74,13 +74,14 @@ pub enum Rows {
 /// `ON CONFLICT`.
 #[derive(Clone, Debug)]
 pub struct Conflict {
-    /// The columns whose values must be unique; none for any.
+    /// The columns of the unique constraint; `None` for any constraint.
     pub columns: Option<Vec<usize>>,
     /// The update of the existing row for `DO UPDATE`. `None` for `DO NOTHING`.
     pub update: Option<ConflictUpdate>,
 }
 
-/// The new values of a row. Their terms see its columns first, then those of `excluded`, the row that was not inserted.
+/// `DO UPDATE`. Its terms see the columns of the existing row first, then those of `excluded`, the row that was not
+/// inserted.
 #[derive(Clone, Debug)]
 pub struct ConflictUpdate {
     pub new: Vec<(usize, Term)>,

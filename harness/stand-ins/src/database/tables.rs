@@ -12,7 +12,7 @@ use super::values::{Result, SqlError, Type, Value, fail, unsupported};
 pub struct Column {
     pub name: String,
     pub of: Type,
-    /// The most letters of a text.
+    /// The maximum length of a text, in characters.
     pub longest: Option<u64>,
     pub is_required: bool,
     pub default: ColumnDefault,
@@ -51,7 +51,7 @@ pub struct Table {
     /// The conditions that all rows fulfil, and their names.
     pub checks: Vec<(String, Term)>,
     pub rows: BTreeMap<u64, Row>,
-    /// The rows that have had each key of each constraint. Some have another one now.
+    /// For each constraint and key, the rows that have had the key. Some of these rows have another key now.
     keys: BTreeMap<(usize, Vec<Value>), BTreeSet<u64>>,
     /// The number of the last row that was added.
     pub last_row: u64,
@@ -159,7 +159,7 @@ impl Table {
         }
     }
 
-    /// Checks the values of a row by themselves.
+    /// Checks the constraints that involve only this row: `NOT NULL`, lengths and `CHECK`.
     pub fn check(&self, values: &[Value], context: Context<'_>) -> Result<()> {
         for (column, value) in self.columns.iter().zip(values) {
             if column.is_required && value.is_null() {
@@ -185,8 +185,9 @@ impl Table {
         Ok(())
     }
 
-    /// Finds a row that has a key of `values`: its constraint, its number, and the session that may still take the key
-    /// back. `only` restricts the search to the constraint over these columns.
+    /// Finds a row that shares a unique key with `values`. Returns the constraint, the row's number, and the session
+    /// with an uncommitted change of that row, if any. `only` restricts the search to the constraint over these
+    /// columns.
     pub fn conflicting_row(
         &self,
         by: u64,
@@ -217,7 +218,7 @@ impl Table {
         None
     }
 
-    /// The rows that can have certain values: those with the same key, or all.
+    /// The rows that may have these values: an index lookup if the values cover a unique key, otherwise all rows.
     pub fn with_values(&self, values: &BTreeMap<usize, Value>) -> Vec<u64> {
         for (nth, unique) in self.uniques.iter().enumerate() {
             let key: Option<Vec<Value>> = unique.columns.iter().map(|at| values.get(at).cloned()).collect();
@@ -228,14 +229,14 @@ impl Table {
         self.rows.keys().copied().collect()
     }
 
-    /// Notes that a row gets new values.
+    /// Adds a row's new values to the unique indexes.
     pub fn index(&mut self, id: u64, values: &[Value]) {
         for (nth, unique) in self.uniques.iter().enumerate() {
             self.keys.entry((nth, unique.key(values))).or_default().insert(id);
         }
     }
 
-    /// Removes the versions of a row that no transaction sees any more. `oldest` is the first commit that one sees.
+    /// Removes the versions of a row that no transaction sees any more. `oldest` is the oldest snapshot in use.
     pub fn forget(&mut self, id: u64, oldest: u64) {
         let Some(row) = self.rows.get_mut(&id) else { return };
         let first = row.versions.iter().rposition(|(since, _)| *since <= oldest).unwrap_or(0);

@@ -24,11 +24,11 @@ pub enum Term {
     /// The first result whose condition is true, or else the last term.
     Case(Vec<(Term, Term)>, Box<Term>),
     Call(Function, Vec<Term>),
-    /// Over all rows of a group. `count(*)` has no term.
+    /// An aggregate over all rows of a group. `count(*)` has no term.
     Aggregate(Aggregate, Option<Box<Term>>),
     /// Replaced by its result before the statement is executed.
     Subquery(Box<Select>, SubqueryUse),
-    /// A lock of the application, taken or released before the statement is executed.
+    /// An advisory lock, taken or released before the statement is executed.
     AdvisoryLock(LockRequest, Box<Term>),
 }
 
@@ -90,7 +90,7 @@ pub enum SubqueryUse {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LockRequest {
-    /// Waits for the lock. The flag is true if it lasts until the transaction ends, instead of the session.
+    /// Waits for the lock. `of_transaction` holds it until the transaction ends, instead of until the session ends.
     Take {
         of_transaction: bool,
     },
@@ -112,7 +112,7 @@ pub struct Output {
 pub struct Select {
     pub from: Vec<Source>,
     pub condition: Option<Term>,
-    /// The values that the rows of a group share. `None` if each row counts for itself.
+    /// The `GROUP BY` terms. `None` if the query does not aggregate.
     pub groups: Option<Vec<Term>>,
     pub having: Option<Term>,
     pub output: Vec<Output>,
@@ -127,9 +127,9 @@ pub struct Select {
 #[derive(Clone, Debug)]
 pub struct Source {
     pub table: String,
-    /// The condition under which a row is joined to those of the tables before.
+    /// The `ON` condition that joins this table to the preceding tables.
     pub joined_if: Option<Term>,
-    /// True if a row of the tables before is kept without a match.
+    /// True for a `LEFT JOIN`: rows of the preceding tables are kept without a match.
     pub keeps_others: bool,
 }
 
@@ -159,7 +159,7 @@ impl Term {
         if from == to { self } else { Term::Cast(self.boxed(), from, to) }
     }
 
-    /// The terms of which this one consists.
+    /// The direct subterms.
     pub fn parts(&mut self) -> Vec<&mut Term> {
         match self {
             Term::Value(_) | Term::Parameter(_) | Term::Column(_) | Term::Aggregate(_, None) => Vec::new(),

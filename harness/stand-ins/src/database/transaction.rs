@@ -12,7 +12,7 @@ pub struct Transaction {
     /// The number of the session.
     pub by: u64,
     pub isolation: Isolation,
-    /// The last commit that it sees. `None` before its first statement.
+    /// The last commit in the transaction's snapshot. `None` before its first statement.
     pub sees: Option<u64>,
     /// The start of the transaction, in microseconds since 2000.
     pub began: i64,
@@ -23,7 +23,7 @@ pub struct Transaction {
     pub reads: Vec<Read>,
 }
 
-/// A changed row, and what its transaction had made of it before.
+/// A changed row, with the transaction's previous uncommitted change of it, for rollbacks.
 #[derive(Clone, Debug)]
 pub struct RowChange {
     pub table: String,
@@ -31,7 +31,7 @@ pub struct RowChange {
     pub before: Option<Option<Vec<Value>>>,
 }
 
-/// A point in a transaction: the numbers of its changes, of its locked rows and of its changes to tables.
+/// A point in a transaction: the counts of its row changes, locked rows and schema changes so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Savepoint {
     pub changes: usize,
@@ -39,7 +39,7 @@ pub struct Savepoint {
     pub schema: usize,
 }
 
-/// The rows of a table that have certain values, as a transaction has read them.
+/// A predicate that a transaction has read: the rows of a table with these values in these columns.
 #[derive(Clone, Debug)]
 pub struct Read {
     pub table: String,
@@ -47,7 +47,7 @@ pub struct Read {
 }
 
 impl Transaction {
-    /// The last commit that it sees.
+    /// The last commit in the transaction's snapshot.
     pub fn sees(&self) -> u64 {
         self.sees.unwrap_or(0)
     }

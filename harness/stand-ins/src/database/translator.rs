@@ -24,7 +24,8 @@ pub struct Translator<'a> {
     /// The parameters that are lists.
     pub lists: BTreeSet<usize>,
     columns: Vec<Known>,
-    /// The columns of the statement around a subquery. They exist, but a subquery cannot use them.
+    /// The columns of the enclosing statement. A subquery that names one gets the error "unsupported", not "does not
+    /// exist".
     around: Vec<Known>,
 }
 
@@ -33,7 +34,7 @@ impl<'a> Translator<'a> {
         Translator { tables: Some(tables), parameters, ..Translator::default() }
     }
 
-    /// Translates a query that does not depend on the statement around it.
+    /// Runs `translate` in a fresh scope, for an uncorrelated subquery.
     pub fn apart<T>(&mut self, translate: impl FnOnce(&mut Translator<'a>) -> T) -> T {
         let columns = std::mem::take(&mut self.columns);
         let around = std::mem::replace(&mut self.around, columns);
@@ -105,7 +106,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// True if the expression has no type of its own, and gets the one that is needed.
+    /// True if the expression is untyped, and takes its type from the context.
     pub fn is_open(&self, expression: &Expr) -> bool {
         let Expr::Value(value) = expression else { return false };
         match &value.value {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// The error that a client gets for a statement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SqlError {
-    /// The code by which clients know the error.
+    /// The SQLSTATE code.
     pub code: &'static str,
     pub message: String,
     /// The constraint that a row would have broken.
@@ -22,7 +22,7 @@ pub fn fail<T>(code: &'static str, message: impl Into<String>) -> Result<T> {
     Err(SqlError { code, message: message.into(), constraint: None })
 }
 
-/// Fails for what PostgreSQL has and the simulated database does not.
+/// Returns the error for a PostgreSQL feature that the simulated database lacks.
 pub fn unsupported<T>(what: impl fmt::Display) -> Result<T> {
     fail("0A000", format!("the simulated database does not know {what}"))
 }
@@ -53,7 +53,7 @@ use Type::{
     Timestamptz, Uuid, Varchar, Void,
 };
 
-/// The types, with the numbers by which clients know each and its lists, and its name.
+/// Each type with its OID, the OID of its array type, and its name.
 const TYPES: [(Type, u32, u32, &str); 17] = [
     (Boolean, 16, 1000, "boolean"),
     (Bytea, 17, 1001, "bytea"),
@@ -82,17 +82,16 @@ impl fmt::Display for Type {
 }
 
 impl Type {
-    /// The number by which clients know the type.
     pub fn oid(self) -> u32 {
         TYPES.iter().find(|(of, ..)| *of == self).map_or(0, |(_, number, ..)| *number)
     }
 
-    /// The number by which clients know lists of the type.
+    /// The OID of the array type.
     pub fn list_oid(self) -> u32 {
         TYPES.iter().find(|(of, ..)| *of == self).map_or(0, |(_, _, number, _)| *number)
     }
 
-    /// The type with a number of its own or of its lists.
+    /// The type with this OID, or the element type of the array type with this OID.
     pub fn with_oid(oid: u32) -> Option<Type> {
         TYPES.iter().find(|(_, own, list, _)| [*own, *list].contains(&oid)).map(|(of, ..)| *of)
     }
@@ -113,7 +112,7 @@ impl Type {
         matches!(self, Timestamp | Timestamptz)
     }
 
-    /// The type in which values of two types are compared and calculated with.
+    /// The type to which two operands are converted for comparison and arithmetic.
     pub fn common(self, other: Type) -> Option<Type> {
         let number =
             |of: Type| [Smallint, Integer, Bigint, Numeric, Real, Double].iter().position(|known| *known == of);
@@ -131,15 +130,15 @@ impl Type {
 pub enum Value {
     Null,
     Boolean(bool),
-    /// Also a time, in microseconds since 2000, and an interval in microseconds.
+    /// An integer, a time in microseconds since 2000, or an interval in microseconds.
     Whole(i64),
     #[serde(with = "bits")]
     Float(f64),
-    /// Also JSON.
+    /// A text or JSON.
     Text(String),
-    /// Also a UUID.
+    /// Bytes or a UUID.
     Bytes(Vec<u8>),
-    /// Only a parameter.
+    /// An array. Only parameters can be arrays.
     List(Vec<Value>),
 }
 
@@ -208,13 +207,13 @@ impl Value {
     pub fn float(&self) -> Option<f64> {
         match self {
             Value::Whole(number) => Some(*number as f64),
-            // Both zeros are the same.
+            // Turns -0.0 into 0.0.
             Value::Float(number) => Some(number + 0.0),
             _ => None,
         }
     }
 
-    /// Reads a value as people write it.
+    /// Parses a value in the text format.
     pub fn parse(text: &str, of: Type) -> Result<Value> {
         let trimmed = text.trim();
         let parsed = match of {
@@ -249,7 +248,7 @@ impl Value {
         }
     }
 
-    /// Checks the range of a whole number, and rounds another one to the precision of its type.
+    /// Checks the range of an integer, or rounds a float to the precision of its type.
     pub fn within(self, of: Type) -> Result<Value> {
         let is_within = match (&self, of) {
             (Value::Float(number), Real) => return Ok(Value::Float((*number as f32).into())),
@@ -308,7 +307,7 @@ impl Value {
             Value::Whole(_) if from.is_whole() && to.is_whole() => return self.within(to),
             Value::Float(number) if to.is_whole() => {
                 let rounded = number.round_ties_even();
-                // The greatest number that both types have.
+                // From 2^63 on, the cast to `i64` would saturate.
                 if rounded.abs() >= 2f64.powi(63) || rounded.is_nan() {
                     return fail("22003", format!("{to} out of range"));
                 }
@@ -377,8 +376,8 @@ impl Value {
     }
 }
 
-/// Reads a list in the binary format: the number of dimensions, a flag and a type, then the length and the first index of
-/// the dimension, and each value after its length.
+/// Reads a list in the binary format: the number of dimensions, a flag and a type, then the length and the first index
+/// of the dimension, and each value after its length.
 pub fn decode_list(bytes: &[u8], of: Type) -> Result<Value> {
     let number = |at: usize| bytes.get(at..at + 4)?.try_into().ok().map(i32::from_be_bytes);
     let values = || {
@@ -473,7 +472,7 @@ mod tests {
             assert_eq!(value.text(of), text);
             assert_eq!(Value::decode(&value.encode(of), of).expect(text), value, "{text}");
         }
-        let infinite = serde_json::to_string(&Value::Float(f64::INFINITY)).expect("it has bits");
+        let infinite = serde_json::to_string(&Value::Float(f64::INFINITY)).expect("a float serializes as its bits");
         assert_eq!(serde_json::from_str::<Value>(&infinite).ok(), Some(Value::Float(f64::INFINITY)));
         assert_eq!(Value::parse("90 minutes", Interval), Value::parse("1 hour 30 min", Interval));
         assert_eq!(Value::parse("70000", Smallint).map_err(|error| error.code), Err("22003"));

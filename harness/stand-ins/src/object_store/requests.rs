@@ -19,7 +19,7 @@ use super::{Store, tag_of};
 pub struct Object {
     content: Bytes,
     tag: String,
-    /// Since 1970.
+    /// The time of the last change, since the Unix epoch.
     changed: Duration,
 }
 
@@ -103,7 +103,7 @@ fn read(object: &Object, request: &Parts) -> Answer {
         Some((first, end)) if first < end => {
             let mut answer = answer(StatusCode::PARTIAL_CONTENT, object.content.slice(first..end));
             let range = format!("bytes {first}-{}/{length}", end - 1);
-            answer.headers_mut().insert(CONTENT_RANGE, range.parse().expect("a range is a header"));
+            answer.headers_mut().insert(CONTENT_RANGE, range.parse().expect("a range is a valid header value"));
             answer
         }
         Some(_) => problem(StatusCode::RANGE_NOT_SATISFIABLE, "InvalidRange", "the object is shorter"),
@@ -111,7 +111,7 @@ fn read(object: &Object, request: &Parts) -> Answer {
     with_tag(answer, object)
 }
 
-/// The first byte of a range, and the one after its last. As in S3, several ranges at once are ignored.
+/// The start and the exclusive end of a byte range. As in S3, a request for several ranges is ignored.
 fn part_of(range: &str, length: usize) -> Option<(usize, usize)> {
     let (first, last) = range.strip_prefix("bytes=")?.split_once('-')?;
     if first.is_empty() {
@@ -172,8 +172,8 @@ fn list(objects: &BTreeMap<String, Object>, bucket: &str, query: &str) -> Answer
 
 fn with_tag(mut answer: Answer, object: &Object) -> Answer {
     let date = object.date("%a, %d %b %Y %H:%M:%S GMT");
-    answer.headers_mut().insert(ETAG, object.tag.parse().expect("a tag is a header"));
-    answer.headers_mut().insert(LAST_MODIFIED, date.parse().expect("a date is a header"));
+    answer.headers_mut().insert(ETAG, object.tag.parse().expect("an ETag is a valid header value"));
+    answer.headers_mut().insert(LAST_MODIFIED, date.parse().expect("a date is a valid header value"));
     answer
 }
 
@@ -194,7 +194,7 @@ fn unsupported(request: &str) -> Answer {
 
 const XML: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
-/// An error in the form of S3.
+/// An error response in the format of S3.
 pub fn problem(status: StatusCode, code: &str, message: &str) -> Answer {
     let text = format!("{XML}<Error><Code>{code}</Code><Message>{}</Message></Error>", escaped(message));
     answer(status, text.into())
