@@ -53,7 +53,7 @@ pub fn explorers() -> Vec<Box<dyn Explorer>> {
     // Sets, siblings and counters do not store the registers that the search uses.
     let holds_registers =
         |mode: &ModeInfo| mode.claims.iter().any(|claim| claim.level().is_some()) && mode.name != "crdt";
-    // The other modes do not claim that all participants decide alike when messages are late.
+    // The two excluded modes do not claim that all participants decide alike when messages are late.
     let is_atomic = |mode: &ModeInfo| !["heuristic", "three-phase"].contains(&mode.name.as_str());
     vec![
         explorer::<RaftKv>(|_| true),
@@ -72,7 +72,7 @@ where
     Box::new(OfFamily::<F> { info: SystemInfo::of_family::<F>(), explores, family: std::marker::PhantomData })
 }
 
-/// Number of runs in which to reproduce a counterexample. Random timeouts decide who leads and for how long.
+/// Number of attempts to reproduce a counterexample. Random timeouts decide which node leads and for how long.
 const RUNS: u64 = 60;
 
 impl<F> OfFamily<F>

@@ -51,7 +51,7 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
         pair_in::<QuorumCache, _>(Registers::default(), of_registers),
         pair_in::<QuorumCache, _>(Registers::with_deletes(), |mode| mode.name == "abd" || only_converges(mode)),
         pair_in::<QuorumCache, _>(Kv::default(), |mode| mode.name == "abd"),
-        // The final reads cover some parts of the threads too rarely to judge eventual consistency.
+        // The final reads cover some parts of the comment threads too rarely to judge eventual consistency.
         pair_in::<QuorumCache, _>(Comments::default(), move |mode| {
             of_registers(mode) && !mode.claims.iter().any(converges)
         }),
@@ -60,7 +60,7 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
         pair_in::<QuorumCache, _>(Cart::default(), |mode| mode.name == "crdt" || only_converges(mode)),
         pair_in::<QuorumCache, _>(Counter::default(), |mode| mode.name == "crdt" || only_converges(mode)),
         pair_in::<QuorumCache, _>(Set, of_sets),
-        // The first workload serves all modes, so that comparisons can count the elements that each one loses.
+        // The first workload serves all modes, so that comparisons can count the elements that each mode loses.
         pair_in::<MultiPrimary, _>(Set, all),
         pair_in::<MultiPrimary, _>(Counter::default(), all),
         pair_in::<MultiPrimary, _>(Cart::default(), all),

@@ -6,8 +6,8 @@
 //!
 //! Every mode gets the same faults at the same times in the same seeds, so that differences come from the mode. The
 //! partition shows whether a system chooses availability or consistency (Gilbert & Lynch 2002). The time before it
-//! shows what consistency costs without faults (Abadi 2012). If only systems with a leader are compared, other faults follow
-//! the partition: see `leaders.rs`.
+//! shows what consistency costs without faults (Abadi 2012). If only systems with a leader are compared, other faults
+//! follow the partition: see `leaders.rs`.
 
 mod faults;
 mod leaders;
@@ -68,7 +68,7 @@ impl Replanned for SamePlans<'_> {
     }
 }
 
-/// An operation that takes longer counts as not served, in nanoseconds.
+/// The latency above which an operation counts as not served, in nanoseconds.
 const PATIENCE: u64 = 400_000_000;
 
 /// Counts the messages of a cluster without requests.
@@ -94,7 +94,7 @@ impl Idle {
     }
 }
 
-/// In nanoseconds.
+/// A millisecond in nanoseconds.
 const MILLISECOND: u64 = 1_000_000;
 
 /// The measurements of a mode so far.
@@ -253,7 +253,8 @@ impl Measured {
         of.served += usize::from(latency.is_some());
         self.latencies[service].extend(latency);
         if !only_reads {
-            // Without faults, every mode accepts writes, which would hide the refused ones.
+            // Counts only writes during faults. Otherwise the accepted writes of normal service would hide the refused
+            // ones.
             self.record.writes.asked += usize::from(service > 0);
             self.record.writes.served += usize::from(service > 0 && latency.is_some());
             self.latencies_of_writes.extend(latency);
@@ -303,7 +304,8 @@ impl Measured {
                 }
             }
         }
-        // A rule without a column, such as an invariant, is shown only if it is broken. It explains why the mode failed.
+        // A rule without a column, such as an invariant, is shown only if it is broken. It explains why the mode
+        // failed.
         let has_column = |name: &str| self.columns.iter().any(|(known, _)| *known == name);
         let other = record.anomalies.iter().find(|anomaly| anomaly.claimed && !has_column(&anomaly.breaks));
         if let Some(AnomalyRecord { breaks, name, sentence, operations, .. }) = other.filter(|_| self.promises) {

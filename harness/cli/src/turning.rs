@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Few of the variants that branch off early fail, and nearly all that branch off shortly before the failure do. The
-//! turning point lies where this changes.
+//! turning point is where the share of failures rises.
 
 use rand::RngExt;
 use shakedown_checkers::parallel;
@@ -21,7 +21,7 @@ use shakedown_results::{Fork, TurningPoint};
 /// The number of variants to run.
 #[derive(Clone, Copy)]
 struct Effort {
-    /// For each moment.
+    /// Number of variants for each moment.
     variants: usize,
     /// Number of evenly spaced moments.
     moments: u64,
@@ -29,7 +29,7 @@ struct Effort {
     closer: usize,
 }
 
-/// Enough to distinguish a tenth from a half.
+/// Enough variants to distinguish a failure rate of 10 % from one of 50 %.
 const THOROUGH: Effort = Effort { variants: 24, moments: 8, closer: 6 };
 const QUICK: Effort = Effort { variants: 12, moments: 4, closer: 6 };
 /// The longest run for a quick search, in simulated seconds. A limit in real time would make the page depend on the
@@ -41,7 +41,7 @@ pub fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize)
     search(pairing, failing, threads, THOROUGH)
 }
 
-/// Finds the turning point with fewer variants, within about a second. Returns nothing for a long run, too.
+/// Finds the turning point with fewer variants, within about a second. Also returns `None` for a long run.
 pub fn quick_turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize) -> Option<TurningPoint> {
     let is_short = failing.record.simulated_seconds <= LONGEST_QUICK;
     is_short.then(|| search(pairing, failing, threads, QUICK)).flatten()
@@ -89,7 +89,7 @@ fn variant(run: &JudgedRun, times: &[Vec<Invoked>], branch: Branch) -> Plan {
         let mut free_at = 0;
         for (step, invoked) in client.operations.iter_mut().zip(times) {
             if invoked.at_ms > now {
-                // The pause up to the branch has already passed.
+                // The part of the pause before the branch has already passed.
                 let rested = now.saturating_sub(free_at).min(step.after_ms);
                 step.after_ms = rested + chance.random_range(0..=2 * (step.after_ms - rested));
             }

@@ -34,8 +34,7 @@ fn invoke((free_ms, client): &mut Scripted, at_ms: u64, operation: Json) {
     *free_ms = at_ms;
 }
 
-/// Writes the first operation of every search into a plan without operations and faults. Every message takes one
-/// millisecond.
+/// Resets a plan without faults to the single operation that starts every search. Every message takes one millisecond.
 pub fn write_first<E: Explored>(system: &E, plan: &mut Plan) -> Result<(), serde_json::Error> {
     (plan.latency_ms, plan.sync_ms) = ([1, 1], [0, 0]);
     plan.clients.iter_mut().for_each(|client| client.operations.clear());
@@ -58,7 +57,7 @@ fn operation_of<E: Explored>(
     Ok(operation)
 }
 
-/// Writes the moves into a plan. Its [first](write_first) operation ends at `first_ended_ms`.
+/// Writes the moves into a plan whose [first operation](write_first) ends at `first_ended_ms`.
 pub fn write<E: Explored>(
     system: &E,
     mut world: World<E>,

@@ -31,10 +31,10 @@ pub struct Scope {
     pub summary: &'static str,
     /// Number of nodes.
     pub nodes: u8,
-    /// Number of clients. The first ones contact a different node each.
+    /// Number of clients. The first clients each contact a different node.
     pub clients: u8,
     pub bounds: Bounds,
-    /// True if random timeouts and clock rates matter: then several are tried.
+    /// True if random timeouts and clock rates matter. The search then tries several of them.
     pub is_about_time: bool,
 }
 
@@ -73,7 +73,7 @@ pub const SCOPES: &[Scope] = &[
     },
     Scope {
         summary: "two late messages and a lost disk",
-        // With a fourth node, a coordinator need not have a copy itself.
+        // With a fourth node, a coordinator need not hold a replica itself.
         nodes: 4,
         clients: 1,
         bounds: Bounds { operations: 2, held: 2, restarts: 1, replaced: 1, ticks: 2, ..NONE },

@@ -62,7 +62,7 @@ struct Path {
 /// A state, the remaining bounds, and the moves that led to it.
 type Reached<E> = (World<E>, Bounds, Option<Rc<Path>>);
 
-/// Judges the histories of clients, each only once.
+/// Judges client histories, and caches the results.
 pub struct Judges {
     questions: Vec<Question>,
     known: FxHashMap<u64, Option<String>>,
@@ -239,7 +239,7 @@ fn add_operations<E: Explored>(
         return;
     }
     let less = Bounds { operations: left.operations - 1, ..left };
-    // Clients of the same node are interchangeable. A later one is used only while the earlier ones wait.
+    // Clients of the same node are interchangeable. A later client is used only while the earlier ones are waiting.
     let is_free = |client: &u8| !world.is_waiting(*client);
     let is_next = |client: &u8| (client % nodes..*client).step_by(nodes.into()).all(|other| !is_free(&other));
     for client in (0..clients).filter(|client| is_free(client) && is_next(client)) {
@@ -276,8 +276,8 @@ fn add_timers<E: Explored>(all: &mut Vec<(Move, Bounds, usize)>, world: &World<E
 
 /// A cluster that is ready: it has a leader, and each client has completed an operation.
 pub fn begun<E: Explored>(system: &E, mut world: World<E>, clients: u8) -> World<E> {
-    // Nodes that started together have timers that fire together. A search that begins between two of them would spend
-    // its timers on the rest.
+    // Nodes that started together have timers that fire together. A search that begins between two such timers would
+    // spend its timer budget on the remaining ones.
     while world.time() < Duration::from_secs(1) || world.has_due_timer(system) {
         world.make(system, Move::Tick);
         world.settle(system);

@@ -10,7 +10,7 @@ use shakedown_system::explored::{Begin, Clocks, Ended, Explored, Input, Messages
 use shakedown_workloads::{Invocation, Outcome, Workload};
 use xxhash_rust::xxh3::Xxh3;
 
-/// A possible next event. Numbers of messages are positions among the messages in flight, or among the delayed ones.
+/// A possible next event. A message is given by its index among the messages in flight, or among the delayed ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Move {
     /// Delivers all messages in flight.
@@ -48,7 +48,7 @@ const IDLE: Duration = Duration::from_secs(1);
 /// The limit of rounds in [`World::settle`], for systems that send messages endlessly.
 const DELIVERIES: u32 = 5_000;
 
-/// The reading of a clock since its rate last changed.
+/// A clock: its reading at the last change of its rate, and its rate since then.
 #[derive(Clone, Copy)]
 struct Course {
     since: Duration,
@@ -278,7 +278,7 @@ impl<E: Explored> World<E> {
         }
         let mut history = HistoryBuilder::new();
         for event in events.into_iter().rev() {
-            history.push(event).expect("a client does one thing at a time");
+            history.push(event).expect("a client has at most one operation in progress");
         }
         history.finish()
     }
@@ -455,7 +455,7 @@ impl<E: Explored> World<E> {
         of_nodes.chain(of_clients).min()
     }
 
-    /// True if a timer fires at this very time.
+    /// True if a timer is due now.
     pub fn has_due_timer(&self, system: &E) -> bool {
         self.next_timer(system).is_some_and(|(due, _)| due <= self.time)
     }

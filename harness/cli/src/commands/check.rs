@@ -258,19 +258,20 @@ fn judged(
 /// Memory that the program needs apart from histories, in bytes.
 const PROGRAM: u64 = 8 << 20;
 
-/// Up to this many bytes, a second thread would not read a file faster. Counting the cores reads several files.
+/// Up to this many bytes, a second thread would not read a file faster, because counting the cores itself reads several
+/// files.
 const SHORT_FILE: u64 = 64 << 10;
 
 /// The limits for each file, and the number of files to check in parallel.
 #[derive(Clone, Copy)]
 struct Limits {
     at_once: usize,
-    /// In bytes, for each file.
+    /// The memory limit for each file, in bytes.
     memory: u64,
-    /// For each file. `None` if the only file is short and complete: one thread reads it, and the check counts the
-    /// cores only if it needs them.
+    /// The number of threads for each file. `None` if the only file is short and complete: one thread reads it, and the
+    /// check counts the cores only if it needs them.
     threads: Option<usize>,
-    /// For each file.
+    /// The time limit for each file.
     time: Duration,
     /// Ignore an incomplete last line.
     partial: bool,

@@ -43,7 +43,7 @@ pub(super) enum Engine {
 }
 
 impl Engine {
-    /// The most jobs that the service starts at once from one definition.
+    /// The maximum number of jobs that the service starts from one definition.
     fn most_shards(self) -> u32 {
         match self {
             Engine::Github => 256,

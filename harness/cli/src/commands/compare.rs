@@ -24,14 +24,15 @@ use super::{CliError, Status, command, print, unknown};
 
 #[derive(Args)]
 pub(super) struct CompareArguments {
-    /// The systems to compare [default: raft-kv, paxos-kv, bft-kv, quorum-cache, multi-primary, two-phase-commit and saga]
+    /// The systems to compare [default: raft-kv, paxos-kv, bft-kv, quorum-cache, multi-primary, two-phase-commit and
+    /// saga]
     #[arg(value_name = "SYSTEM")]
     systems: Vec<String>,
     /// Compare only these modes, comma-separated
     #[arg(long = "modes", value_delimiter = ',', value_name = "LIST")]
     modes: Vec<String>,
-    /// Compare strategies for changing the version instead of modes: all, or a list: see --rollout of `run`. The systems
-    /// are then those with several versions, each in one mode
+    /// Compare strategies for changing the version instead of modes: all, or a list: see --rollout of `run`. The
+    /// systems are then those with several versions, each in one mode
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     rollout: Vec<String>,
     /// Number of plans for each mode
@@ -123,8 +124,8 @@ fn measure(campaign: &Campaign<'_>, wanted: &[Wanted<'_>], seeds: u32, json: boo
     measured.into_iter().map(Measured::finish).collect()
 }
 
-/// Names a run for each violation, to which the page links. Returns the runs, which must be repeated, because the
-/// campaign kept no files.
+/// Chooses an example run for each violation, for the page to link to. Returns these runs, which must be repeated
+/// because the campaign kept no files.
 fn choose_examples<'a>(modes: &mut [ModeRecord], wanted: &'a [Wanted<'a>]) -> Result<Vec<Job<'a>>, CliError> {
     let mut shown: Vec<Job<'_>> = Vec::new();
     for (mode, (pairing, scenario)) in modes.iter_mut().zip(wanted) {
@@ -154,7 +155,8 @@ fn write_examples(campaign: &Campaign<'_>, examples: &[Job<'_>], json: bool) -> 
     unwritten
 }
 
-/// Returns true if the systems differ in how they agree on a leader's log. Then the loss of a leader says most.
+/// Returns true if several systems are compared, all with a leader and without a rollout. They differ most when the
+/// leader is lost.
 fn is_about_leaders(wanted: &[Wanted<'_>]) -> bool {
     let has_leader = |(pairing, scenario): &Wanted<'_>| {
         let mode = pairing.system().mode(&scenario.mode);
@@ -226,7 +228,7 @@ fn wanted<'a>(arguments: &CompareArguments, pairings: &'a [SamePlans<'a>]) -> Re
                 ..Scenario::new(&system.name, &mode.name)
             };
             let strategies = strategies(arguments, &system.name, mode)?;
-            // Under a constant load, only the last mode has all policies that a service needs during a rollout.
+            // Under a constant load, only the last mode has all the policies that a service needs during a rollout.
             let usual = if pairing.has_open_load() { system.modes.last() } else { system.modes.first() };
             if !arguments.rollout.is_empty() && arguments.modes.is_empty() && Some(mode) != usual {
                 continue;

@@ -32,7 +32,7 @@ pub(super) struct Ending<'a> {
     pub against: Option<&'a EarlierCampaign>,
     /// Print a table of all modes instead of a short overview.
     pub verbose: bool,
-    /// Texts on failing runs whose files were not kept, by name of the run.
+    /// Descriptions of failing runs whose files were not kept, by run name.
     pub findings: &'a BTreeMap<String, String>,
     /// Advice that is printed if all claims held.
     pub advice: Option<String>,
@@ -67,7 +67,7 @@ impl Ending<'_> {
         Ok(status)
     }
 
-    /// Prints the first failure, and the results in short.
+    /// Prints the first failure, and a short summary of the results.
     fn print(&self, summary: &Summary<'_>, since: Option<(&[String], &Path)>, out: Option<&Path>) {
         let failures = self.failures();
         let finding = failures.first().map(|first| self.finding(first));
@@ -283,7 +283,7 @@ fn report_to_ci(runs: &Tally, since: Option<&[String]>, json: bool) -> Result<()
     Ok(())
 }
 
-/// Returns the command that repeats a run, with its name alone if it is in the default directory.
+/// Returns the command that replays a run. A run in the default directory is given by its name alone.
 fn replay(run: &RunRecord) -> String {
     let replay =
         run.directory.as_ref().map_or_else(|| run.replay.clone(), |folder| campaign::replay(Path::new(folder)));

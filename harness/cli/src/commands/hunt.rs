@@ -43,8 +43,8 @@ pub(super) struct HuntArguments {
     /// The first seed
     #[arg(long, default_value_t = 0, value_name = "N")]
     seed: u64,
-    /// Compare with baseline testers: `no-faults`, `links-alone`, `uniform` (all kinds at random times) and `on-and-off`
-    /// (a few faults switched on and off). Without a list: all four
+    /// Compare with baseline testers: `no-faults`, `links-alone`, `uniform` (all kinds at random times) and
+    /// `on-and-off` (a few faults switched on and off). Without a list: all four
     #[arg(long, value_delimiter = ',', value_name = "LIST", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "no-faults,links-alone,uniform,on-and-off", value_parser = BASELINES.map(|(name, ..)| name))]
     baselines: Vec<String>,
@@ -78,7 +78,7 @@ struct Hunted {
     tester: String,
     system: String,
     defect: String,
-    /// From 1 to 5.
+    /// The difficulty of the defect, from 1 to 5.
     difficulty: u8,
     /// True if a run failed and the same run without the defect passed.
     found: bool,
@@ -177,7 +177,7 @@ fn defects(arguments: &HuntArguments, pairings: &[Box<dyn Pairing>]) -> Result<V
     Ok(all)
 }
 
-/// The limit on runs for each search. It is larger than any budget can pay for.
+/// The limit on runs for each search. Every budget ends before this limit is reached.
 const MAX_RUNS: u64 = 100_000;
 
 /// Runs all workloads in turn, each with a new seed, until a run fails or the budget is spent.

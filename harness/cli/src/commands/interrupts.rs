@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 /// Calls `handle` at each interrupt. If a handler for Ctrl-C exists already, its owner decides what an interrupt does.
 ///
-/// On Linux, the end of a session (SIGHUP) stays ignored if it was ignored when the process started, so `nohup` protects
-/// a campaign.
+/// On Linux, the end of a session (SIGHUP) stays ignored if it was ignored when the process started, so `nohup`
+/// protects a campaign.
 pub(super) fn on_interrupt(handle: impl Fn() + Send + Sync + 'static) {
     let handle = Arc::new(handle);
     let at_ctrl_c = Arc::clone(&handle);
@@ -20,7 +20,7 @@ fn on_termination(handle: impl Fn() + Send + 'static) {
     use signal_hook::consts::{SIGHUP, SIGTERM, SIGXFSZ};
     use signal_hook::iterator::Signals;
 
-    // With a handler, a write beyond `ulimit -f` fails like one to a full disk, and does not end the process.
+    // With a handler, a write beyond `ulimit -f` fails as on a full disk, instead of ending the process.
     _ = signal_hook::flag::register(SIGXFSZ, Arc::default());
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let signals = if ignores(&status, SIGHUP) { vec![SIGTERM] } else { vec![SIGTERM, SIGHUP] };

@@ -79,7 +79,7 @@ fn title(page: &str) -> &str {
     page.lines().next().unwrap_or_default().trim_start_matches("# ")
 }
 
-/// Prints a page. Its command runs now, so that the output is the present one.
+/// Prints a page. Runs the page's command, so that the output shown is current.
 fn show(markdown: &str) -> Result<Status, CliError> {
     let Some((before, command, after)) = parts(markdown) else {
         return Err(CliError("the page has no command".to_owned()));
@@ -87,10 +87,10 @@ fn show(markdown: &str) -> Result<Status, CliError> {
     print(page::text(before));
     print(format_args!("\n    $ {} {}\n", program(), command.join(" ")));
     let mut child = Command::new(std::env::current_exe()?);
-    // An exercise would ask, instead of showing the solution that the page explains.
+    // With input, an exercise would ask a question instead of showing the solution that the page explains.
     child.args(&command).stdin(Stdio::null());
     if command[0] != "learn" {
-        // The user's own runs stay as they are.
+        // A separate directory protects the user's own runs.
         child.args(["--out", "results/learn"]);
     }
     let ended = child.status()?;

@@ -21,8 +21,8 @@ use super::{CliError, Status, print, unknown};
 
 #[derive(Args)]
 pub(super) struct ListArguments {
-    /// The kind of names to list, or a system for all its names [default: the kinds, with the number of names] [possible
-    /// values: systems, modes, workloads, faults, models, consistency, rules, defects, marks]
+    /// The kind of names to list, or a system for all its names [default: the kinds, with the number of names]
+    /// [possible values: systems, modes, workloads, faults, models, consistency, rules, defects, marks]
     #[arg(value_name = "KIND", value_parser = KindOrSystem, hide_possible_values = true)]
     what: Option<String>,
     /// Only the names of this system
@@ -33,7 +33,8 @@ pub(super) struct ListArguments {
     verbose: bool,
 }
 
-/// Accepts every text, since [`selection`] knows better what to suggest. Shells complete the names of kinds.
+/// Accepts any text, because [`selection`] gives better suggestions than clap. Shells still complete the names of
+/// kinds.
 #[derive(Clone)]
 struct KindOrSystem;
 
@@ -254,7 +255,7 @@ fn marks(systems: &[&SystemInfo]) -> Vec<Item> {
     marks
 }
 
-/// The guarantees that some mode claims and that are no consistency levels, each with the systems that claim it.
+/// The claimed guarantees that are not consistency levels, each with the systems that claim it.
 fn rules(systems: &[&SystemInfo]) -> Vec<Item> {
     let mut rules: Vec<(Rule, Vec<&str>)> = Vec::new();
     for system in systems {

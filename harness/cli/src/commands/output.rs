@@ -7,12 +7,12 @@ use std::sync::OnceLock;
 
 static UNWRITTEN: OnceLock<String> = OnceLock::new();
 
-/// The first error that standard output returned. Text is lost, so the command has failed.
+/// The first error from writing to standard output. Output was lost, so the command must fail.
 pub(super) fn first_error() -> Option<&'static str> {
     UNWRITTEN.get().map(String::as_str)
 }
 
-/// Makes text of users safe to print in a CI job: GitHub runs lines that begin with `::` as commands, even after
+/// Makes user-supplied text safe to print in a CI job: GitHub runs lines that begin with `::` as commands, even after
 /// blanks.
 pub(super) fn inert(text: &str) -> Cow<'_, str> {
     let is_command = |line: &str| anstream::adapter::strip_str(line).to_string().trim_start().starts_with("::");
@@ -28,13 +28,13 @@ pub(super) fn inert(text: &str) -> Cow<'_, str> {
     Cow::Owned(lines.collect::<Vec<_>>().join("\n"))
 }
 
-/// Prints a line on standard output. A closed pipe is no error, since the reader may need only the first lines; a full
-/// disk is one.
+/// Prints a line on standard output. Ignores a closed pipe, since the reader may need only the first lines. A full disk
+/// is an error.
 pub(super) fn print(line: impl fmt::Display) {
     print_command(inert(&line.to_string()));
 }
 
-/// Prints a line that a CI system may take for a command.
+/// Prints a line without escaping, so that a CI system can interpret it as a command.
 pub(super) fn print_command(line: impl fmt::Display) {
     let written = writeln!(anstream::stdout(), "{line}");
     if let Err(error) = written.and_then(|()| std::io::stdout().flush())

@@ -50,7 +50,7 @@ impl Progress {
         }
     }
 
-    /// Counts other things than runs.
+    /// Sets the noun for what is counted, in place of "runs".
     pub(super) fn counting(self, what: &'static str) -> Progress {
         self.bar.set_prefix(what);
         Progress { what, ..self }
@@ -94,7 +94,7 @@ pub(super) struct Activity {
     next: Cell<Duration>,
 }
 
-/// Time between the first lines on a reduction, which is shorter than a campaign.
+/// The interval between the first log lines of a reduction. A reduction takes less time than a campaign.
 const FIRST_REDUCING: Duration = Duration::from_secs(5);
 
 impl Activity {

@@ -113,7 +113,7 @@ fn run_of(plan: &Plan, out: &Path) -> Option<PathBuf> {
     (there.name_and_hash().1 == hash).then_some(folder)
 }
 
-/// Renames a plan from elsewhere if the run of another plan has its name, so that this run is not replaced.
+/// Renames an external plan if a run of a different plan has the same name, so that the existing run is not replaced.
 fn renamed_if_taken(plan: Plan, out: &Path) -> Plan {
     let (name, hash) = plan.name_and_hash();
     let there = Plan::read(&out.join(&name).join("plan.json"));
@@ -123,7 +123,7 @@ fn renamed_if_taken(plan: Plan, out: &Path) -> Plan {
     plan
 }
 
-/// Explains that the rate of a plan matters only when it is drawn, if its requests arrive at another one.
+/// If requests do not arrive at the plan's `rate`, returns a note that `rate` is used only to draw a plan.
 fn rate_note(plan: &Plan) -> Option<String> {
     let rate = plan.parameters.get("rate")?.as_u64()?;
     let last = plan.arrivals().filter_map(Iterator::last).max()?;

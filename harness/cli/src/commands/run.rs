@@ -156,7 +156,7 @@ struct Finished {
     took: Duration,
     /// Runs whose files or journal line could not be written.
     unwritten: usize,
-    /// Texts on failing runs whose files were not kept, by name of the run.
+    /// Descriptions of failing runs whose files were not kept, by run name.
     findings: BTreeMap<String, String>,
     is_interrupted: bool,
 }
@@ -218,7 +218,7 @@ fn run_missing(
     Ok(Finished { runs, planned, took, unwritten, findings, is_interrupted })
 }
 
-/// Tells the user about plans that are longer than requested, because the system could not recover before the load ends.
+/// Warns about plans that were made longer than requested, to give the system time to recover before the load ends.
 fn note_longer_runs(wanted: &[Wanted<'_>]) {
     let is_longer = |(pairing, scenario): &&Wanted<'_>| pairing.has_open_load() && scenario.stop_ms < OpenLoad::MIN_MS;
     if let Some((pairing, _)) = wanted.iter().find(is_longer) {
@@ -261,8 +261,8 @@ impl Destination<'_> {
     }
 }
 
-/// The runs of this shard that are not known yet. All systems take turns for each seed, so that an interrupted campaign
-/// has covered every system.
+/// The runs of this shard that have not finished yet. All systems take turns for each seed, so that an interrupted
+/// campaign has covered every system.
 fn missing_jobs<'a>(
     keep: Keep,
     wanted: &'a [Wanted<'a>],
@@ -351,8 +351,8 @@ fn keep_interrupted(out: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Identifies the running binary. Reading all of it takes as long as a run, so the first piece is enough if the linker has
-/// put a hash of the rest there.
+/// Identifies the running binary. Hashing all of it takes as long as a run, so only the first block is hashed if it
+/// contains the linker's build ID.
 fn hash_of_program() -> io::Result<u64> {
     let mut program = File::open(std::env::current_exe()?)?;
     let (mut hasher, mut piece) = (Xxh3::new(), vec![0; 128 << 10]);
@@ -388,7 +388,7 @@ fn record_of(wanted: &[Wanted<'_>], seeds: Range<u64>) -> Result<CampaignRecord,
     })
 }
 
-/// True if the same program has already run all of this, and more, in this directory.
+/// True if `out` holds a larger campaign of the same build that includes all runs of `of`.
 fn is_within(of: &CampaignRecord, out: &Path) -> bool {
     let Some(there) = Journal::campaign_of(out) else { return false };
     let count = |of: &CampaignRecord| (of.seeds[1] - of.seeds[0]) * of.subjects.len() as u64;
@@ -415,7 +415,7 @@ pub(super) fn found(mut records: Vec<RunRecord>, of: &CampaignRecord, out: &Path
     records
 }
 
-/// The position of a run in a single uninterrupted process.
+/// The position that a run would have in an uninterrupted, unsharded campaign.
 fn position(seed: u64, run: &str, of: &CampaignRecord) -> (u64, Option<usize>) {
     (seed, of.subjects.iter().position(|subject| subject.run(seed) == run))
 }

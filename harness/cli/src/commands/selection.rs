@@ -33,15 +33,15 @@ pub(super) struct ScenarioArguments {
     /// Number of clients
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(super) clients: u32,
-    /// Number of operations for each client [default: 40 for each second of --time]. Under a constant load, no more than
-    /// arrive in that time
+    /// Number of operations for each client [default: 40 for each second of --time]. Under a constant load, no more
+    /// than arrive in that time
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(super) operations: Option<u32>,
     /// Simulated time during which clients invoke operations: 6s, 1500ms
     #[arg(long, default_value = "6s", value_name = "D")]
     pub(super) time: String,
-    /// Change the version of the nodes while clients use them: all-at-once, rolling, canary, blue-green, flag, or any for
-    /// another one with each seed
+    /// Change the version of the nodes while clients use them: all-at-once, rolling, canary, blue-green, flag, or `any`
+    /// to draw a strategy for each seed
     #[arg(long, value_name = "STRATEGY")]
     pub(super) rollout: Option<String>,
     /// Heal all nodes at the end; without it, some seeds heal only as many as the system needs to recover
@@ -52,7 +52,7 @@ pub(super) struct ScenarioArguments {
     pub(super) defect: Option<String>,
 }
 
-/// The workloads that show a defect if the first one of its mode does not.
+/// The workload for each defect that the first workload of its mode does not show.
 const WORKLOADS_OF_DEFECTS: [(&str, &str); 10] = [
     ("cas-as-read-then-write", "kv"),
     ("delta-replayed", "counter"),
@@ -68,16 +68,16 @@ const WORKLOADS_OF_DEFECTS: [(&str, &str); 10] = [
 
 /// The defects that have no effect in a small cluster, each with the least number of nodes.
 const NODES_OF_DEFECTS: [(&str, u32); 2] = [
-    // The coordinator of the write must not hold a copy itself, and each key has three.
+    // The coordinator of the write must not hold a replica itself, and each key has three replicas.
     ("ack-of-lost-disk", 5),
     // The primary and one replica must not be a majority of the nodes with data.
     ("progress-kept-after-rollback", 5),
 ];
 
-/// The defects that need a fault which their mode meets only if no other is wanted.
+/// The defects that need a fault which is drawn for their mode only if no other fault is requested.
 const FAULTS_OF_DEFECTS: [(&str, &str); 1] = [("bound-missing", "clock-jump")];
 
-/// The faults of a list that show a defect: the one that it needs, if the list contains it, or else all of them.
+/// Narrows a list of faults to the one that a defect needs, if the list contains that fault.
 pub(super) fn faults_for_defect<'a>(defect: Option<&str>, list: &'a str) -> &'a str {
     let needed = FAULTS_OF_DEFECTS.iter().find(|(name, _)| Some(*name) == defect).map(|(_, fault)| *fault);
     needed.filter(|fault| list == "all" || list.split(',').any(|kind| kind == *fault)).unwrap_or(list)
@@ -139,7 +139,7 @@ pub(super) fn wanted<'a>(
                 stop_ms,
                 ..scenario_of(arguments, system, mode, rollout)?
             };
-            // One operation shows whether the system supports the other settings.
+            // A plan with one operation is enough to check that the system supports the other settings.
             pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
             wanted.push((*pairing, scenario));
         }
@@ -165,7 +165,7 @@ fn pairings_of<'a>(system: Option<&str>, pairings: &'a [Box<dyn Pairing>]) -> Re
 /// The least number of nodes with which the planted defect has an effect.
 ///
 /// # Errors
-/// If the user wants fewer.
+/// If the user asked for fewer nodes.
 fn least_nodes(arguments: &ScenarioArguments) -> Result<Option<u32>, CliError> {
     let Some(defect) = &arguments.defect else { return Ok(None) };
     let least = nodes_for_defect(defect);
@@ -259,7 +259,7 @@ fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     names.collect::<BTreeSet<&str>>().into_iter().collect()
 }
 
-/// Leaves out faults that destroy data if the strategy does not allow them. They may be part of a group.
+/// Removes faults that destroy data if the strategy does not allow them. Such faults may have come from a group.
 ///
 /// # Errors
 /// If the list names such a fault.
@@ -277,7 +277,7 @@ fn without_damage(kinds: &mut Vec<&'static str>, list: &str, rollout: Rollout) -
     Ok(())
 }
 
-/// Checks that some node gets a new version before others go back or use its features.
+/// Checks that the faults include an upgrade if they include a rollback or a feature flag.
 fn can_change_versions(kinds: &[&str]) -> Result<(), CliError> {
     match kinds.iter().find(|kind| matches!(**kind, "rollback" | "flag")) {
         Some(kind) if !kinds.contains(&"upgrade") => {
@@ -356,7 +356,7 @@ pub(super) fn faults(
     for name in list.split(',').map(str::trim) {
         if let Some((_, group)) = Group::ALL.iter().find(|(known, _)| *known == name) {
             let of_group = FaultKind::GROUPS.iter().filter(|(_, of)| of == group).map(|(kind, _)| *kind);
-            // A system that trusts its nodes meets twins only if they are named.
+            // A group includes `twin` only for Byzantine systems. Other systems need `--faults twin`.
             let is_meant = |kind: &&str| *kind != "twin" || mode.endures.contains(kind);
             kinds.extend(of_group.filter(|kind| refusal(kind, system, mode).is_none() && is_meant(kind)));
             continue;

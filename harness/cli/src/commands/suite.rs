@@ -24,7 +24,7 @@ use super::selection::{Wanted, wanted};
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Suite {
-    /// In the format of `--seeds`.
+    /// The seeds, in the format of `--seeds`.
     seeds: Option<String>,
     run: Vec<Spanned<Row>>,
 }
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn places_are_relative_to_the_repository() {
-        let root = tempfile::tempdir().expect("there is room for a folder");
+        let root = tempfile::tempdir().expect("a temporary folder can be created");
         let suite = root.path().join("suites/nightly.toml");
         std::fs::create_dir_all(root.path().join("suites")).expect("a folder can be made");
         std::fs::write(&suite, "").expect("a file can be written");

@@ -51,7 +51,7 @@ fn common(nodes: &[String], seed: u64, stop_ms: u64) -> [Fault; 2] {
     ]
 }
 
-/// From the beginning on, the clock of one node is ahead, and that of the next one loses time.
+/// Clock faults from the start of the run: the clock of one node is ahead, and the clock of the next node runs slow.
 fn wrong_clocks(nodes: &[String], seed: u64, stop_ms: u64) -> [Fault; 2] {
     let node = |nth: u64| vec![nodes[(seed + nth) as usize % nodes.len()].clone()];
     let fault =

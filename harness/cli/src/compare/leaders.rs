@@ -1,11 +1,11 @@
-//! Measures how long writes stop when a leader is lost. Systems whose nodes agree on a log differ in that.
+//! Measures how long writes stop when a leader is lost. Consensus systems differ in this time.
 //!
 //! ```text
 //!   55 % ── the leader is down ── 67 %   70 % ── the middle node restarts ── 76 %   78 % ── only it reaches all ── 97 %
 //! ```
 //!
-//! The last fault is the partial partition of Ng, Haridi & Carbone, "Omni-Paxos" (2023), §2. The leader reaches the node in
-//! the middle, but no majority.
+//! The last fault is the partial partition of Ng, Haridi & Carbone, "Omni-Paxos" (2023), §2. The leader reaches the
+//! node in the middle, but no majority.
 
 use rand::seq::IndexedRandom;
 use shakedown_checkers::Operation;
@@ -19,12 +19,12 @@ use shakedown_system::{ComparedUnder, ModeInfo};
 use super::faults::{DEAD, PARTITION, planned};
 use super::{PATIENCE, only_reads, percentile};
 
-/// The restart of the node that is in the middle later, so that another one leads by then.
+/// The fault that restarts the future bridge node, so that another node leads during the partial partition.
 const RESTART: u32 = DEAD + 1;
 /// The first fault of the partial partition.
 const PARTIAL: u32 = DEAD + 2;
 
-/// A pairing whose plans also take away the leader.
+/// A pairing whose plans also kill and isolate the leader.
 pub struct LosesLeaders<'a>(pub &'a dyn Pairing);
 
 impl LosesLeaders<'_> {
@@ -56,7 +56,7 @@ fn losses(role: &str, nodes: &[String], seed: u64, stop_ms: u64) -> Vec<Fault> {
     let Some(middle) = nodes.choose(&mut Seed(seed).stream("compare/middle")) else { return faults };
     faults.push(fault(RESTART, 70, 6, kill(middle)));
     let others: Vec<&String> = nodes.iter().filter(|node| *node != middle).collect();
-    // Any two of the others are on different sides for at least one bit of their numbers.
+    // One bridge for each bit of the node numbers: any two nodes differ in some bit, so only `middle` connects them.
     for (bit, id) in (0..others.len().next_power_of_two().trailing_zeros()).zip(PARTIAL..) {
         let side = |which| {
             let on_side = others.iter().enumerate().filter(|(number, _)| number >> bit & 1 == which);
@@ -70,12 +70,12 @@ fn losses(role: &str, nodes: &[String], seed: u64, stop_ms: u64) -> Vec<Fault> {
 
 /// The longest times without a served write while a fault lasted, in nanoseconds.
 pub struct Outages {
-    /// True if the mode also endures nodes that lie.
+    /// True if the mode tolerates Byzantine nodes.
     endures_lies: bool,
     nodes: u64,
-    /// While the last leader was down.
+    /// The outages while the leader was down.
     dead: Vec<u64>,
-    /// While a single node reached all others.
+    /// The outages during the partial partition, in which only one node reached all others.
     partial: Vec<u64>,
 }
 
@@ -104,8 +104,8 @@ impl Outages {
         }
     }
 
-    /// The number of faulty nodes that the mode endures, and the medians of the outages. Those that did not end during the
-    /// fault are missing.
+    /// The number of faulty nodes that the mode tolerates, and the median outages. A median is omitted if that outage
+    /// lasted until its fault ended.
     pub fn finish(self) -> impl Iterator<Item = (String, u64)> {
         let endured = match self.endures_lies {
             true => ("lying-nodes-endured", self.nodes.saturating_sub(1) / 3),
@@ -121,7 +121,8 @@ impl Outages {
     }
 }
 
-/// Returns the longest time between two of these moments in a span. Its beginning counts as one.
+/// Returns the longest gap between consecutive moments from `began` to `ended`. `began` counts as a moment.
+/// Returns [`UNENDED`] if no moment lies within [`PATIENCE`] of `ended`.
 fn longest_gap(moments: &[u64], began: u64, ended: u64) -> u64 {
     let within = || moments.iter().copied().filter(|moment| (began..ended).contains(moment));
     match within().next_back() {

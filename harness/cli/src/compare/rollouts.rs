@@ -1,4 +1,4 @@
-//! Measures what a change of the version costs the clients.
+//! Measures how a rollout affects clients.
 
 use shakedown_checkers::Operation;
 use shakedown_engine::catalogue::JudgedRun;
@@ -7,7 +7,7 @@ use shakedown_results::comparison::RolloutRecord;
 
 use super::percentile;
 
-/// A request that takes longer is harmed, in nanoseconds. Usual ones take a tenth of it.
+/// The latency above which a request counts as harmed, in nanoseconds. A normal request takes a tenth of this time.
 const PATIENCE: u64 = 100_000_000;
 /// The event of a node whose new version fails a request that the old one would have served.
 const FAILED: &str = "release-failed";
@@ -19,7 +19,7 @@ pub struct Harm {
     harmed: usize,
     /// For each run, the longest time in which no request was answered.
     gaps: Vec<u64>,
-    /// For each run with a bad version, the time from the first request that it failed to the last.
+    /// For each run with a bad version, the time between the first and the last request that the version failed.
     bad: Vec<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! Detects files that hold the events of single clients of one history.
+//! Detects files that are per-client logs of a single history.
 
 use std::collections::BTreeSet;
 

@@ -24,7 +24,7 @@ pub(super) struct FileResult {
     pub counts: OperationCounts,
     /// Possible causes other than a bug in the system, and the location of requested files.
     pub hints: Vec<String>,
-    /// With `--all`.
+    /// All wrong operations, with `--all`.
     pub all_wrong: Option<AllWrong>,
     /// With `--as`: the whole history in another format.
     pub converted: Option<String>,
@@ -80,7 +80,7 @@ impl FileResult {
         Ok(serde_json::to_string(&line)?)
     }
 
-    /// The text for standard output. If this is a converted history, the verdict goes to standard error.
+    /// The text for standard output. If that text is a converted history, the verdict goes to standard error.
     pub fn text(&self) -> String {
         match &self.converted {
             Some(history) => {

@@ -1,8 +1,8 @@
 //! `shakedown check --follow`: judges a history while it is being written.
 //!
 //! The events read so far are judged when the file has not grown for a moment, or when their number has doubled.
-//! Operations that cannot affect later verdicts are then dropped. For registers these are nearly all operations; for
-//! other objects none, so the memory limit bounds the length of the history.
+//! Operations that cannot affect later verdicts are then dropped. For registers, that is nearly all operations. For
+//! other objects, nothing is dropped, so the memory limit bounds the length of the history.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -91,7 +91,7 @@ impl Following<'_> {
             return Next::Enough;
         }
         let events = so_far.events();
-        // If the file pauses often, judging the same events again takes at most a tenth of the time.
+        // Limits repeated judging to a tenth of the time, in case the writer pauses often.
         let may_judge = so_far.is_at_rest() && events > self.judged && self.last.elapsed() >= 9 * self.took;
         if !may_judge && events < self.due {
             return Next::GoOn;
@@ -115,7 +115,7 @@ impl Following<'_> {
     fn judge(&mut self, history: History) -> (Next, Option<u64>) {
         let droppable = self.request.droppable(&history);
         let budget = self.limits.budget(&history, Instant::now());
-        // A history that does not fit yet may fit later. If it never does, the final judgement reports it.
+        // An incomplete history may not fit the model yet. If it never does, the final judgement reports the error.
         let Ok(result) = self.request.answer(self.file, history, &self.before, budget) else {
             return (Next::GoOn, None);
         };

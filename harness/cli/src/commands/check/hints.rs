@@ -33,8 +33,8 @@ pub(super) fn hints(history: &History, question: &Question, answer: &Answer, bud
     if doubtful.is_none() && history.len() <= SHORT && question.initial.is_none() {
         let starting_at = |initial: &Value| Question { initial: Some(initial.clone()), ..question.clone() };
         let found = beginnings(history, question).into_iter().find(|initial| is_valid(history, &starting_at(initial)));
-        // If any initial value makes the history valid, the cause is that reads returned nil because their results were
-        // not recorded.
+        // If an arbitrary initial value also makes the history valid, the real cause is that reads returned nil because
+        // their results were not recorded.
         let is_nil_the_cause = |_: &Value| is_valid(history, &starting_at(&Value::text("a value that nobody read")));
         if let Some(initial) = found.filter(|initial| !is_nil_the_cause(initial)) {
             let typed = quoted(&typed(&initial));
@@ -103,7 +103,8 @@ fn beginnings(history: &History, question: &Question) -> Vec<Value> {
     };
     let mut written: HashSet<(Value, Value)> = HashSet::new();
     let mut values: Vec<Value> = Vec::new();
-    // Keys with their values, and the end of the operation: a write that begins before may still explain them.
+    // Observed keys and values, each with the end of its operation. A write that begins before that end may still
+    // explain the value.
     let mut open: Vec<((Value, Value), u32)> = Vec::new();
     let add = |values: &mut Vec<Value>, value: Value| {
         if !values.contains(&value) {
@@ -120,7 +121,7 @@ fn beginnings(history: &History, question: &Question) -> Vec<Value> {
         for access in accesses(operation) {
             match access {
                 Access::Written(key, value) => _ = written.insert((key, value)),
-                // What the operation itself writes does not explain what it read before.
+                // An operation's own write does not explain its earlier read.
                 Access::Observed(key, value) => {
                     let access = (key, value);
                     if access.1 != Value::Nil && !written.contains(&access) {

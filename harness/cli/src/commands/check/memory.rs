@@ -66,10 +66,10 @@ mod tests {
 
     #[test]
     fn the_lowest_limit_of_a_group_and_its_ancestors_applies() {
-        let root = tempfile::tempdir().expect("there is room for a folder");
+        let root = tempfile::tempdir().expect("a temporary folder can be created");
         let write = |file: &str, limit: &str| {
             let file = root.path().join(file);
-            fs::create_dir_all(file.parent().expect("it is in a folder")).expect("a folder can be made");
+            fs::create_dir_all(file.parent().expect("the file is in a folder")).expect("a folder can be made");
             fs::write(file, limit).expect("a file can be written");
         };
         write("memory.max", "max\n");

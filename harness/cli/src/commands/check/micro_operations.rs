@@ -1,4 +1,4 @@
-//! Transactions whose operations are objects, as applications log them.
+//! Supports transactions whose micro-operations are JSON objects, as applications log them.
 //!
 //! ```text
 //!   [{"op":"write","key":"x","value":1}, {"op":"read","key":"y","value":2}]   ──►   [[w x 1] [r y 2]]
@@ -7,7 +7,8 @@
 use shakedown_checkers::history::Item;
 use shakedown_checkers::{History, Value};
 
-/// Rewrites such operations as the models know them. *Cost:* almost none if the first operation is not a list of objects.
+/// Rewrites micro-operations from objects to the lists that the models expect. *Cost:* almost none if the first
+/// operation is not a list of objects.
 pub(super) fn as_lists(history: History) -> History {
     let is_list_of_objects = |item: Item<'_>| match item {
         Item::List(items) => matches!(items.iter().next(), Some(Item::Map(_))),
@@ -53,7 +54,7 @@ mod tests {
     fn operations_may_be_objects() {
         let value = r#"[{"op":"PUT","key":"x","value":1},{"op":"get","key":"y"}]"#;
         let text = format!("{{\"process\":0,\"type\":\"invoke\",\"f\":\"txn\",\"value\":{value}}}");
-        let history = as_lists(read("h", text.as_bytes()).expect("it is a history"));
+        let history = as_lists(read("h", text.as_bytes()).expect("the history is well-formed"));
         let arguments: Vec<String> = history.operations().map(|one| one.argument().to_string()).collect();
         assert_eq!(arguments, ["[[w x 1] [r y nil]]"]);
     }

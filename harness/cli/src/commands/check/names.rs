@@ -1,6 +1,6 @@
 //! Maps the function and workload names of other tools to those of the models.
 //!
-//! A history keeps its own names if a model knows them. Synonyms are tried only if none does.
+//! A history keeps its own names if a model knows them. Synonyms are tried only if no model does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -118,7 +118,7 @@ pub(super) fn with_pairs(history: History) -> History {
     })
 }
 
-/// Rewrites the answer of a `cas` or a lock that is an object around a truth value, `{"swapped":false}`, as that value.
+/// Unwraps the answer of a `cas` or a lock if it is an object around a Boolean, such as `{"swapped":false}`.
 pub(super) fn with_truths(history: History) -> History {
     const ANSWER: [&str; 3] = ["cas", "acquire", "release"];
     let functions: Vec<_> = ANSWER.iter().filter_map(|name| history.id_of(&Value::text(name))).collect();
@@ -144,8 +144,8 @@ pub(super) fn with_truths(history: History) -> History {
     history.with_values(|value| answers.get(value).unwrap_or(value).clone())
 }
 
-/// The initial value as the history spells it. A shell removes the quotes of `--initial "0"`, so the number 0 may
-/// stand for the text.
+/// The initial value with the type that the history uses. A shell removes the quotes of `--initial "0"`, so the number
+/// 0 may stand for the string.
 pub(super) fn spelled(initial: &Value, history: &History) -> Value {
     let is_read = |value: &Value| {
         let id = history.id_of(value);
@@ -159,7 +159,7 @@ pub(super) fn spelled(initial: &Value, history: &History) -> Value {
     if other != Value::Nil && !is_read(initial) && is_read(&other) { other } else { initial.clone() }
 }
 
-/// Tells how a history of unknown functions can be judged: by names that a model knows, or as transactions.
+/// Suggests how to make a history with unknown functions checkable: rename the functions, or record transactions.
 pub(super) fn way_on(history: &History) -> String {
     if grows_lists(history) {
         let example = r#""f":"txn","value":[["append",KEY,VALUE]]"#;
@@ -180,8 +180,8 @@ fn grows_lists(history: &History) -> bool {
     !appended.is_empty() && history.operations().any(|one| is_list(one.result()))
 }
 
-/// The option that makes a history of unknown functions one of a known model: those with an answer alone read, and, if
-/// that is not enough, those with an argument write.
+/// Suggests a `--rename` option that makes a history fit a known model. Functions without an argument become `read`. If
+/// that is not enough, functions with an argument become `write`.
 fn renaming(history: &History) -> Option<String> {
     const MOST: usize = 4;
     let mut found: BTreeMap<&str, &str> = BTreeMap::new();
@@ -212,7 +212,7 @@ fn renaming(history: &History) -> Option<String> {
     Some(format!("--rename {}", quoted(&pairs.join(","))))
 }
 
-/// Renames functions such as `GET` and `Read` to lower case, if the models know them so.
+/// Renames functions such as `GET` and `Read` to lower case, if the models know the lower-case names.
 fn in_lower_case(history: History) -> History {
     let usual = ["read", "write", "cas", "add", "enqueue", "dequeue", "push", "pop", "acquire", "release", "append"];
     let names = usual.into_iter().chain(SYNONYMS.iter().map(|(other, _)| *other));
@@ -262,14 +262,14 @@ mod tests {
                 .concat()
         };
         let text: String = events.iter().map(line).collect();
-        let (history, subject) = known(read("h", text.as_bytes()).expect("it is a history"), asked, None);
+        let (history, subject) = known(read("h", text.as_bytes()).expect("the history is well-formed"), asked, None);
         (history.operations().map(|operation| operation.function().to_owned()).collect(), subject)
     }
 
     #[test]
     fn a_cas_may_name_its_values() {
         let text = r#"{"process":0,"type":"invoke","f":"cas","value":{"expected":1,"new":2}}"#;
-        let history = with_pairs(read("h", text.as_bytes()).expect("it is a history"));
+        let history = with_pairs(read("h", text.as_bytes()).expect("the history is well-formed"));
         let cas = history.operations().next().expect("there is an operation");
         assert_eq!(*cas.argument(), Value::pair(Value::Int(1), Value::Int(2)));
     }
@@ -278,7 +278,7 @@ mod tests {
     fn a_cas_may_answer_with_an_object() {
         let text = "{\"process\":0,\"type\":\"invoke\",\"f\":\"cas\",\"value\":[1,2]}\n\
                     {\"process\":0,\"type\":\"ok\",\"f\":\"cas\",\"value\":{\"swapped\":false,\"revision\":7}}";
-        let history = with_truths(read("h", text.as_bytes()).expect("it is a history"));
+        let history = with_truths(read("h", text.as_bytes()).expect("the history is well-formed"));
         let cas = history.operations().next().expect("there is an operation");
         assert_eq!(*cas.result(), Value::Bool(false));
     }
@@ -289,7 +289,7 @@ mod tests {
             format!("{{\"process\":1,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{value}}}\n")
         };
         let text = [event("invoke", "null"), event("ok", "\"0\"")].concat();
-        let history = read("h", text.as_bytes()).expect("it is a history");
+        let history = read("h", text.as_bytes()).expect("the history is well-formed");
         assert_eq!(spelled(&Value::Int(0), &history), Value::text("0"));
         assert_eq!(spelled(&Value::Int(1), &history), Value::Int(1));
     }
@@ -300,7 +300,7 @@ mod tests {
             format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"value\":{value}}}\n")
         };
         let text = [event("invoke", "save", "1"), event("ok", "save", "1"), event("invoke", "fetch", "null")].concat();
-        let history = read("h", (text + &event("ok", "fetch", "1")).as_bytes()).expect("it is a history");
+        let history = read("h", (text + &event("ok", "fetch", "1")).as_bytes()).expect("the history is well-formed");
         assert_eq!(renaming(&history).as_deref(), Some("--rename fetch=read,save=write"));
     }
 
@@ -314,7 +314,7 @@ mod tests {
                 })
             };
             let text: String = events.iter().flat_map(line).collect();
-            way_on(&read("h", text.as_bytes()).expect("it is a history"))
+            way_on(&read("h", text.as_bytes()).expect("the history is well-formed"))
         };
         assert_eq!(way_on(&[("add", "1"), ("members", "[1]")]), "if these read and write: --rename members=read");
         assert!(way_on(&[("append", "1"), ("read", "[1]")]).starts_with("lists are judged as transactions"));

@@ -1,4 +1,4 @@
-//! Rejects a pass that counts nothing: counts the operations whose answers could have been wrong.
+//! Rejects a pass that tested nothing, by counting the operations whose answers could have been wrong.
 
 use std::collections::BTreeMap;
 
@@ -64,10 +64,11 @@ impl OperationCounts {
         self.0.values().map(|of| of.ok + of.fail + of.info).sum()
     }
 
-    /// Explains why a valid verdict would mean little. Returns nothing if enough was counted.
+    /// Explains why a valid verdict would mean little. Returns `None` if enough operations were observed.
     ///
-    /// If every operation is known to have failed, the history satisfies each guarantee by definition. That is the
-    /// answer for users who `named` the model and the guarantee; all others want to know that nothing worked.
+    /// If every operation is known to have failed, the history satisfies each guarantee by definition. Users who
+    /// `named` both the model and the guarantee get that verdict; otherwise the result says that no operation
+    /// succeeded.
     pub fn missing(&self, at_least: usize, named: bool) -> Option<String> {
         let all = self.operations();
         let failed: usize = self.0.values().map(|of| of.fail).sum();
@@ -98,7 +99,7 @@ impl OperationCounts {
     }
 }
 
-/// Explains why no verdict is possible if no write says what it wrote, as in a recording with an unknown field for it.
+/// Explains why no verdict is possible if no write has a value, as when the recording keeps it in an unknown field.
 pub(super) fn without_written_values(history: &History) -> Option<String> {
     let mut writes = history.operations().filter(|one| {
         one.outcome() == Outcome::Ok && matches!(one.function(), "write" | "put" | "enqueue" | "push" | "insert")

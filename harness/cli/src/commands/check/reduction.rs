@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use shakedown_checkers::{Anomaly, History, Operation, OperationId, Outcome, Value};
 
-/// The number of operations up to which others are tried one by one as evidence of an order.
+/// In histories up to this length, each remaining operation is tried as evidence for the order of the proof.
 const SHORT: usize = 5_000;
 
 /// The smallest part found that shows the anomaly. `anomalies_of` judges a part.
@@ -19,7 +19,7 @@ pub(super) fn proving(
 ) -> History {
     let proof = anomaly.operations();
     let is_broken = |part: &History| !anomalies_of(part).is_empty();
-    // A single answer that no order of the others explains, such as the sum of a counter, depends on all before it.
+    // A single answer that no order explains, such as the sum of a counter, depends on all earlier operations.
     if anomaly.name == "nonlinearizable" && proof.len() == 1 {
         let last = history.operation(proof[0]);
         let until = history.restricted_to(|id| {
@@ -39,7 +39,7 @@ pub(super) fn proving(
     if is_broken(&explained) {
         return explained;
     }
-    // Another operation may show in which order these happened.
+    // Another operation may show the order of the operations in the proof.
     if history.len() <= SHORT && !is_broken(&alone) {
         let others = history.operations().map(|operation| operation.id()).filter(|id| !proof.contains(id));
         let mut parts = others.map(|other| history.restricted_to(|id| proof.contains(&id) || id == other));
@@ -53,7 +53,7 @@ pub(super) fn proving(
 /// A value that an operation reads or writes, with its key.
 type Access<'a> = (Option<&'a Value>, &'a Value);
 
-/// The operations, and those that wrote what they observed.
+/// The operations of the proof, plus the operations that wrote the values they observed.
 fn with_writers(history: &History, proof: &[OperationId]) -> BTreeSet<OperationId> {
     let mut observed = BTreeSet::new();
     for operation in proof.iter().map(|id| history.operation(*id)).filter(|one| one.outcome() == Outcome::Ok) {
@@ -72,7 +72,7 @@ fn with_writers(history: &History, proof: &[OperationId]) -> BTreeSet<OperationI
     proof.iter().copied().chain(writers.map(|writer| writer.id())).collect()
 }
 
-/// Strings consist of what was appended to them.
+/// A string is the concatenation of its appends, so a substring counts as observed.
 fn is_part_of_text(operation: &Operation<'_>, (key, value): Access<'_>, observed: &BTreeSet<Access<'_>>) -> bool {
     let Value::Text(part) = value else { return false };
     matches!(operation.function(), "append" | "put")
@@ -117,14 +117,14 @@ mod tests {
                 let process = n % 2;
                 format!("{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{}\",\"value\":{value}}}\n", words[0])
             };
-            event("invoke", words[1]) + &event("ok", words.last().expect("there is a word"))
+            event("invoke", words[1]) + &event("ok", words.last().expect("the operation has three words"))
         };
         let text: String = operations.lines().enumerate().map(event).collect();
-        let history = read("h", text.as_bytes()).expect("it is a history");
+        let history = read("h", text.as_bytes()).expect("the history is well-formed");
         let question = Question::new(subject, subject.usual(true));
-        let judge = |part: &History| check(part, &question, &Budget::default()).expect("it fits");
+        let judge = |part: &History| check(part, &question, &Budget::default()).expect("the history fits the model");
         let answer = judge(&history);
-        let anomaly = answer.verdict().anomalies().first().expect("it is broken");
+        let anomaly = answer.verdict().anomalies().first().expect("the history has an anomaly");
         let part = proving(&history, anomaly, |part| {
             judge(part).verdict().anomalies().iter().map(|anomaly| anomaly.name).collect()
         });

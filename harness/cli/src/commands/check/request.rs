@@ -20,7 +20,7 @@ use super::{micro_operations, names};
 use crate::commands::check::CheckArguments;
 use crate::commands::{CliError, unknown};
 
-/// The time to look for the first violation after one was found.
+/// After some violation was found, the time limit for finding the earliest one.
 const SEARCH_FOR_THE_FIRST: Duration = Duration::from_secs(10);
 
 // Options of invariants.
@@ -60,7 +60,7 @@ pub(super) struct CheckRequest {
     max_lost: Option<u64>,
     /// The least number of operations that must have succeeded for a valid verdict.
     at_least: usize,
-    /// True if the user named the model and the guarantee, and no least number.
+    /// True if the user gave both the model and the guarantee, and no `--at-least`.
     is_named: bool,
     /// True if only the last reads count, as for the counters of Maelstrom.
     converges: bool,
@@ -72,7 +72,7 @@ pub(super) struct CheckRequest {
 
 impl CheckRequest {
     pub fn of(arguments: &CheckArguments) -> Result<CheckRequest, CliError> {
-        // A linearizable set loses nothing, so a number of losses only suits the rule of the workload.
+        // A linearizable set loses nothing, so `--max-lost` implies the rule of the workload.
         let rule = arguments.invariants.max_lost.map(|_| Consistency::Invariant);
         let consistency = arguments.consistency.as_deref().map(consistency).transpose()?.or(rule);
         let subject = arguments.model.as_deref().map(|name| subject(name, consistency)).transpose()?;
@@ -150,7 +150,7 @@ impl CheckRequest {
         self.consistency.unwrap_or(usual)
     }
 
-    /// The question for the checkers, about a subject.
+    /// Builds the question for the checkers.
     fn about(&self, subject: Subject, has_real_time: bool) -> check::Question {
         check::Question {
             initial: self.initial.clone(),
@@ -172,7 +172,7 @@ impl CheckRequest {
                 model.is_register() || others.contains(&model)
             }
             Subject::Invariant(one) => matches!(one, Invariant::Counter | Invariant::Staleness),
-            // `--initial` has its own error message for these.
+            // For transactions, `--initial` has its own error message.
             Subject::Transactions(_) => true,
         };
         let options = [

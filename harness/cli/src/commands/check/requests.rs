@@ -24,7 +24,8 @@ pub(super) const MODEL: &str = "requests";
 // Options of `--model requests`.
 #[derive(Args)]
 pub(in crate::commands) struct RequestArguments {
-    /// For requests: when something was wrong, after the first request: 10s..25s; or two dates. The rule `recovers` needs it
+    /// For requests: when something was wrong, after the first request: 10s..25s; or two dates. The rule `recovers`
+    /// needs it
     #[arg(long, value_name = "A..B")]
     trigger: Option<String>,
     /// For requests: the time in which goodput must be back after the trigger [default: 5s]
@@ -33,8 +34,8 @@ pub(in crate::commands) struct RequestArguments {
     /// For requests: the number of retries allowed for 100 requests [default: 20]
     #[arg(long, value_name = "N")]
     retry_budget: Option<u32>,
-    /// For requests: the circuit breakers: failures, the time in which they occur, and the time for which the breaker then
-    /// stays open: 5/10s/5s. The rule `breaker-opens` needs it
+    /// For requests: the circuit breakers: failures, the time in which they occur, and the time for which the breaker
+    /// then stays open: 5/10s/5s. The rule `breaker-opens` needs it
     #[arg(long, value_name = "N/D/D")]
     breaker: Option<String>,
 }
@@ -120,7 +121,7 @@ impl Request {
         Ok(RuleResults {
             model: MODEL,
             asked: self.rule.or(trigger.map(|_| RECOVERS)),
-            // Failures without a trigger leave open whether the service recovered.
+            // If requests failed and no trigger is given, it is unknown whether the service recovered.
             must_decide: RULES.into_iter().filter(must_decide).collect(),
             operations: log.attempts.len(),
             notes: notes(log),

@@ -1,4 +1,4 @@
-//! Judges logs that are not histories of operations, such as logs of requests, by the rules for them.
+//! Judges logs that are not histories of operations, such as logs of requests. Each kind of log has its own rules.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -85,7 +85,7 @@ pub(super) struct RuleResults {
     pub model: &'static str,
     /// The rule that the user asked for.
     pub asked: Option<Rule>,
-    /// The rules without which the verdict is not valid, unless they could not be judged at all.
+    /// The rules that must hold for a valid verdict, unless they could not be judged at all.
     pub must_decide: Vec<Rule>,
     /// The number of requests or events.
     pub operations: usize,

@@ -52,7 +52,7 @@ mod tests {
                     event(*process, "invoke", f, asked) + &event(*process, "ok", f, answered)
                 })
                 .collect();
-            let history = read("h", text.as_bytes()).expect("it is a history");
+            let history = read("h", text.as_bytes()).expect("the history is well-formed");
             doubt(&history, Subject::Invariant(Invariant::Comments), &Budget::default())
         };
         assert_eq!(doubted("[1,2]"), None);

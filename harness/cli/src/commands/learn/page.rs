@@ -4,7 +4,7 @@ use comfy_table::{ContentArrangement, Table, presets};
 
 const WIDTH: usize = 80;
 
-/// Returns a part of a page for the terminal: joined and wrapped paragraphs, aligned tables, links behind their text.
+/// Renders Markdown for the terminal: wraps paragraphs, aligns tables, and puts each link's address after its text.
 pub(super) fn text(markdown: &str) -> String {
     let blocks = markdown.split("\n\n").map(str::trim).filter(|block| !block.is_empty());
     let blocks = blocks.map(|block| match block {

@@ -13,7 +13,7 @@ const SYSTEM: &str = "service-tiers";
 
 pub(super) fn run() -> Result<Status, CliError> {
     let all = pairings();
-    let pairing = all.iter().find(|pairing| pairing.system().name == SYSTEM).expect("it is built in");
+    let pairing = all.iter().find(|pairing| pairing.system().name == SYSTEM).expect("the system is built in");
     let scenario = Scenario {
         nodes: Some(4),
         stop_ms: 6_000,

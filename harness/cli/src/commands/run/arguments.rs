@@ -66,12 +66,12 @@ pub(in crate::commands) enum Keep {
 }
 
 impl RunArguments {
-    /// The seeds of a campaign in which each seed gives this many runs.
+    /// The seeds of a campaign with `runs` runs for each seed.
     pub fn seeds(&self, of_suite: Option<&str>, runs: usize) -> Result<Range<u64>, CliError> {
         match (self.seed, self.seeds.as_deref().or(of_suite)) {
             (Some(seed), _) => Ok(seed..seed.saturating_add(1)),
             (None, Some(text)) => range(text),
-            // More seeds than any time limit allows to run.
+            // More seeds than fit into any time limit.
             (None, None) if self.at_most.is_some() => Ok(0..MOST_SEEDS / runs.max(1) as u64),
             (None, None) if self.what.defect.is_some() => Ok(0..200),
             (None, None) if self.suite.is_none() && is_default_suite(&self.what) => Ok(0..4),

@@ -25,7 +25,7 @@ pub(super) struct Reporter {
     verbose: bool,
     /// Failures described so far, by cause.
     shown: BTreeMap<String, usize>,
-    /// Texts on failing runs whose files were not kept, by name of the run.
+    /// Descriptions of failing runs whose files were not kept, by run name.
     pub findings: BTreeMap<String, String>,
     /// Runs whose files or journal line could not be written.
     pub unwritten: usize,
@@ -62,7 +62,7 @@ impl Reporter {
             self.progress.aside(|| anstream::eprintln!("error: {} was not saved: {error}", record.run));
         }
         if let Some(error) = self.journal.as_mut().and_then(|journal| journal.append(record).err()) {
-            // Reports a broken journal once. `--resume` repeats the runs that are missing in it.
+            // Reports a broken journal once. `--resume` repeats the runs that are missing from the journal.
             self.unwritten += 1;
             self.journal = None;
             self.progress.aside(|| anstream::eprintln!("error: {error}"));

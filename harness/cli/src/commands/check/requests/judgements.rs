@@ -90,7 +90,7 @@ impl Request {
     }
 }
 
-/// Returns the time to recover that a log can still show, in seconds, if it ends too early for the time allowed.
+/// If the log ends too early for the allowed recovery time, returns a shorter time that it can decide, in seconds.
 fn decidable_within(log: &RequestLog, options: &RecoveryOptions) -> Option<u64> {
     let second = 1_000_000_000;
     let after = log.attempts.last()?.start.checked_sub(options.trigger.end?)?;
@@ -98,7 +98,7 @@ fn decidable_within(log: &RequestLog, options: &RecoveryOptions) -> Option<u64> 
     (shown > 0 && u128::from(shown * second) < options.within.as_nanos()).then_some(shown)
 }
 
-/// The rule `recovers` for a log without a trigger. If requests failed for a while, the question remains open.
+/// Judges the rule `recovers` for a log without a trigger. If requests failed for a while, the verdict is unknown.
 fn without_trigger(log: &RequestLog) -> Result<Judgement, String> {
     let Some(times) = outage(&log.attempts) else {
         return Err("--trigger 10s..25s says when something was wrong".to_owned());
@@ -115,7 +115,7 @@ fn unknown_because(reason: String) -> Judgement {
     Judgement { verdict: Verdict::Unknown(Undecided { reason: reason.clone() }), sentence: reason, figures: Vec::new() }
 }
 
-/// Adds a way to decide an unknown verdict.
+/// Adds a hint on how to resolve an unknown verdict.
 fn with_hint(judgement: Judgement, hint: &str) -> Judgement {
     match judgement.verdict {
         Verdict::Unknown(_) => {

@@ -115,11 +115,11 @@ fn logs_are_not_mistaken() {
         ),
         // Each caller is a tier.
         (REQUESTS, repeated(100_000, chain), "retries-bounded valid"),
-        // Histories with a mistake are no logs of requests.
+        // A malformed history must not be read as a log of requests.
         ("", history.to_owned(), "found 7 cells in a table of 6 columns"),
         ("--rename verb=f", history.replace("action", "verb"), "found 7 cells in a table of 6 columns"),
         (REQUESTS, repeated(9, classes), "--rename web=critical"),
-        // A rule that holds decides, although another one is unknown.
+        // One valid rule makes the log valid, although another rule is unknown.
         (REQUESTS, repeated(9, isolated), "log: valid"),
     ] {
         let begun = Instant::now();
