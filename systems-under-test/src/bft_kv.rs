@@ -1,5 +1,5 @@
-//! The store of raft-kv, replicated with PBFT (Castro & Liskov, OSDI 1999). Use it to see what tolerating lying nodes costs
-//! and when it is needed: 3f + 1 nodes keep every guarantee while f of them are faulty in any way.
+//! The store of raft-kv, replicated with PBFT (Castro & Liskov, OSDI 1999). Use it to see what tolerating lying nodes
+//! costs and when it is needed: 3f + 1 nodes keep every guarantee while f of them are faulty in any way.
 //!
 //! ```text
 //!   client ──Request──► any node ──► primary ──► agreement (crate::pbft) ──► the same store on every node
@@ -7,10 +7,16 @@
 //!     └──────────────────────── Reply, from each node ◄────────────────────────────┘
 //! ```
 //!
-//! **Assumptions.** The network guarantees the sender of a message, as authenticated channels do. Certificates that pass
-//! through other nodes list their signers; a real system needs unforgeable signatures there. Clients are correct.
+//! **Assumptions.** The network guarantees the sender of a message, as authenticated channels do. Certificates that
+//! pass through other nodes list their signers; a real system needs unforgeable signatures there. Clients are correct.
 //!
 //! Only agreement differs from raft-kv: the state machine, its sessions and the client's retries are the same.
+//!
+//! ```text
+//!   store       that state machine as a service of `pbft`
+//!   client      counts equal answers (§4.1, §5.1.3)
+//!   invariants  correct nodes execute the same batches, and only requests of clients; no view loses a committed batch
+//! ```
 
 pub mod client;
 pub mod invariants;

@@ -1,12 +1,15 @@
-//! A key-value store in which every node accepts writes, and the one with the greatest stamp wins. The modes differ in the
-//! clock that gives the stamps. Use it to compare what each clock knows about the order of events.
+//! A key-value store in which every node accepts writes, and the one with the greatest stamp wins. The modes differ in
+//! the clock that gives the stamps. Use it to compare what each clock knows about the order of events.
 //!
 //! ```text
 //!   client ──write──► n1 ──values──► n2, n3     every message carries the stamps that its sender knows
 //!   client ──write──► n2 ──values──► n1, n3
 //! ```
 //!
-//! [`stamp`] has the clocks, without network and disk.
+//! [`stamp`] has the four clocks, without network and disk (Lamport 1978; Kulkarni et al. 2014). `store`, `node` and
+//! `client` hold the values and send the messages. `invariants` checks the rules, and counts the pairs of writes that a
+//! clock orders wrongly. Messages also carry the number of writes that may have influenced them, so the true order is
+//! known in every mode.
 
 pub mod client;
 pub mod invariants;

@@ -9,8 +9,12 @@
 //!                 voters
 //! ```
 //!
-//! [`candidate`] acquires the lock, [`worker`] reads and writes the resource under it, [`voter`] grants it, and
-//! [`resource`] may refuse old tokens. All are pure state machines, and [`node`] drives them.
+//! - [`candidate`] claims the lock and renews its lease, which counts from the sending of the claim.
+//! - [`voter`] grants the lock, each time with a greater token. `fence` cuts off a silent holder.
+//! - [`worker`] reads and writes under the lock, and [`resource`] may refuse old tokens (Kleppmann 2016).
+//!
+//! These are pure state machines, and [`node`] drives them. `policy` holds the differences between the modes.
+//! `invariants` turns the trace into a log of holders, and judges it with the checkers' rules for locks.
 
 pub mod candidate;
 pub mod client;

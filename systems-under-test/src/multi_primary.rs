@@ -1,5 +1,5 @@
-//! A key-value store in which every node is a primary: it accepts writes of all keys and sends them to the others. Use it
-//! to compare what becomes of concurrent writes of one key.
+//! A key-value store in which every node is a primary: it accepts writes of all keys and sends them to the others. Use
+//! it to compare what becomes of concurrent writes of one key.
 //!
 //! ```text
 //!   client ──► n1 ──writes──► n2, n3       lww, crdt, causal: acknowledged once they are on the disk of n1
@@ -8,6 +8,18 @@
 //!
 //! Start with [`primary`], the interface of a primary without network and disk. [`asynchronous`] implements it for the
 //! first three modes, [`certifying`] for the last.
+//!
+//! ```text
+//!   node                  the loop that gives a primary its input
+//!   asynchronous, outbox  acknowledges first and replicates afterwards; stamps; dependencies between writes
+//!                         (Ahamad et al. 1995; Kulkarni et al. 2014)
+//!   values                the data; version vectors tell whether two writes are concurrent (Shapiro et al. 2011)
+//!   certifying            adds transactions to a replicated log, and refuses the second of two that conflict
+//!                         (Pedone, Guerraoui & Schiper 2003)
+//!   invariants            conflicts, the age of reads, `later-writes-win`, `strong-convergence`
+//! ```
+//!
+//! The values, the client and its messages are those of quorum-cache (`parts::cells`).
 
 pub mod asynchronous;
 pub mod certifying;

@@ -1,22 +1,25 @@
-//! Multi-Paxos as a pure state machine: nodes agree on one value for each slot of a log. Use [`Paxos`] to replicate commands
-//! of any type; it does not interpret them.
+//! Multi-Paxos as a pure state machine: nodes agree on one value for each slot of a log. Use [`Paxos`] to replicate
+//! commands of any type; it does not interpret them.
 //!
 //! ```text
-//!   this file    the state of a node, and the dispatch of messages
-//!   preparation  phase 1, once for all slots: a candidate collects promises and finds values that may be chosen
-//!   proposals    phase 2, once for each slot: a leader proposes values and counts who accepted them
-//!   learning     chosen values, snapshots, and how a node that lags behind gets them
-//!   election     when a node starts phase 1; the two ways to decide it
-//!   memory       what a node keeps on disk
+//!   this file    the state of a node, promises, and the dispatch of messages (PMS §2.2, §2.5)
+//!   preparation  phase 1, once for all slots: a candidate collects promises, finds values that may be chosen, and
+//!                fills gaps with no-ops (PMS §2.2, §3)
+//!   proposals    phase 2, once for each slot: a leader proposes values and counts who accepted them; changes of
+//!                the members (PMS §2.2, §3)
+//!   learning     chosen values, snapshots, and how a node that lags behind gets them (PMS §2.3; PML §4.2, §5.5)
+//!   election     when a node starts phase 1; the two ways to decide it (Omni-Paxos §2, §5.1)
+//!   memory       what a node keeps on disk; one function changes it in a run and restores it at a restart (PMS §2.5)
+//!   schedules    tests with random schedules
 //!   message, output, bug
 //! ```
 //!
 //! The rules come from Lamport, "Paxos Made Simple" (2001), here PMS; what a long log needs in addition from Chandra,
-//! Griesemer & Redstone, "Paxos Made Live" (2007), here PML; and the election of a node that reaches a majority from Ng,
-//! Haridi & Carbone, "Omni-Paxos" (2023). The module uses no clock, socket or disk: the driver passes the time in and
-//! carries out the [`Output`]s. Records must be durable before any later message leaves the node (PMS §2.5). The exception
-//! is [`Message::Accept`], which a leader sends while it writes its own vote (PML §4.2). The driver reports with
-//! [`Paxos::synced`] that the records are durable.
+//! Griesemer & Redstone, "Paxos Made Live" (2007), here PML; and the election of a node that reaches a majority from
+//! Ng, Haridi & Carbone, "Omni-Paxos" (2023). The module uses no clock, socket or disk: the driver passes the time in
+//! and carries out the [`Output`]s. Records must be durable before any later message leaves the node (PMS §2.5). The
+//! exception is [`Message::Accept`], which a leader sends while it writes its own vote (PML §4.2). The driver reports
+//! with [`Paxos::synced`] that the records are durable.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The key-value store of raft-kv, replicated with Multi-Paxos. Use it to compare two kinds of agreement, or to learn Paxos.
+//! The key-value store of raft-kv, replicated with Multi-Paxos. Use it to compare two kinds of agreement, or to learn
+//! Paxos.
 //!
 //! ```text
 //!   client ──Request──► node ──► server ──► paxos     agreement on the value of each slot (crate::paxos)
@@ -8,6 +9,9 @@
 //! ```
 //!
 //! State machine, sessions and client are in [`crate::parts::store`]. All operations go through the log.
+//!
+//! `invariants` checks that a slot has one chosen value, that this value was proposed, and that no later ballot
+//! proposes another.
 
 pub mod invariants;
 pub mod message;

@@ -1,21 +1,21 @@
-//! Practical Byzantine Fault Tolerance as a pure state machine. Use [`Replica`] to replicate a deterministic [`Service`]
-//! although some nodes may lie: 3f + 1 nodes tolerate f faulty ones.
+//! Practical Byzantine Fault Tolerance as a pure state machine. Use [`Replica`] to replicate a deterministic
+//! [`Service`] although some nodes may lie: 3f + 1 nodes tolerate f faulty ones.
 //!
 //! ```text
 //!   client ──► primary ──pre-prepare──► backups ──prepare──► all ──commit──► all ──► execute, answer the client
 //!
-//!   this file      the state of a replica, and the dispatch of messages
-//!   agreement      requests, proposals and votes; execution in order (§4.2)
-//!   checkpoints    proofs of the state, with which replicas shorten their logs (§4.3)
-//!   view_change    suspicion, and the next view (§4.4, §4.5.2)
-//!   resending      replaces lost messages, and brings back replicas that lag behind (§4.2, §4.6)
+//!   this file      the state of a replica, the size of a quorum, and the dispatch of messages (§3)
+//!   agreement      requests, proposals and two rounds of votes; execution in order (§4.1, §4.2)
+//!   checkpoints    proofs of the state, with which replicas shorten their logs and restore others (§4.3)
+//!   view_change    suspicion, and the next view, which repeats what may have been committed (§4.4, §4.5.2)
+//!   resending      progress reports replace lost messages and bring back replicas that lag behind (§4.2, §4.6)
 //!   message        messages and certificates
 //!   output         the effects of a step; planted defects
 //! ```
 //!
-//! Sections refer to Castro & Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999). The module uses no clock, socket
-//! or disk: the driver passes the time in and carries out the [`Output`]s. The paper's replicas count as faulty once they
-//! have crashed. These write to disk what they must not forget, so that a crash does not count.
+//! Sections refer to Castro & Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999). The module uses no clock,
+//! socket or disk: the driver passes the time in and carries out the [`Output`]s. The paper's replicas count as faulty
+//! once they have crashed. These write their votes to disk before they send them, so that a crash does not count.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -7,7 +7,20 @@
 //! ```
 //!
 //! The modes differ in the number of copies that a write has when it is acknowledged. Start with [`witness`], then
-//! read [`replica`]. [`policy`] defines the modes.
+//! read [`replica`]. The store itself is that of raft-kv (`parts::store`).
+//!
+//! ```text
+//!   policy             a mode: copies before an acknowledgement, nodes that answer reads, allowed lag of a new primary
+//!   witness            leases, epochs, and the choice of the next primary. Enough nodes must have joined the new
+//!                      epoch that one of them has every acknowledged write
+//!   replica            a node with data: joins epochs, leads them, removes entries that differ from the primary's
+//!   replica/clients    the requests of clients
+//!   replica/snapshots  cuts the log, and sends the state to replicas that need entries which are cut off
+//!   leading            the progress of the replicas, and the timeout of semi-synchronous replication
+//!   invariants         the acknowledged writes that each new primary lacks, and acknowledgements by older ones
+//! ```
+//!
+//! A restarted primary needs a new epoch, because it may have lost entries that replicas already have.
 
 pub mod invariants;
 pub mod leading;

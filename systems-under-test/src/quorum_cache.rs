@@ -10,9 +10,31 @@
 //!                        └──► datagrams to the other nodes
 //! ```
 //!
-//! The value of a key is a [`cell`](cell::Cell), which replicas merge in any order. All modules except `node` and
+//! The value of a key is a [`cell`](cell::Cell), which replicas merge in any order. Writes, repairs, hints and
+//! anti-entropy are therefore one mechanism: send a cell, and the receiver merges it. All modules except `node` and
 //! `client` are pure, so tests drive them directly. The modes differ in the size of quorums, the source of stamps and
 //! the treatment of diverged replicas.
+//!
+//! ```text
+//!   ring               virtual nodes, preference lists, versioned views (Dynamo §4.2, §4.3, §6.2)
+//!   mint               unique identifiers of writes (Preguiça et al. 2010)
+//!   operation          quorums, digests, read repair before or after the answer, substitute nodes
+//!                      (Dynamo §4.5, §4.6; Attiya, Bar-Noy & Dolev 1995)
+//!   replica, merkle    two nodes find their differences by ranges of keys (Dynamo §4.7)
+//!   hints              kept until delivered or expired (Dynamo §4.6)
+//!   collector          removes a tombstone after all nodes have confirmed twice, a grace period apart, that nothing
+//!                      older is left
+//!   cache              a near cache with leases against late fills, and numbered invalidations
+//!                      (Nishtala et al. 2013, §3.2.1)
+//!   server/membership  a quorum of the old ring and one of the new ring, until all data has moved
+//!   epoch              nodes refuse messages sent before a lost disk or a collected tombstone
+//!   staleness          measures how far each read is behind
+//!   coherence          invariant: no cache keeps a value that was invalidated while it was read
+//!   stable_answers     invariant: a write is on a quorum of the replicas before it is acknowledged or read
+//!   deletions          invariant: deleted values do not return
+//! ```
+//!
+//! A node that has lost its disk acknowledges nothing until all other members have returned its data.
 
 pub mod cache;
 pub mod coherence;

@@ -6,11 +6,13 @@
 //!   term           newer terms, and contact with the leader (paper §5.1)
 //!   election       votes, pre-votes, and when a node refuses to vote (§5.2, §5.4.1; thesis §4.2.3, §6.2, §9.6)
 //!   replication    the log: consistency check, conflicts, commitment (§5.3, §5.4.2)
-//!   progress       the leader's view of each follower; pipelining (thesis §10.2)
-//!   snapshot       log compaction, and snapshots for followers that need compacted entries (thesis §5.1)
-//!   configuration  membership changes, one node at a time or by joint consensus (thesis §4.1 to §4.3)
+//!   progress       the leader's view of each follower: probe, replicate or snapshot; pipelining (thesis §10.2)
+//!   snapshot       log compaction; snapshots in pieces for followers that need them (figure 13; thesis §5.1)
+//!   configuration  membership changes, one node at a time or by joint consensus; learners; a machine with an empty
+//!                  disk rejoins under its old name (thesis §4.1 to §4.3, with the correction of 2015)
 //!   transfer       leadership transfer (thesis §3.10)
-//!   reads          linearizable reads without log entries, by heartbeat rounds or by a lease (thesis §6.4)
+//!   reads          linearizable reads without log entries, by heartbeat rounds or by a lease, which counts from the
+//!                  sending of the confirmed round (thesis §6.4, §6.4.1)
 //!   log, message   the log and the messages between nodes
 //!   output, bug    the effects of a step; planted defects
 //! ```
@@ -19,7 +21,7 @@
 //! and from Ongaro's thesis (2014) where a section of it is cited. The module uses no clock, socket or disk: the driver
 //! passes the time in and carries out the [`Output`]s. Writes must be durable before any later message leaves the node
 //! (thesis §3.8). The exception is a leader's entries on their way to followers (§10.2.1), whose durability the driver
-//! reports with [`Raft::synced`].
+//! reports with [`Raft::synced`]. Only then does the leader count its own copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};

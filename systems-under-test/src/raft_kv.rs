@@ -11,6 +11,16 @@
 //!
 //! [`raft`], `server` and [`machine`] are pure, so tests drive them directly. `node` connects them to disk and network.
 //! All writes go through the log; the modes differ in how reads are answered.
+//!
+//! ```text
+//!   startup          the start from a disk; pure as well
+//!   server/versions  keeps the features of version 2 from nodes that do not know them
+//!   invariants       the five properties of the paper's figure 3 at every step; one vote a term; commitment by a
+//!                    majority; a restarted node has what it acknowledged; a read misses nothing applied before it
+//! ```
+//!
+//! An operator tells a node that its disk was replaced. The node then joins as a learner, and votes again once it has
+//! caught up.
 
 pub mod defects;
 pub mod explored;

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Other clients can see half-finished orders; a run reports for how long. `orchestrator` and `shard` are pure state
-//! machines, and `node` drives both.
+//! machines, and `node` drives both. Logical clocks (Lamport 1978) order the steps that took effect.
 
 pub mod call;
 pub mod client;

@@ -9,6 +9,18 @@
 //! The load is constant: users do not wait for each other. A fault fills the queues, and callers that give up and try
 //! again keep them full after it has ended. Such a *metastable failure* lasts until the load falls (Bronson et al.,
 //! HotOS 2021). [`policy`] lists what each mode does about it.
+//!
+//! Every node is a `Server`: a queue, workers, and a `Caller` for the tier below. A mode is a `Policy`, a struct of
+//! switches, so that modes differ in nothing else.
+//!
+//! ```text
+//!   server, charges     workers that finish what they have begun; caches; capacity
+//!   queue               which request is refused, dropped or served next (Maurer, ACM Queue 2015)
+//!   caller              attempts, timeouts, pauses, the retry budget, pools
+//!   breaker             the circuit breaker (Nygard 2007)
+//!   canary              the share of requests for nodes with a newer version, and when they get none
+//!   invariants, spread  turn the trace into attempts, and judge them with the checkers' rules for requests
+//! ```
 
 pub mod breaker;
 pub mod caller;

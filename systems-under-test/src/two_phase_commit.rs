@@ -8,17 +8,30 @@
 //!                                 └──Decided─►◄─Acknowledged   and binding until the decision arrives
 //! ```
 //!
-//! | file | source | contents |
-//! | --- | --- | --- |
-//! | `locks` | Bernstein, Hadzilacos & Goodman 1987, §3; Rosenkrantz et al. 1978 | shared and exclusive locks, fair queues, wait-die |
-//! | `participant`, `participant/doubt` | §7.3, §7.4 | steps, votes, decisions; termination of in-doubt transactions |
-//! | `coordinator`, `coordinator/` | §7.3; Mohan, Lindsay & Obermarck 1986 | client requests, votes, decisions resent until acknowledged |
-//! | `presumption` | the same, figure 1 and after | which records are forced, what is acknowledged, what may be forgotten |
-//! | `paxos_commit` | Gray & Lamport 2006, §4 | consensus on each vote |
-//! | `replicated` | Ongaro & Ousterhout 2014 | the first decision in a replicated log wins |
+//! Sections refer to Bernstein, Hadzilacos & Goodman 1987.
+//!
+//! ```text
+//!   locks              shared and exclusive locks, upgrades, fair queues, wait-die (§3; Rosenkrantz et al. 1978)
+//!   participant        a shard: steps, votes, decisions (§7.3)
+//!   participant/doubt  termination of in-doubt transactions (§7.4; Skeen 1981)
+//!   coordinator        client requests, votes, decisions resent until acknowledged
+//!                      (§7.3; Mohan, Lindsay & Obermarck 1986)
+//!   presumption        which records are forced, what is acknowledged, what may be forgotten; a test counts forced
+//!                      records and acknowledgements (Mohan et al., figure 1 and after)
+//!   paxos_commit       a majority of acceptors agrees on each vote (Gray & Lamport 2006, §4)
+//!   replicated         the first decision in a replicated log wins (Ongaro & Ousterhout 2014; parts::replicated_log)
+//!   store              values, and the versions that snapshots read (Berenson et al. 1995)
+//! ```
 //!
 //! These files are pure state machines. `server` combines them into a node, so that tests can drive it by hand; `node`
-//! connects it to the disk and the network. `modes` lists the modes and their settings.
+//! connects it to the disk and the network. `modes` sets who decides, how transactions are isolated, and what each mode
+//! claims. `invariants` checks AC1 to AC5 with the checkers' `atomic_commitment`, and measures blocking, forced writes
+//! and messages.
+//!
+//! Every request names the start of the process in which the shard took its locks. A shard or coordinator that has
+//! restarted since refuses the request, so nothing is done twice. Snapshots need no common clock: a shard votes with a
+//! timestamp above all that its readers have seen, and a transaction commits at the latest of these. Coordinators tell
+//! shards up to which number all their transactions have ended, and shards forget those transactions.
 
 pub mod call;
 pub mod client;

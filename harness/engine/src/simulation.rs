@@ -6,21 +6,26 @@
 //!      ▼
 //!   fabric             numbers each message and decides its delivery from seed, sender, receiver, number and faults
 //!
+//!   engine/shared_host one host of turmoil for all nodes, for systems with `shares_runtime`
 //!   mailboxes          datagrams between sender and receiver
 //!   streams            the TCP API for services: turmoil's, with connections that can be reset
-//!   sockets            the same for `tokio::net`: answers the system calls for sockets
+//!   sockets            the same for `tokio::net`: answers the system calls for sockets and `epoll`, so that tokio's
+//!                      reactor runs unchanged
 //!
 //!   host               shared types: hosts, delivery of messages, exits of processes
 //!   time               the time since the start of the simulation
 //!   host_context       runs a future as part of a host: attributes its events and panics, and suspends it
 //!   spans              which message, disk sync or `tracing` span led to which
-//!   machine            answers system calls of a host's code: std clocks, randomness
+//!   machine            answers system calls of a host's code: std clocks, randomness, threads
 //!   shared             facts about a run for the threads that nodes start
 //!   real_resources     remembers real files and sockets that a node opens, to name them
 //!   second_process     a copy of a machine, which runs under the same name
 //!   disk               files that lose unsynced data in a power loss
 //!   file_system        directories and open files on such a disk, for services that use `shakedown::fs`
 //! ```
+//!
+//! `nemesis` and `faults` act on these parts, `fs` is the file API over them, and a machine's `Clock` belongs to the
+//! API for systems. `docs/simulation.md` describes the behaviour, and what makes a run repeat.
 
 pub mod current;
 pub mod disk;

@@ -6,8 +6,9 @@
 //!                                             cell + cell ──► merged cell, in any order
 //! ```
 //!
-//! [`version`] tells which of two writes is newer or whether they are concurrent, and [`cell`] merges them. A store
-//! decides how its nodes exchange cells.
+//! [`version`] tells which of two writes is newer or whether they are concurrent, by totally ordered stamps or dotted
+//! version vectors (Preguiça et al. 2010). [`cell`] merges them as registers, siblings, sets or counters (Shapiro et
+//! al. 2011). A store decides how its nodes exchange cells.
 
 pub mod call;
 pub mod cell;

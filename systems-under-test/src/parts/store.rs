@@ -1,7 +1,11 @@
 //! A key-value store over a replicated log, for systems that differ in how they replicate it.
 //!
-//! [`machine`] is the replicated state with client sessions, [`storage`] keeps log and snapshots on disk, and [`client`]
-//! implements the workloads. The system adds only the protocol between its nodes.
+//! The system adds only the protocol between its nodes.
+//!
+//! - [`machine`] is the replicated state: values, and client sessions that expire by the times in the log.
+//! - [`client`] implements the workloads. `call` decides when it retries, and what it concludes from a response.
+//! - [`storage`] keeps log and snapshots on disk, as records with checksums. A torn end is cut off. If synced data has
+//!   rotted (Alagappan et al. 2018), the node gives up its data and rejoins.
 
 pub mod call;
 pub mod client;
