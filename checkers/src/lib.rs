@@ -26,8 +26,6 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-#![cfg_attr(not(feature = "read"), allow(dead_code, reason = "only readers use some functions of histories"))]
-
 // `tests/` and unit tests share the brute-force definition of each level, which refers to this crate by name.
 #[cfg(test)]
 extern crate self as shakedown_checkers;

@@ -11,16 +11,13 @@
 
 #[cfg(feature = "read")]
 pub mod log;
-#[cfg(feature = "read")]
-mod recorded;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use crate::Rule;
 pub use crate::invariants::atomic_commitment::Breach;
-#[cfg(feature = "read")]
-pub use recorded::RULES;
+#[doc(inline)]
+pub use shakedown_history::locks::{LockEntry, LockEvent};
 
 /// The resource refuses old tokens.
 pub const FENCED: Rule =
@@ -47,57 +44,8 @@ pub const ONE_SIDE_LIVES: Rule = Rule {
     summary: "only a holder is cut off, so that two processes never cut each other off",
 };
 
-/// An entry in the log of a lock.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LockEntry {
-    /// Time in nanoseconds.
-    pub at: u64,
-    /// The event.
-    pub event: LockEvent,
-}
-
-/// An event of a lock or of the resource that it protects.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LockEvent {
-    /// The lock service has given the lock to a process, which may not have learned of it yet.
-    Granted {
-        /// The process.
-        holder: Arc<str>,
-    },
-    /// A process has learned that it holds the lock.
-    Acquired {
-        /// The process.
-        holder: Arc<str>,
-        /// The fencing token.
-        token: u64,
-        /// The time at which the process asked for the lock.
-        asked: u64,
-    },
-    /// A process has noticed that it no longer holds the lock, or has ended.
-    Lost {
-        /// The process.
-        holder: Arc<str>,
-    },
-    /// A process has been cut off from the resource.
-    Fenced {
-        /// The process.
-        holder: Arc<str>,
-    },
-    /// A process has checked that it holds the lock, and begins to work.
-    Began {
-        /// The process.
-        holder: Arc<str>,
-        /// Its token.
-        token: u64,
-    },
-    /// The resource accepted an access.
-    Accepted {
-        /// The process that sent it.
-        holder: Arc<str>,
-        /// The token that came with it.
-        token: u64,
-    },
-}
+/// The rules that a recorded log can be judged by.
+pub const RULES: [Rule; 5] = [FENCED, TOKENS_GROW, ONE_HOLDER, SUCCESSOR_WAITS, ONE_SIDE_LIVES];
 
 /// Decides [`FENCED`], and returns the first violation.
 pub fn fenced(log: &[LockEntry]) -> Option<Breach> {

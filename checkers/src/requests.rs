@@ -21,15 +21,12 @@
 mod breaker_opens;
 mod deadline_kept;
 mod isolated;
-#[cfg(feature = "read")]
-pub mod log;
 mod recovers;
 mod retries_bounded;
 #[cfg(test)]
 mod testing;
 mod user_requests;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use crate::history::OperationId;
@@ -38,8 +35,13 @@ use crate::{Anomaly, Rule, Undecided, Verdict};
 pub use breaker_opens::{BreakerOptions, breaker_opens};
 pub use deadline_kept::deadline_kept;
 pub use isolated::{IsolationOptions, isolated};
-pub use recovers::{RecoveryOptions, Trigger, outage, recovers};
+pub use recovers::{RecoveryOptions, outage, recovers};
 pub use retries_bounded::{RetryOptions, retries_bounded};
+#[doc(inline)]
+pub use shakedown_history::requests::{Attempt, AttemptOutcome, Trigger};
+#[cfg(feature = "read")]
+#[doc(inline)]
+pub use shakedown_readers::requests as log;
 
 /// Goodput returns after a trigger.
 pub const RECOVERS: Rule =
@@ -61,53 +63,6 @@ pub const DEADLINE_KEPT: Rule =
 
 /// The five rules.
 pub const RULES: [Rule; 5] = [RECOVERS, RETRIES_BOUNDED, BREAKER_OPENS, ISOLATED, DEADLINE_KEPT];
-
-/// One attempt to get an answer to a request. A request passes through several tiers, and each tier may try several
-/// times. All times are in nanoseconds.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Attempt {
-    /// The user's request. All attempts made for it, at every tier, share this number.
-    pub request: u64,
-    /// The tier that sent the attempt, such as `client` or `gateway`.
-    pub caller: Arc<str>,
-    /// The tier or node that was asked.
-    pub callee: Arc<str>,
-    /// The class: `critical`, `normal` or `batch`.
-    pub class: Arc<str>,
-    /// The number of the attempt at this caller, from 1.
-    pub number: u32,
-    /// The time at which the attempt was sent.
-    pub start: u64,
-    /// The time at which the caller learned the outcome or gave up, if it did.
-    pub end: Option<u64>,
-    /// The outcome as the caller saw it.
-    pub outcome: AttemptOutcome,
-    /// The time by which the caller needs the answer.
-    pub deadline: Option<u64>,
-    /// The time at which the callee began to work on it.
-    pub work_began: Option<u64>,
-}
-
-impl Attempt {
-    /// True if the caller got a successful answer in time.
-    pub fn succeeded(&self) -> bool {
-        let is_late = self.end.zip(self.deadline).is_some_and(|(end, deadline)| end > deadline);
-        self.outcome == AttemptOutcome::Ok && self.end.is_some() && !is_late
-    }
-}
-
-/// The outcome of an attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum AttemptOutcome {
-    /// A successful answer.
-    Ok,
-    /// An error.
-    Failed,
-    /// The caller gave up waiting.
-    TimedOut,
-    /// Answered or dropped without work: the breaker is open, the bulkhead is full, or load is shed.
-    Refused,
-}
 
 /// The result of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]

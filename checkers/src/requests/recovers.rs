@@ -15,26 +15,7 @@
 use std::time::Duration;
 
 use super::user_requests::{UserRequest, ends_are_known, user_requests};
-use super::{Attempt, Judgement, nanoseconds, seconds};
-
-/// The period in which something was wrong: a slow node, a partition, an emptied cache, a burst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Trigger {
-    /// The start, in nanoseconds.
-    pub start: u64,
-    /// The end, in nanoseconds. Without one, recovery cannot be judged.
-    pub end: Option<u64>,
-}
-
-impl Trigger {
-    /// Lasts from the start of the first fault to the end of the last one. If a fault never ended, neither does the
-    /// trigger.
-    pub fn of_faults(starts: impl Iterator<Item = u64>, ends: impl Iterator<Item = u64>) -> Option<Trigger> {
-        let (starts, ends): (Vec<u64>, Vec<u64>) = (starts.collect(), ends.collect());
-        let end = ends.iter().copied().max().filter(|_| ends.len() >= starts.len());
-        Some(Trigger { start: starts.into_iter().min()?, end })
-    }
-}
+use super::{Attempt, Judgement, Trigger, nanoseconds, seconds};
 
 /// Options of [`recovers`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

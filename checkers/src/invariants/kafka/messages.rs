@@ -1,6 +1,8 @@
 //! The **messages in operations**: parses what each operation sent and polled.
 
-use crate::history::{Operation, Outcome, REBALANCE, Value};
+use shakedown_history::internal::REBALANCE;
+
+use crate::history::{Operation, Outcome, Value};
 
 pub(super) struct Sent<'a> {
     pub key: &'a Value,

@@ -1,0 +1,364 @@
+//! Builds a [`History`] from events and enforces the rules for their order.
+
+use rustc_hash::FxHashMap;
+
+use super::event::{BrokenRule, Event, EventType, Process};
+use super::open_operations::OpenOperations;
+use super::{
+    EventPosition, History, Interner, Item, NEVER, NO_KEY, NO_TIME, NemesisEvent, Operation, OperationId, Outcome,
+    Value, ValueId,
+};
+
+/// Builds a [`History`] from events, added in order.
+#[derive(Debug, Default)]
+pub struct HistoryBuilder {
+    history: History,
+    open: OpenOperations,
+    functions: FxHashMap<Box<str>, ValueId>,
+}
+
+/// A client event with interned function, key and value.
+#[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "the fields are those of `Event`")]
+pub struct ClientEvent {
+    pub index: Option<u64>,
+    pub time: Option<u64>,
+    pub process: u32,
+    pub event_type: EventType,
+    pub function: ValueId,
+    pub key: Option<ValueId>,
+    pub value: ValueId,
+    pub error: Option<Box<Value>>,
+    /// True if the event has the mark `final?`.
+    pub is_final: bool,
+}
+
+impl HistoryBuilder {
+    /// Creates a builder for an empty history.
+    pub fn new() -> HistoryBuilder {
+        HistoryBuilder::default()
+    }
+
+    /// Adds the next event and returns its position.
+    ///
+    /// # Errors
+    /// If the event violates a rule. Events and operations are then unchanged.
+    pub fn push(&mut self, event: Event) -> Result<EventPosition, BrokenRule> {
+        let Event { index, time, process, event_type, function, key, value, error } = event;
+        match process {
+            Process::Named(process) => {
+                let position = self.next_position();
+                self.push_nemesis(NemesisEvent { position, time, process, event_type, function, value })
+            }
+            Process::Client(process) => {
+                let function = self.function(&function);
+                let key = key.map(|key| self.history.values.intern(key));
+                let value = self.history.values.intern(value);
+                self.push_client(ClientEvent {
+                    index,
+                    time,
+                    process,
+                    event_type,
+                    function,
+                    key,
+                    value,
+                    error: error.map(Box::new),
+                    is_final: false,
+                })
+            }
+        }
+    }
+
+    /// The position of the next event.
+    #[inline]
+    pub fn next_position(&self) -> EventPosition {
+        self.history.events
+    }
+
+    /// Returns the history. Operations that are still open may or may not have taken effect.
+    pub fn finish(mut self) -> History {
+        self.history.sort_errors();
+        self.history
+    }
+
+    /// Interns the name of a function.
+    #[doc(hidden)]
+    pub fn function(&mut self, name: &str) -> ValueId {
+        if let Some(&id) = self.functions.get(name) {
+            return id;
+        }
+        let id = self.history.values.intern(Value::text(name));
+        self.functions.insert(name.into(), id);
+        id
+    }
+
+    /// The interner of the history under construction.
+    #[inline]
+    #[doc(hidden)]
+    pub fn values(&mut self) -> &mut Interner {
+        &mut self.history.values
+    }
+
+    /// The open operation of a process.
+    #[doc(hidden)]
+    #[inline]
+    pub fn open_operation(&self, process: u32) -> Option<Operation<'_>> {
+        self.open.of(process).map(|id| self.history.operation(id))
+    }
+
+    /// The incomplete history. Its errors are not sorted yet.
+    #[doc(hidden)]
+    #[inline]
+    pub fn so_far(&self) -> &History {
+        &self.history
+    }
+
+    /// Discards all events, but keeps interned values and functions.
+    #[doc(hidden)]
+    pub fn without_events(self) -> HistoryBuilder {
+        let history = History { values: self.history.values, ..History::default() };
+        HistoryBuilder { history, functions: self.functions, ..HistoryBuilder::default() }
+    }
+
+    /// The number of events so far, including removed ones.
+    #[doc(hidden)]
+    pub fn events(&self) -> u64 {
+        self.history.number_of(self.history.events)
+    }
+
+    /// Removes operations by row, all nemesis events, and unused values. The remaining operations keep their order and
+    /// index, and open ones are always kept.
+    #[doc(hidden)]
+    pub fn forget(&mut self, settled: &[bool]) {
+        let old = std::mem::take(&mut self.history);
+        let stays = |row: &usize| !settled[*row] || old.completed[*row] == NEVER;
+        let rows: Vec<usize> = (0..old.len()).filter(stays).collect();
+        // Renumber the remaining events without gaps.
+        let positions = rows.iter().flat_map(|&row| [old.invoked[row], old.completed[row]]);
+        let mut stay: Vec<EventPosition> = positions.filter(|position| *position != NEVER).collect();
+        stay.sort_unstable();
+        stay.dedup();
+        let place = |position: EventPosition| stay.binary_search(&position).map_or(NEVER, |place| place as u32);
+        let mut values = Interner::default();
+        let mut value = |id: ValueId| if id == NO_KEY { id } else { values.intern_item(old.values.item(id)) };
+        let mut new = History {
+            events: stay.len() as u32,
+            forgotten: old.forgotten + u64::from(old.events) - stay.len() as u64,
+            numbers: stay.iter().map(|position| old.number_of(*position)).collect(),
+            completions_alone: old.completions_alone,
+            ..History::default()
+        };
+        self.open = OpenOperations::default();
+        self.functions.clear();
+        for (id, &row) in (0..).map(OperationId).zip(&rows) {
+            new.process.push(old.process[row]);
+            new.function.push(value(old.function[row]));
+            new.key.push(value(old.key[row]));
+            new.argument.push(value(old.argument[row]));
+            new.result.push(value(old.result[row]));
+            new.outcome.push(old.outcome[row]);
+            new.invoked.push(place(old.invoked[row]));
+            new.completed.push(place(old.completed[row]));
+            new.invoked_at.push(old.invoked_at[row]);
+            new.completed_at.push(old.completed_at[row]);
+            new.index.push(old.index[row]);
+            if old.completed[row] == NEVER {
+                self.open.begin(old.process[row], id);
+            }
+        }
+        let kept = |(id, error): &(OperationId, ValueId)| Some((rows.binary_search(&id.row()).ok()?, *error));
+        new.errors =
+            old.errors.iter().filter_map(kept).map(|(at, error)| (OperationId(at as u32), value(error))).collect();
+        new.finals = old.finals_among(&rows);
+        new.values = values;
+        self.history = new;
+    }
+
+    /// The memory used so far, in bytes.
+    #[doc(hidden)]
+    pub fn bytes(&self) -> usize {
+        self.history.bytes()
+    }
+
+    /// Replaces the timestamps of all events so far.
+    #[doc(hidden)]
+    pub fn change_times(&mut self, change: impl Fn(u64) -> u64) {
+        let History { invoked_at, completed_at, nemesis, .. } = &mut self.history;
+        let times = invoked_at.iter_mut().chain(completed_at).filter(|time| **time != NO_TIME);
+        times.for_each(|time| *time = change(*time));
+        nemesis.iter_mut().for_each(|event| event.time = event.time.map(&change));
+    }
+
+    /// Adds a nemesis event. Its position must be the next one.
+    #[doc(hidden)]
+    pub fn push_nemesis(&mut self, event: NemesisEvent) -> Result<EventPosition, BrokenRule> {
+        let position = self.claim_position()?;
+        debug_assert_eq!(event.position, position, "the nemesis acts at the next position");
+        self.history.nemesis.push(event);
+        self.history.events += 1;
+        Ok(position)
+    }
+
+    /// Adds a client event.
+    #[inline(always)]
+    #[doc(hidden)]
+    pub fn push_client(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
+        let position = self.claim_position()?;
+        match event.event_type {
+            EventType::Invoke => self.invoke(event)?,
+            EventType::Ok | EventType::Fail | EventType::Info => self.complete(event)?,
+        }
+        self.history.events += 1;
+        Ok(position)
+    }
+
+    /// Adds an operation without an invocation, which has no order relative to other processes.
+    #[doc(hidden)]
+    pub fn push_alone(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
+        let position = self.claim_position()?;
+        let history = &mut self.history;
+        history.completions_alone = true;
+        let id = OperationId(history.process.len() as u32);
+        history.process.push(event.process);
+        history.function.push(event.function);
+        history.key.push(event.key.unwrap_or(NO_KEY));
+        history.argument.push(event.value);
+        history.result.push(event.value);
+        history.outcome.push(outcome_of(event.event_type));
+        history.invoked.push(position);
+        history.completed.push(position);
+        history.invoked_at.push(NO_TIME);
+        history.completed_at.push(stored_time(event.time));
+        history.index.push(event.index.unwrap_or(history.number_of(position)));
+        if let Some(error) = event.error {
+            history.errors.push((id, history.values.intern(*error)));
+        }
+        if event.is_final {
+            history.finals.insert(id);
+        }
+        history.events += 1;
+        Ok(position)
+    }
+
+    #[inline]
+    fn claim_position(&self) -> Result<EventPosition, BrokenRule> {
+        if self.history.events == NEVER - 1 { Err(BrokenRule::TooLong) } else { Ok(self.history.events) }
+    }
+
+    /// The name of a function.
+    #[doc(hidden)]
+    #[inline]
+    pub fn name_of(&self, function: ValueId) -> &str {
+        match self.history.value(function) {
+            Value::Text(name) => name,
+            _ => "",
+        }
+    }
+
+    #[inline(always)]
+    fn invoke(&mut self, event: ClientEvent) -> Result<(), BrokenRule> {
+        let process = event.process;
+        if let Some(id) = self.open.of(process) {
+            let open = self.history.operation(id);
+            return Err(BrokenRule::StillOpen {
+                process,
+                function: self.name_of(event.function).to_owned(),
+                open: open.function().to_owned(),
+                opened: self.history.number_of(open.invoked()),
+            });
+        }
+        let history = &mut self.history;
+        let id = OperationId(history.process.len() as u32);
+        history.process.push(process);
+        history.function.push(event.function);
+        history.key.push(event.key.unwrap_or(NO_KEY));
+        history.argument.push(event.value);
+        history.result.push(ValueId::NIL);
+        history.outcome.push(Outcome::Info);
+        history.invoked.push(history.events);
+        history.completed.push(NEVER);
+        history.invoked_at.push(stored_time(event.time));
+        history.completed_at.push(NO_TIME);
+        history.index.push(event.index.unwrap_or(history.number_of(history.events)));
+        if event.is_final {
+            history.finals.insert(id);
+        }
+        self.open.begin(process, id);
+        Ok(())
+    }
+
+    /// True if both keys are equal, or one is a number and the other the same number as text.
+    #[inline]
+    fn is_same_key(&self, one: ValueId, other: ValueId) -> bool {
+        let spells = |text: ValueId, number: ValueId| match (self.history.item(text), self.history.item(number)) {
+            (Item::Text(text), Item::Int(number)) => number_in(text) == Some(number),
+            _ => false,
+        };
+        one == other || spells(one, other) || spells(other, one)
+    }
+
+    #[inline(always)]
+    fn complete(&mut self, event: ClientEvent) -> Result<(), BrokenRule> {
+        let process = event.process;
+        let Some(id) = self.open.of(process) else {
+            return Err(BrokenRule::NothingOpen { process, function: self.name_of(event.function).to_owned() });
+        };
+        let open = self.history.operation(id);
+        if open.function_id() != event.function {
+            return Err(BrokenRule::OtherFunction {
+                process,
+                function: self.name_of(event.function).to_owned(),
+                open: open.function().to_owned(),
+                opened: self.history.number_of(open.invoked()),
+            });
+        }
+        if let (Some(key), Some(opened_key)) = (event.key, open.key_id())
+            && !self.is_same_key(key, opened_key)
+        {
+            return Err(BrokenRule::OtherKey {
+                process,
+                function: self.name_of(event.function).to_owned(),
+                key: self.history.value(key).clone(),
+                opened_key: self.history.value(opened_key).clone(),
+            });
+        }
+        self.open.end(process);
+        let history = &mut self.history;
+        let row = id.row();
+        if history.key[row] == NO_KEY {
+            history.key[row] = event.key.unwrap_or(NO_KEY);
+        }
+        history.result[row] = event.value;
+        history.outcome[row] = outcome_of(event.event_type);
+        history.completed[row] = history.events;
+        history.completed_at[row] = stored_time(event.time);
+        if event.is_final {
+            history.finals.insert(id);
+        }
+        if let Some(error) = event.error {
+            history.errors.push((id, history.values.intern(*error)));
+        }
+        Ok(())
+    }
+}
+
+#[inline]
+fn outcome_of(completion: EventType) -> Outcome {
+    match completion {
+        EventType::Ok => Outcome::Ok,
+        EventType::Fail => Outcome::Fail,
+        EventType::Info | EventType::Invoke => Outcome::Info,
+    }
+}
+
+/// Encodes a timestamp for its column.
+#[inline]
+fn stored_time(time: Option<u64>) -> u64 {
+    time.map_or(NO_TIME, |time| time.min(NO_TIME - 1))
+}
+
+/// Parses a text that is exactly the decimal form of an integer.
+pub fn number_in(text: &str) -> Option<i64> {
+    let number: i64 = text.parse().ok()?;
+    (number.to_string() == text).then_some(number)
+}

@@ -1,0 +1,61 @@
+//! Write access to the columns of a history. Readers need it for rules that apply once all events are known.
+
+use std::collections::BTreeMap;
+
+use super::{History, Interner, OperationId, ValueId};
+
+/// Marks a missing key. No value has this id.
+pub const NO_KEY: ValueId = ValueId(u32::MAX);
+
+/// The columns that a reader may rewrite, with one row for each operation.
+pub struct ColumnsMut<'a> {
+    /// The logical clients.
+    pub process: &'a mut [u32],
+    /// The functions, which cannot be changed.
+    pub function: &'a [ValueId],
+    /// [`NO_KEY`] if the operation names no key.
+    pub key: &'a mut [ValueId],
+    /// The values of invocations.
+    pub argument: &'a mut [ValueId],
+    /// The values of completions.
+    pub result: &'a mut [ValueId],
+    /// The values that the ids refer to.
+    pub values: &'a mut Interner,
+    /// Names of clients, by process number.
+    pub names: &'a mut BTreeMap<u32, Box<str>>,
+    /// See [`History::notes`].
+    pub notes: &'a mut Vec<String>,
+    /// See [`History::has_commit_order`].
+    pub has_commit_order: &'a mut bool,
+}
+
+impl History {
+    #[doc(hidden)]
+    #[inline]
+    pub fn columns_mut(&mut self) -> ColumnsMut<'_> {
+        let History { process, function, key, argument, result, values, names, notes, has_commit_order, .. } = self;
+        ColumnsMut { process, function, key, argument, result, values, names, notes, has_commit_order }
+    }
+
+    /// The errors of operations. They are sorted by operation only after [`History::sort_errors`].
+    #[doc(hidden)]
+    pub fn errors(&self) -> &[(OperationId, ValueId)] {
+        &self.errors
+    }
+
+    /// Sorts the errors, so that [`Operation::error`](super::Operation::error) finds them.
+    #[doc(hidden)]
+    pub fn sort_errors(&mut self) {
+        self.errors.sort_unstable_by_key(|(id, _)| *id);
+    }
+
+    /// If two operations have the same index, numbers all by the position of their invocation and returns true.
+    #[doc(hidden)]
+    pub fn renumber_duplicates(&mut self) -> bool {
+        let has_duplicates = super::write::has_duplicates(&self.index);
+        if has_duplicates {
+            self.index = self.invoked.iter().map(|position| self.number_of(*position)).collect();
+        }
+        has_duplicates
+    }
+}

@@ -1,0 +1,174 @@
+//! Values of operations.
+
+use std::fmt;
+
+/// An argument, a result or a key of an operation.
+///
+/// EDN keywords (`:x`) become text (`x`), so that a history is the same in EDN and in JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
+pub enum Value {
+    /// No value: JSON's `null`, EDN's `nil`.
+    #[default]
+    Nil,
+    /// A boolean.
+    Bool(bool),
+    /// An integer.
+    Int(i64),
+    /// A number that is not an integer, or exceeds 64 bits, as it was written. Checkers only compare such numbers.
+    Decimal(Box<str>),
+    /// A string, symbol or keyword.
+    Text(Box<str>),
+    /// A vector or list.
+    List(Box<[Value]>),
+    /// A map, sorted by key. A set is a map from each element to itself.
+    Map(Box<[(Value, Value)]>),
+}
+
+impl Value {
+    /// Creates a text value.
+    pub fn text(text: &str) -> Value {
+        Value::Text(text.into())
+    }
+
+    /// Creates a list of two values, such as the argument of `cas`.
+    pub fn pair(first: Value, second: Value) -> Value {
+        Value::List(Box::new([first, second]))
+    }
+
+    /// Creates a map with sorted entries, or returns a key that appears twice.
+    #[doc(hidden)]
+    pub fn map(mut entries: Vec<(Value, Value)>) -> Result<Value, Value> {
+        entries.sort_unstable();
+        match entries.windows(2).position(|pair| pair[0].0 == pair[1].0) {
+            Some(twice) => Err(entries.swap_remove(twice).0),
+            None => Ok(Value::Map(entries.into_boxed_slice())),
+        }
+    }
+
+    /// Creates an integer of more than 64 bits from its digits.
+    #[doc(hidden)]
+    pub fn large(digits: &str) -> Value {
+        let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |digits| ("-", digits));
+        let digits = digits.trim_start_matches(['+', '0']);
+        Value::Decimal(format!("{sign}{digits}").into())
+    }
+
+    /// Converts a float. Integral values become integers (`100.0` and `1e2` are 100), others get their shortest decimal
+    /// form. Returns `None` from 2^63 on, where floats cannot represent all integers.
+    #[doc(hidden)]
+    pub fn decimal(number: f64) -> Option<Value> {
+        let fits = number.abs() < 9_223_372_036_854_775_808.0;
+        fits.then(|| match number.fract() == 0.0 {
+            true => Value::Int(number as i64),
+            false => Value::Decimal(format!("{number:?}").into()),
+        })
+    }
+
+    /// The two elements of a list of length two.
+    #[inline]
+    pub fn as_pair(&self) -> Option<(&Value, &Value)> {
+        match self {
+            Value::List(items) => match &**items {
+                [first, second] => Some((first, second)),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// The heap memory of the value, in bytes.
+    #[doc(hidden)]
+    pub fn heap_bytes(&self) -> usize {
+        match self {
+            Value::Nil | Value::Bool(_) | Value::Int(_) => 0,
+            Value::Decimal(text) | Value::Text(text) => ALLOCATION + text.len(),
+            Value::List(items) => {
+                ALLOCATION + items.iter().map(|item| size_of::<Value>() + item.heap_bytes()).sum::<usize>()
+            }
+            Value::Map(entries) => {
+                let entry =
+                    |(key, value): &(Value, Value)| size_of::<(Value, Value)>() + key.heap_bytes() + value.heap_bytes();
+                ALLOCATION + entries.iter().map(entry).sum::<usize>()
+            }
+        }
+    }
+
+    /// A description of the type for messages: `a number`.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Value::Nil => "nil",
+            Value::Bool(_) => "a boolean",
+            Value::Int(_) | Value::Decimal(_) => "a number",
+            Value::Text(_) => "text",
+            Value::List(_) => "a list",
+            Value::Map(_) => "a map",
+        }
+    }
+}
+
+impl From<i64> for Value {
+    #[inline]
+    fn from(number: i64) -> Value {
+        Value::Int(number)
+    }
+}
+
+/// The approximate overhead of each allocation, in bytes.
+const ALLOCATION: usize = 16;
+
+/// The maximum nesting of values in a file, low enough for every reader to stay within its stack.
+pub const NESTING: usize = 100;
+
+/// The maximum nesting of maps inside keys of maps. Text is escaped again at each level, which doubles its length.
+pub const KEY_NESTING: usize = 4;
+
+/// True for text that needs quotes, because its extent or type would be unclear.
+fn is_not_plain(text: &str) -> bool {
+    // Invisible characters and those that change the text direction must be visible.
+    let turns =
+        |c: char| matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
+    text.is_empty()
+        || text.contains(|c: char| c.is_whitespace() || c.is_control() || turns(c))
+        || text.parse::<i64>().is_ok()
+}
+
+/// Formats the value for people: `nil`, `7`, `[1 2]`, `#{1 2}`. Text is quoted only where necessary.
+impl fmt::Display for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Value::Nil => f.write_str("nil"),
+            Value::Bool(truth) => write!(f, "{truth}"),
+            Value::Int(number) => write!(f, "{number}"),
+            Value::Decimal(number) => f.write_str(number),
+            Value::Text(text) if is_not_plain(text) => write!(f, "{text:?}"),
+            Value::Text(text) => f.write_str(text),
+            Value::List(items) => {
+                f.write_str("[")?;
+                for (n, item) in items.iter().enumerate() {
+                    if n > 0 {
+                        f.write_str(" ")?;
+                    }
+                    write!(f, "{item}")?;
+                }
+                f.write_str("]")
+            }
+            Value::Map(entries) if !entries.is_empty() && entries.iter().all(|(key, value)| key == value) => {
+                f.write_str("#{")?;
+                for (n, (element, _)) in entries.iter().enumerate() {
+                    write!(f, "{}{element}", if n > 0 { " " } else { "" })?;
+                }
+                f.write_str("}")
+            }
+            Value::Map(entries) => {
+                f.write_str("{")?;
+                for (n, (key, value)) in entries.iter().enumerate() {
+                    if n > 0 {
+                        f.write_str(", ")?;
+                    }
+                    write!(f, "{key} {value}")?;
+                }
+                f.write_str("}")
+            }
+        }
+    }
+}

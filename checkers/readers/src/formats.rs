@@ -1,0 +1,24 @@
+//! The formats of histories. Each parses text into a [`Batch`](batch::Batch) of events.
+
+pub(crate) mod accesses;
+pub(crate) mod batch;
+pub(crate) mod call_arguments;
+pub(crate) mod calls;
+pub(crate) mod column;
+pub(crate) mod debug_output;
+pub(crate) mod edn;
+pub(crate) mod event_type;
+pub(crate) mod export;
+pub(crate) mod first_object;
+pub(crate) mod json;
+pub(crate) mod layout;
+pub(crate) mod lines;
+pub(crate) mod log;
+pub(crate) mod moment;
+pub(crate) mod notation;
+pub(crate) mod outcome;
+pub(crate) mod problem;
+pub(crate) mod rebalances;
+pub(crate) mod sessions;
+pub(crate) mod table;
+pub(crate) mod usual;

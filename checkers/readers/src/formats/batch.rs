@@ -1,0 +1,266 @@
+//! The events of one piece of text, before they are added to a history.
+//!
+//! Many threads parse pieces of a text, but only one at a time adds events to the history. Events are therefore
+//! compact: names are indices into a table shared by the piece, and a place is an offset into the piece.
+
+use rustc_hash::FxHashMap;
+use shakedown_history::internal::{hash_of_packed, pack};
+use shakedown_history::{EventType, Item, Value};
+
+use super::usual::Predictions;
+use crate::formats::problem::Problem;
+use crate::renaming::Renaming;
+use crate::spelling::may_spell_number;
+
+/// The events of a piece of text, in order.
+#[derive(Default)]
+pub(crate) struct Batch {
+    pub events: Vec<BatchedEvent>,
+    pub names: Names,
+    pub lists: Lists,
+    pub other_lines: OtherLines,
+    /// The first time as the source writes it, if it has a format of its own.
+    pub time: Option<Box<str>>,
+    /// New names for fields and functions.
+    pub renaming: Renaming,
+    pub json_predictions: Predictions,
+    pub edn_predictions: Predictions,
+}
+
+/// Lines without an event.
+#[derive(Default)]
+pub(crate) struct OtherLines {
+    pub count: u64,
+    /// The start of the first such line, and the problem with its place.
+    pub first: Option<(Box<str>, Problem)>,
+}
+
+impl OtherLines {
+    pub fn add(&mut self, line: &str, problem: Problem) {
+        self.count += 1;
+        self.first.get_or_insert_with(|| (line.chars().take(SHOWN).collect(), problem));
+    }
+}
+
+/// The number of characters of such a line to show.
+const SHOWN: usize = 60;
+
+/// An event as parsed.
+pub(crate) struct BatchedEvent {
+    /// The byte offset of the event in the piece, for error messages.
+    pub at: u32,
+    pub event_type: EventType,
+    pub process: ParsedProcess,
+    pub function: Name,
+    pub index: Option<u64>,
+    pub time: Option<u64>,
+    /// True if the timestamp was written as fractional seconds.
+    pub in_seconds: bool,
+    pub key: Option<BatchedValue>,
+    pub value: BatchedValue,
+    pub error: Option<Box<Value>>,
+    /// True if the event has Jepsen's mark `final?`.
+    pub is_final: bool,
+}
+
+/// A parsed value. Unlike a [`Value`], it owns no memory, so that events are cheap to move and to drop.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum BatchedValue {
+    Nil,
+    Int(i64),
+    /// Any other value except a list or map: its position in the [`Lists`] of its batch.
+    Plain(usize),
+    /// A list or map: the range of its bytes in the [`Lists`] of its batch, and their hash.
+    Packed {
+        begin: u32,
+        end: u32,
+        hash: u32,
+    },
+}
+
+/// The values of a batch that are neither integers nor nil.
+#[derive(Default)]
+pub(crate) struct Lists {
+    /// The packed lists and maps. Bytes appended without creating a [`BatchedValue`] must be truncated again.
+    pub bytes: Vec<u8>,
+    /// All other values.
+    pub plain: Vec<Value>,
+    /// True if a text value may be a number.
+    pub may_spell_numbers: bool,
+}
+
+impl Lists {
+    /// Stores a value in the batch.
+    pub fn take(&mut self, value: Value) -> BatchedValue {
+        self.may_spell_numbers = self.may_spell_numbers || may_spell_number(&value);
+        match value {
+            Value::Nil => BatchedValue::Nil,
+            Value::Int(number) => BatchedValue::Int(number),
+            Value::List(_) | Value::Map(_) => {
+                let begin = self.bytes.len();
+                pack(&value, &mut self.bytes);
+                self.packed_since(begin)
+            }
+            plain => {
+                self.plain.push(plain);
+                BatchedValue::Plain(self.plain.len() - 1)
+            }
+        }
+    }
+
+    /// Creates the value for the list or map packed from `begin` to the end.
+    pub fn packed_since(&self, begin: usize) -> BatchedValue {
+        let (hash, end) = (hash_of_packed(&self.bytes[begin..]), self.bytes.len());
+        let place = |at: usize| u32::try_from(at).expect("a piece of text packs into less than 4 GiB");
+        BatchedValue::Packed { begin: place(begin), end: place(end), hash }
+    }
+
+    /// The bytes of a packed value.
+    pub fn of(&self, begin: u32, end: u32) -> &[u8] {
+        &self.bytes[begin as usize..end as usize]
+    }
+
+    /// Reads a value in place.
+    pub fn item(&self, value: BatchedValue) -> Item<'_> {
+        match value {
+            BatchedValue::Nil => Item::Nil,
+            BatchedValue::Int(number) => Item::Int(number),
+            BatchedValue::Plain(at) => Item::of_plain(&self.plain[at]).expect("lists and maps are packed"),
+            BatchedValue::Packed { begin, end, .. } => Item::of_packed(self.of(begin, end)),
+        }
+    }
+}
+
+/// The process that an event belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ParsedProcess {
+    /// A logical client.
+    Client(u32),
+    /// A process with a name.
+    Named(Name),
+    /// The event names no process.
+    Missing,
+}
+
+impl ParsedProcess {
+    /// Parses a process name, which may be a number written as text. Greater numbers than 32 bits hold identify threads,
+    /// and count as names. Returns `None` for a negative number.
+    pub fn named(name: &str, names: &mut Names) -> Option<ParsedProcess> {
+        let is_negative = name.strip_prefix('-').is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()));
+        match name.parse() {
+            Ok(number) => Some(ParsedProcess::Client(number)),
+            Err(_) => (!is_negative).then(|| ParsedProcess::Named(names.id_of(name))),
+        }
+    }
+
+    /// A process with this number.
+    #[inline(always)]
+    pub fn numbered(number: u64, names: &mut Names) -> ParsedProcess {
+        match u32::try_from(number) {
+            Ok(number) => ParsedProcess::Client(number),
+            Err(_) => ParsedProcess::Named(names.id_of_number(number)),
+        }
+    }
+}
+
+/// An index into the [`Names`] of its batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Name(pub u32);
+
+/// The distinct names of functions and processes in a batch, usually only a few.
+#[derive(Clone, Default)]
+pub(crate) struct Names {
+    names: Vec<Box<str>>,
+    /// The index of each name after the first [`FEW`].
+    many: FxHashMap<Box<str>, u32>,
+}
+
+/// The number of names to search linearly before using the hash map.
+const FEW: usize = 8;
+
+impl Names {
+    #[inline(always)]
+    pub fn id_of(&mut self, name: &str) -> Name {
+        for (at, known) in (0..FEW as u32).zip(&self.names) {
+            // For names this short, a loop is faster than a call of `memcmp`.
+            if known.len() == name.len() && known.bytes().eq(name.bytes()) {
+                return Name(at);
+            }
+        }
+        self.id_of_rare(name)
+    }
+
+    #[cold]
+    fn id_of_number(&mut self, number: u64) -> Name {
+        self.id_of(&number.to_string())
+    }
+
+    #[cold]
+    fn id_of_rare(&mut self, name: &str) -> Name {
+        if let Some(&known) = self.many.get(name) {
+            return Name(known);
+        }
+        let id = u32::try_from(self.names.len()).expect("a piece of text is shorter than 4 GiB");
+        self.names.push(name.into());
+        if self.names.len() > FEW {
+            self.many.insert(name.into(), id);
+        }
+        Name(id)
+    }
+
+    pub fn get(&self, name: Name) -> &str {
+        &self.names[name.0 as usize]
+    }
+
+    pub fn len(&self) -> usize {
+        self.names.len()
+    }
+
+    pub fn clear(&mut self) {
+        self.names.clear();
+        self.many.clear();
+    }
+}
+
+impl Batch {
+    pub fn clear(&mut self) {
+        self.events.clear();
+        self.names.clear();
+        self.json_predictions.forget_names();
+        self.edn_predictions.forget_names();
+        self.lists.bytes.clear();
+        self.lists.plain.clear();
+        self.lists.may_spell_numbers = false;
+        self.other_lines = OtherLines::default();
+        self.time = None;
+    }
+}
+
+/// Infers the function of an event without one. A list of micro-operations, `[["append", 7, 1] ["r", 8 nil]]`, is a
+/// transaction.
+pub(crate) fn function_of(value: Item<'_>) -> Option<&'static str> {
+    let is_micro_operation = |item: Item<'_>| match item {
+        Item::List(parts) => matches!(parts.len(), 2 | 3) && matches!(parts.iter().next(), Some(Item::Text(_))),
+        _ => false,
+    };
+    match value {
+        Item::List(items) if items.iter().all(is_micro_operation) => Some("txn"),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_names_have_equal_ids() {
+        let mut names = Names::default();
+        for round in 0..2 {
+            for n in 0..50 {
+                assert_eq!(names.id_of(&format!("f{n}")), Name(n), "in round {round}");
+            }
+        }
+        assert_eq!((names.get(Name(3)), names.get(Name(40)), names.len()), ("f3", "f40", 50));
+    }
+}

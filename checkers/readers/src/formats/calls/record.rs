@@ -1,0 +1,419 @@
+//! Extracts an operation from the records of different tools.
+
+use serde_json::{Map, Value, json};
+
+use super::super::call_arguments::split;
+use super::super::column::Column;
+use super::super::outcome::{is_error, is_plain_failure, outcome_of, outcome_of_failure, truth_of};
+use super::super::table::{is_function, quoted};
+use super::flattened::flattened;
+use super::times::{Field, Moment, Span, Unit, hybrid_moment};
+use crate::renaming::Renaming;
+
+/// An operation with its start and end.
+pub(super) struct Record {
+    pub client: Value,
+    pub span: Span,
+    function: String,
+    key: Option<Value>,
+    argument: Value,
+    output_value: Value,
+    /// The outcome: `ok`, `fail` or `info`.
+    outcome: &'static str,
+    /// The time of the call as the source writes it.
+    pub written: Option<String>,
+    /// The renaming that would give a unit to a time beside a duration: `start=start_ms`.
+    pub without_unit: Option<String>,
+}
+
+/// Finds out whether the values of all operations are pairs of a key and a value.
+#[derive(Default)]
+pub(super) struct Pairs {
+    reads: u32,
+    writes: u32,
+    /// True if the first item of a written pair is not always the client. If it is, pairs may be values that clients
+    /// make unique: `[client, 7]`.
+    have_keys: bool,
+    /// True if some value is not a pair, or if a key has its own field.
+    have_exceptions: bool,
+}
+
+pub(super) fn plain(name: &Value) -> String {
+    name.as_str().map_or_else(|| name.to_string(), str::to_owned)
+}
+
+impl Pairs {
+    pub fn record(&mut self, record: &Record) {
+        let is_read = matches!(&*record.function, "read" | "get");
+        let value = if is_read { &record.output_value } else { &record.argument };
+        match value.as_array().map(Vec::as_slice) {
+            Some([key, _]) if matches!(key, Value::Number(_) | Value::String(_)) && record.key.is_none() => {
+                *if is_read { &mut self.reads } else { &mut self.writes } += 1;
+                self.have_keys |= !is_read && plain(key) != plain(&record.client);
+            }
+            _ if is_read && value.is_null() && record.outcome != "ok" => {}
+            _ => self.have_exceptions = true,
+        }
+        self.have_exceptions |= !is_read && !matches!(&*record.function, "write" | "put" | "append");
+    }
+
+    pub fn contain_keys(&self) -> bool {
+        self.reads > 0 && self.writes > 0 && self.have_keys && !self.have_exceptions
+    }
+}
+
+/// One of the two events of an operation, in Porcupine's event format.
+pub(super) enum CallEvent {
+    Call { id: String, input: Value },
+    Return { id: String, output: Value },
+}
+
+impl CallEvent {
+    /// Parses an event. Returns `None` if the object is not one.
+    pub fn of(object: &Map<String, Value>) -> Option<CallEvent> {
+        let (kind, id) = (field(object, &["kind"])?, field(object, &["id"])?.to_string());
+        let value = field(object, &["value"]).cloned().unwrap_or_default();
+        let is_return = match kind {
+            Value::Bool(is_return) => *is_return,
+            Value::Number(number) => number.as_u64()? == 1,
+            Value::String(kind) if ["call", "callevent", "invoke"].contains(&&*kind.to_ascii_lowercase()) => false,
+            Value::String(kind) if ["return", "returnevent"].contains(&&*kind.to_ascii_lowercase()) => true,
+            _ => return None,
+        };
+        Some(if is_return { CallEvent::Return { id, output: value } } else { CallEvent::Call { id, input: value } })
+    }
+}
+
+/// The client that an object names, or null.
+pub(super) fn client(object: &Map<String, Value>) -> Value {
+    let named = object.iter().find(|(name, _)| Column::named(name) == Some(Column::Process));
+    named.map(|(_, client)| client.clone()).unwrap_or_default()
+}
+
+impl Record {
+    /// Parses an object that describes a whole operation.
+    pub fn of(object: &Map<String, Value>, renaming: &Renaming) -> Result<Record, String> {
+        let client = client(object);
+        // With a function beside it, the input is only an argument.
+        let has_function = object.keys().any(|name| Column::named(name) == Some(Column::Function));
+        let input = field(object, &["input"]).filter(|input| input.is_object() || !has_function);
+        if let (Some(input), Some(call)) = (input, field(object, &["call"])) {
+            let output = field(object, &["output"]).unwrap_or(&Value::Null);
+            let returned = field(object, &["return"]).filter(|returned| !returned.is_null());
+            let returned = returned.map(|returned| Field::new("return", returned).moment()).transpose()?;
+            let span = Span::Between(Field::new("call", call).moment()?, returned);
+            return Ok(Record::of_call(client, input, output, span, renaming));
+        }
+        if let (Some(start), Some(commit), Some(accesses)) =
+            (field(object, &["sts"]), field(object, &["cts"]), field(object, &["ops"]))
+        {
+            return Record::of_transaction(object, start, commit, accesses);
+        }
+        match flattened(object) {
+            Some(object) => Record::of_fields(client, &object, renaming),
+            None => Record::of_fields(client, object, renaming),
+        }
+    }
+
+    /// Parses a transaction of Chronos, with operations such as `{"t":"w","k":7,"v":1}`.
+    fn of_transaction(
+        object: &Map<String, Value>,
+        start: &Value,
+        commit: &Value,
+        accesses: &Value,
+    ) -> Result<Record, String> {
+        let wrong =
+            || format!("found {accesses} as the operations of a transaction: expected {{\"t\":\"w\",\"k\":7,\"v\":1}}");
+        let access = |access: &Value| {
+            let word = match access.get("t")?.as_str()? {
+                "a" => "append",
+                word @ ("r" | "w" | "append") => word,
+                _ => return None,
+            };
+            let value = access.get("v").unwrap_or(&Value::Null);
+            // Version 0 is the initial value.
+            let value = if word == "r" && *value == 0 { &Value::Null } else { value };
+            Some(json!([word, access.get("k")?, value]))
+        };
+        let accesses: Option<Vec<Value>> = accesses.as_array().ok_or_else(wrong)?.iter().map(access).collect();
+        let accesses = Value::from(accesses.ok_or_else(wrong)?);
+        Ok(Record {
+            client: field(object, &["sid"]).cloned().unwrap_or_default(),
+            span: Span::Between(
+                hybrid_moment(Field::new("sts", start))?,
+                Some(hybrid_moment(Field::new("cts", commit))?),
+            ),
+            function: "txn".to_owned(),
+            key: None,
+            argument: accesses.clone(),
+            output_value: accesses,
+            outcome: "ok",
+            written: None,
+            without_unit: None,
+        })
+    }
+
+    /// Parses a record without separate input and output objects.
+    pub fn of_fields(client: Value, object: &Map<String, Value>, renaming: &Renaming) -> Result<Record, String> {
+        let find = |column: Column| {
+            let known = |name: &str| Column::with_unit(name).filter(|(known, _)| *known == column);
+            let found = object.iter().find_map(|(name, value)| Some(Field { name, value, unit: known(name)?.1 }));
+            found.filter(|field| !field.value.is_null())
+        };
+        let holds_outcomes = holds_outcome(object);
+        let value = |column| match column {
+            Column::Type if holds_outcomes => find(Column::Result).map(|outcome| outcome.value.clone()),
+            Column::Result if holds_outcomes => None,
+            column => find(column).map(|field| field.value.clone()),
+        };
+        let function = value(Column::Function).and_then(|function| function.as_str().map(str::to_ascii_lowercase));
+        let function = function.ok_or_else(|| without_function(object, find(Column::Function)))?;
+        let function = renaming.of(&function).to_owned();
+        let (start, end, length) = (find(Column::Start), find(Column::End), find(Column::Duration));
+        let in_nanoseconds = length.is_some_and(Field::is_in_nanoseconds);
+        let moment = |field: Field<'_>| match field.moment()? {
+            Moment { time, unit: Unit::Unknown } if in_nanoseconds => Ok(Moment { time, unit: Unit::Known }),
+            moment => Ok::<_, String>(moment),
+        };
+        let (called, returned) = (start.map(moment).transpose()?, end.map(moment).transpose()?);
+        let span = match (called, returned, length) {
+            (Some(called), None, Some(length)) => Span::From(called, length.duration()?),
+            (None, Some(returned), Some(length)) => Span::Until(returned, length.duration()?),
+            (Some(called), returned, _) => Span::Between(called, returned),
+            (None, ..) => {
+                let is_start =
+                    |name: &&String| Column::with_unit(name).is_some_and(|(known, _)| known == Column::Start);
+                let name = object.keys().find(is_start).map_or("start", |name| name);
+                return Err(format!("found nothing in `{name}`: expected the time of the call"));
+            }
+        };
+        if let (Some(start), Some(end), true) = (start, end, span.is_reversed()) {
+            let (begun, ended) = (plain(start.value), plain(end.value));
+            return Err(format!("found `{}` {ended} before `{}` {begun}: expected it later", end.name, start.name));
+        }
+        let (first, others) = arguments_of(object, &function);
+        let (held, result) = (pair_of(object).or_else(|| value(Column::Value)).or(others), value(Column::Result));
+        let returns_value = has_result(&function);
+        // The only value of a read is its result.
+        let has_one_value = result.is_none();
+        let (argument, output_value) = match result {
+            Some(result) if function == "txn" => (held.unwrap_or_default(), result),
+            Some(result) => (held.unwrap_or_default(), if returns_value { result } else { Value::Null }),
+            None if returns_value && function != "txn" => (Value::Null, held.unwrap_or_default()),
+            None => (held.clone().unwrap_or_default(), held.unwrap_or_default()),
+        };
+        let output_value = if returns_value { output_value } else { argument.clone() };
+        let argument = if has_one_value { without_offsets(argument) } else { argument };
+        let status_name = [Column::Type, Column::Success, Column::Result]
+            .into_iter()
+            .find_map(find)
+            .map_or("type", |field| field.name);
+        let outcome_of = |status: &str| {
+            let problem = || format!("found `{status}` in `{status_name}`: expected an outcome: ok, fail or info");
+            outcome_of(status).ok_or_else(problem)
+        };
+        let success = value(Column::Success).map(|word| truth_of(&plain(&word)).map_or(word, Value::Bool));
+        let status = value(Column::Type).or(success);
+        // A compare-and-set with `"result":false` found another value.
+        let truth = || value(Column::Result).filter(|_| !returns_value).and_then(|result| truth_in(&result));
+        let status = status.or_else(truth);
+        let error = value(Column::Error).map(|error| plain(&error)).filter(|error| is_error(error));
+        let outcome = match status {
+            Some(status) if is_plain_failure(&plain(&status)) => outcome_of_failure(error.as_deref()),
+            // A read that found nothing has observed that.
+            Some(Value::String(status)) if returns_value && status.starts_with("404") => "ok",
+            Some(Value::String(status)) => outcome_of(&status)?,
+            Some(Value::Number(code)) if code.as_u64().is_some_and(|code| (100..600).contains(&code)) => {
+                if returns_value && code.as_u64() == Some(404) {
+                    "ok"
+                } else {
+                    outcome_of(&code.to_string())?
+                }
+            }
+            _ if error.is_some() => "info",
+            _ => "ok",
+        };
+        let without_unit = match (span, start.or(end)) {
+            (Span::From(moment, _) | Span::Until(moment, _), Some(time)) if moment.unit == Unit::Unknown => {
+                Some(format!("{}={}_ms", renaming.original(time.name), time.name))
+            }
+            _ => None,
+        };
+        let written = start.or(end).map(|time| plain(time.value));
+        let key = value(Column::Key).or(first);
+        Ok(Record { client, span, function, key, argument, output_value, outcome, written, without_unit })
+    }
+
+    /// Combines the input and the output of an operation.
+    pub fn of_call(client: Value, input: &Value, output: &Value, span: Span, renaming: &Renaming) -> Record {
+        let of = |value: &Value, names: &[&str]| field(value.as_object()?, names).cloned();
+        // etcd's robustness tests record whole requests and responses, which the etcd model interprets.
+        let is_etcd = ["Txn", "Range", "LeaseGrant"].iter().all(|name| input.get(name).is_some());
+        if is_etcd {
+            let is_unknown = of(output, &["error"]).is_some_and(|error| error != "") || output.is_null();
+            let (key, function) = (None, "etcd".to_owned());
+            let outcome = if is_unknown { "info" } else { "ok" };
+            let (argument, output_value) = (without_nulls(input), without_nulls(output));
+            let (written, without_unit) = (None, None);
+            return Record { client, span, function, key, argument, output_value, outcome, written, without_unit };
+        }
+        let function = match of(input, &["op", "f", "kind", "type", "operation", "method", "name"]) {
+            Some(Value::String(name)) => name.to_ascii_lowercase(),
+            Some(Value::Number(number)) => {
+                let known = number.as_u64().and_then(|number| ["get", "put", "append"].get(number as usize).copied());
+                known.map_or_else(|| number.to_string(), str::to_owned)
+            }
+            // The register of Porcupine's documentation: `{"Op":false,"Value":100}` writes, and `{"Op":true}` reads.
+            Some(Value::Bool(is_read)) => if is_read { "get" } else { "put" }.to_owned(),
+            _ => input.as_str().unwrap_or("unknown").to_owned(),
+        };
+        let function = renaming.of(&function).to_owned();
+        let pair = input.as_object().and_then(pair_of);
+        let is_read = matches!(&*function, "get" | "read");
+        let (first, others) = input.as_object().map_or((None, None), |input| arguments_of(input, &function));
+        let argument =
+            pair.or_else(|| of(input, &["value", "arg"])).or(others).filter(|_| !is_read).unwrap_or_default();
+        let output_value = match output {
+            Value::Object(_) => of(output, &["value", "result"]),
+            Value::Null => None,
+            plain => Some(plain.clone()),
+        };
+        let error = of(output, &["err", "error"]).and_then(|error| error.as_str().map(str::to_ascii_lowercase));
+        let says = |names: &[&str], truth: bool| of(output, names) == Some(Value::Bool(truth));
+        // For a read, `ok: false` means that it found nothing. Other functions that return a result may return false.
+        let is_refused = !has_result(&function) && (says(&["ok", "success"], false) || *output == Value::Bool(false));
+        let outcome = match error.as_deref() {
+            _ if says(&["unknown"], true) => "info",
+            None | Some("" | "ok") if is_refused => "fail",
+            None | Some("" | "ok" | "errnokey") => "ok",
+            // A server that is not the leader does nothing. After any other error, the operation may have taken effect.
+            Some("errwrongleader" | "errwronggroup") => "fail",
+            Some(_) => "info",
+        };
+        let output_value = if has_result(&function) { output_value.unwrap_or_default() } else { argument.clone() };
+        let (key, written, without_unit) = (of(input, &["key"]).or(first), None, None);
+        Record { client, span, function, key, argument, output_value, outcome, written, without_unit }
+    }
+
+    /// The invocation and completion events as JSON, without the time and the process.
+    pub fn lines(&self) -> (Box<str>, Box<str>) {
+        let line = |kind: &str, value: &Value| {
+            let key = self.key.as_ref().map(|key| format!(",\"key\":{key}")).unwrap_or_default();
+            format!(",\"type\":\"{kind}\",\"f\":{}{key},\"value\":{value}}}", json!(self.function)).into_boxed_str()
+        };
+        (line("invoke", &self.argument), line(self.outcome, &self.output_value))
+    }
+}
+
+/// The error for a record without the name of its function.
+fn without_function(object: &Map<String, Value>, found: Option<Field<'_>>) -> String {
+    if let Some(field) = found.filter(|field| field.value.is_object()) {
+        let name = field.name;
+        return format!(
+            "found an object in `{name}`: expected an object for each operation, as pandas writes them with \
+             `to_json(orient=\"records\")`"
+        );
+    }
+    let names = quoted(object.keys().map(String::as_str));
+    let renamed = object.iter().find(|(_, value)| value.as_str().is_some_and(is_function));
+    match renamed {
+        Some((name, _)) => format!("found no field `op` among {names}: `--rename {name}=op` names it"),
+        None => format!(
+            "found the fields {names}: expected an operation with `input` and `call`, or with `op`, `start` and `end`"
+        ),
+    }
+}
+
+/// True if the operation returns something beyond its argument.
+fn has_result(function: &str) -> bool {
+    !matches!(
+        function,
+        "write"
+            | "put"
+            | "set"
+            | "append"
+            | "cas"
+            | "add"
+            | "remove"
+            | "delete"
+            | "enqueue"
+            | "push"
+            | "insert"
+            | "send"
+            | "release"
+            | "unlock"
+            | "increment"
+            | "decrement"
+            | "transfer"
+    )
+}
+
+/// The expected and new value of a compare-and-set, if the object names them separately.
+fn pair_of(object: &Map<String, Value>) -> Option<Value> {
+    let (old, new) = (field(object, &["old", "from", "expected"])?, field(object, &["new", "to"])?);
+    Some(json!([old, new]))
+}
+
+fn field<'a>(object: &'a Map<String, Value>, names: &[&str]) -> Option<&'a Value> {
+    names
+        .iter()
+        .find_map(|name| object.iter().find(|(field, _)| field.eq_ignore_ascii_case(name)))
+        .map(|(_, value)| value)
+}
+
+/// Removes the fields without a value, which are most of those that etcd's tests record.
+fn without_nulls(value: &Value) -> Value {
+    match value {
+        Value::Object(fields) => {
+            let fields = fields.iter().filter(|(_, value)| !value.is_null());
+            Value::Object(fields.map(|(name, value)| (name.clone(), without_nulls(value))).collect())
+        }
+        Value::Array(items) => items.iter().map(without_nulls).collect(),
+        plain => plain.clone(),
+    }
+}
+
+/// True for an operation whose `result` is its outcome, `{"value":1,"result":"ok"}`: another field has its value, and
+/// none has its status.
+fn holds_outcome(object: &Map<String, Value>) -> bool {
+    let of =
+        |wanted: Column| object.iter().find(|(name, _)| Column::named(name) == Some(wanted)).map(|(_, value)| value);
+    let is_outcome = of(Column::Result).and_then(Value::as_str).is_some_and(|result| outcome_of(result).is_some());
+    is_outcome && of(Column::Value).is_some() && of(Column::Type).is_none()
+}
+
+/// Derives the argument of operations on a log from their result, by removing the offsets: `["send","k",[0,7]]` becomes
+/// `["send","k",7]`.
+fn without_offsets(answer: Value) -> Value {
+    let Value::Array(parts) = answer else { return answer };
+    let argument = |part: Value| match part.as_array().map(Vec::as_slice) {
+        Some([word, key, Value::Array(place)]) if word == "send" && place.len() == 2 => json!([word, key, place[1]]),
+        _ => part,
+    };
+    parts.into_iter().map(argument).collect()
+}
+
+/// The key and the other arguments of a call whose arguments are recorded together.
+fn arguments_of(object: &Map<String, Value>, function: &str) -> (Option<Value>, Option<Value>) {
+    match field(object, &["args", "arguments", "params"]) {
+        Some(Value::Array(items)) => {
+            let (key, mut others) = split(function, items.clone());
+            (key, if others.len() > 1 { Some(others.into()) } else { others.pop() })
+        }
+        Some(Value::Object(fields)) => {
+            let of = |column| {
+                let named = fields.iter().find(|(name, _)| Column::named(name) == Some(column));
+                named.map(|(_, value)| value.clone())
+            };
+            (of(Column::Key), pair_of(fields).or_else(|| of(Column::Value)))
+        }
+        other => (None, other.cloned()),
+    }
+}
+
+/// The truth value that a result is or has as its only one: `{"swapped":false}`.
+fn truth_in(result: &Value) -> Option<Value> {
+    let Value::Object(fields) = result else { return Some(result.clone()).filter(Value::is_boolean) };
+    let mut truths = fields.values().filter(|value| value.is_boolean());
+    truths.next().filter(|_| truths.next().is_none()).cloned()
+}

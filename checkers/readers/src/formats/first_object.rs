@@ -1,0 +1,121 @@
+//! The names of the fields of the first object in a text, which tell the formats in JSON apart.
+
+use super::calls::flattened::{holds_operations, holds_request, holds_times};
+use super::column::Column;
+use crate::renaming::Renaming;
+
+/// The field names of the first object in a text.
+#[derive(Debug, Default)]
+pub(crate) struct FirstObject<'a> {
+    /// The number of enclosing arrays.
+    pub arrays: usize,
+    pub names: Vec<&'a str>,
+    pub is_whole: bool,
+    pub spans_lines: bool,
+    /// The rest of the text, starting at the first field whose value is an array of objects.
+    pub array: Option<&'a str>,
+}
+
+impl<'a> FirstObject<'a> {
+    /// Finds the first object. Its fields have their new names.
+    pub fn of(text: &'a str, renaming: &'a Renaming) -> Option<FirstObject<'a>> {
+        let mut object = FirstObject::default();
+        let mut rest = text;
+        while let Some(inner) = rest.strip_prefix('[') {
+            object.arrays += 1;
+            rest = inner.trim_start();
+        }
+        let fields = rest.strip_prefix('{')?;
+        if !fields.trim_start().starts_with('"') {
+            return None;
+        }
+        object.read_names(fields);
+        object.names.iter_mut().for_each(|name| *name = renaming.of(name));
+        Some(object)
+    }
+
+    /// Reads names up to the end of the object, or to invalid JSON.
+    fn read_names(&mut self, fields: &'a str) {
+        let bytes = fields.as_bytes();
+        let (mut depth, mut at, mut is_name) = (0, 0, true);
+        let mut lines = 0;
+        while let Some(byte) = bytes.get(at) {
+            at += 1;
+            match byte {
+                b'"' => {
+                    let begin = at;
+                    while bytes.get(at).is_some_and(|byte| *byte != b'"') {
+                        // Strings do not span lines.
+                        if bytes[at] == b'\n' {
+                            return;
+                        }
+                        at += 1 + usize::from(bytes[at] == b'\\');
+                    }
+                    if depth == 0 && is_name {
+                        self.names.extend(fields.get(begin..at));
+                        is_name = false;
+                    }
+                    at += 1;
+                }
+                b'{' | b'[' if is_name && depth == 0 => return,
+                b'{' | b'[' => {
+                    let is_array = *byte == b'[' && depth == 0 && self.array.is_none();
+                    let value = fields.get(at - 1..).filter(|_| is_array);
+                    self.array = self.array.or(value.filter(|value| value[1..].trim_start().starts_with('{')));
+                    depth += 1;
+                }
+                b'}' if depth == 0 => {
+                    self.is_whole = true;
+                    self.spans_lines = lines > 0;
+                    return;
+                }
+                b'}' | b']' => depth -= 1,
+                b',' if depth == 0 => is_name = true,
+                b'\n' => lines += 1,
+                _ => {}
+            }
+        }
+        self.spans_lines = lines > 0;
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.names.iter().any(|known| known.eq_ignore_ascii_case(name))
+    }
+
+    pub fn has_column(&self, column: Column) -> bool {
+        self.names.iter().any(|name| Column::with_unit(name).is_some_and(|(known, _)| known == column))
+    }
+
+    pub fn is_event(&self) -> bool {
+        self.names.contains(&"type") && (self.names.contains(&"f") || self.names.contains(&"process"))
+    }
+
+    /// True if the object is an operation with its times.
+    pub fn is_operation(&self) -> bool {
+        let is_call = self.has("input") && self.has("call") || self.has("kind") && self.has("id") && self.has("value");
+        let ends = || self.has_column(Column::End) && self.has_column(Column::Duration);
+        // The description of a test may have a start and operations, too, but no client.
+        let is_transaction =
+            || self.has_column(Column::Process) && self.names.iter().any(|name| holds_operations(name));
+        let has_function =
+            self.has_column(Column::Function) || self.names.iter().any(|name| holds_request(name)) || is_transaction();
+        let has_times = || self.has_column(Column::Start) || ends() || self.names.iter().any(|name| holds_times(name));
+        let is_record = has_function && has_times();
+        // The error then names the missing field.
+        let lacks_function = self.has_column(Column::Start) && self.has_column(Column::End);
+        let lacks_function = lacks_function && self.has_column(Column::Value);
+        !self.is_event() && (is_call || is_record || lacks_function)
+    }
+}
+
+/// True if another array of events or operations follows, for example one for each client.
+pub(crate) fn has_another_array(text: &str, renaming: &Renaming) -> bool {
+    text.match_indices('[').any(|(at, _)| {
+        let object = FirstObject::of(&text[at..], renaming);
+        object.is_some_and(|object| object.is_event() || object.is_operation())
+    })
+}
+
+/// The error for a text with several such arrays.
+pub(crate) const SEVERAL_ARRAYS: &str =
+    "found a second array of operations in an object: expected all in one array, as `jq '[.[][]]' FILE` prints them";

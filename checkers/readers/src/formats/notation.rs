@@ -1,0 +1,91 @@
+//! The interface between the formats and the parallel reader.
+//!
+//! A text is split into pieces at arbitrary positions, preferably at line ends. A [`Notation`] parses the complete
+//! events at the start of a piece and reports its progress. The rest is parsed again together with the next piece.
+
+use std::fmt;
+
+use memchr::{memchr, memrchr};
+
+use super::batch::Batch;
+pub(crate) use crate::formats::problem::Problem;
+
+/// A text format for events.
+pub(crate) trait Notation: Sync {
+    /// The parser state between two events, such as the enclosing brackets and a preceding comma.
+    type State: Copy + PartialEq + Send + Sync + fmt::Debug;
+
+    /// The unit that contains one event, for messages: `a line`.
+    const UNIT: &'static str;
+
+    /// The state at the start of a text.
+    fn beginning(&self) -> Self::State;
+
+    /// Parses the complete events at the start of `text` into `batch`, starting in `state`. `more` is true if further
+    /// text follows, so that `text` may end within an event.
+    fn read(&self, text: &str, state: Self::State, more: bool, batch: &mut Batch) -> Progress<Self::State>;
+}
+
+/// The progress in a piece.
+pub(crate) struct Progress<S> {
+    /// The number of bytes parsed, at least up to the end of the last complete event.
+    pub consumed: usize,
+    /// The state after those bytes.
+    pub state: S,
+    /// The reason for stopping before the end of the text.
+    pub stopped: Option<Stop>,
+}
+
+/// An error in a piece, which may be due to missing text.
+#[derive(Debug)]
+pub(crate) struct Stop {
+    pub problem: Problem,
+    /// The number of bytes examined. If that is the whole text, more text may resolve the error.
+    pub seen: usize,
+}
+
+/// The number of bytes that a notation may examine beyond the reported ones.
+const LOOKAHEAD: usize = 16;
+
+impl Stop {
+    /// True if text that follows cannot resolve the error.
+    pub fn is_final(&self, length: usize) -> bool {
+        self.seen + LOOKAHEAD < length
+    }
+}
+
+/// Calls `read` for each non-blank line, without its line ending, and with its offset in the text. If `more` text
+/// follows, an unterminated last line is left for the next piece.
+pub(crate) fn each_line(
+    text: &str,
+    more: bool,
+    mut read: impl FnMut(&str, usize) -> Result<(), Problem>,
+) -> Progress<()> {
+    each_line_with_fast_path(text, more, &mut (), |_, at, ()| at, |line, at, ()| read(line, at))
+}
+
+/// Like [`each_line`], but first lets `fast` parse as many complete lines as it can. It gets the text and an offset, and
+/// returns the offset of the first line that it left.
+pub(crate) fn each_line_with_fast_path<T>(
+    text: &str,
+    more: bool,
+    parsed: &mut T,
+    fast: impl Fn(&str, usize, &mut T) -> usize,
+    mut read: impl FnMut(&str, usize, &mut T) -> Result<(), Problem>,
+) -> Progress<()> {
+    let whole = if more { memrchr(b'\n', text.as_bytes()).map_or(0, |newline| newline + 1) } else { text.len() };
+    let mut at = 0;
+    while at < whole {
+        at = fast(text, at, parsed);
+        let end = memchr(b'\n', &text.as_bytes()[at..whole]).map_or(whole, |length| at + length);
+        let line = text[at..end].trim_ascii_end();
+        if !line.is_empty()
+            && let Err(problem) = read(line, at, parsed)
+        {
+            let stopped = Some(Stop { problem: problem.shifted(at), seen: 0 });
+            return Progress { consumed: at, state: (), stopped };
+        }
+        at = (end + 1).min(whole);
+    }
+    Progress { consumed: whole, state: (), stopped: None }
+}

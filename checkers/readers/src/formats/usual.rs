@@ -1,0 +1,240 @@
+//! The fast parser for the usual shape of an event: only the standard fields, integers, simple text and short lists. JSON
+//! and EDN each provide a [`Grammar`].
+//!
+//! It rejects everything else without an error. The full parser of the notation then decides if the event is valid.
+//! Property tests check that both parsers agree.
+
+mod integer;
+mod predictions;
+
+use shakedown_history::{EventType, Item};
+
+use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, Name, Names, ParsedProcess, function_of};
+
+pub use integer::integer;
+pub use predictions::Predictions;
+
+/// The fields of such an event, each at most once.
+#[derive(Clone, Copy)]
+pub enum Field {
+    Index,
+    Time,
+    Process,
+    Type,
+    F,
+    Key,
+    Value,
+}
+
+const FIELDS: usize = 7;
+
+impl Field {
+    pub fn named(name: &str) -> Option<Field> {
+        Some(match name {
+            "index" => Field::Index,
+            "time" => Field::Time,
+            "process" => Field::Process,
+            "type" => Field::Type,
+            "f" => Field::F,
+            "key" => Field::Key,
+            "value" => Field::Value,
+            _ => return None,
+        })
+    }
+}
+
+/// The maximum nesting of lists in its value.
+const LISTS: usize = 4;
+
+/// The part of an event after an opening brace or a value.
+#[derive(Clone, Copy)]
+pub enum Next {
+    Field(Field),
+    End,
+}
+
+/// A position in a text.
+#[derive(Clone, Copy)]
+pub struct Cursor<'a> {
+    text: &'a str,
+    pub rest: &'a [u8],
+}
+
+impl<'a> Cursor<'a> {
+    #[inline(always)]
+    pub fn new(text: &'a str, at: usize) -> Cursor<'a> {
+        Cursor { text, rest: &text.as_bytes()[at..] }
+    }
+
+    /// The offset in the text.
+    #[inline(always)]
+    pub fn at(&self) -> usize {
+        self.text.len() - self.rest.len()
+    }
+
+    #[inline(always)]
+    pub fn advance(&mut self, length: usize) {
+        self.rest = &self.rest[length..];
+    }
+
+    /// Skips a word if it comes next. Inlined, so that a constant word is compared without a call.
+    #[inline(always)]
+    pub fn skip(&mut self, word: &str) -> bool {
+        self.rest.strip_prefix(word.as_bytes()).map(|rest| self.rest = rest).is_some()
+    }
+
+    #[inline(always)]
+    pub fn skip_all(&mut self, is_blank: impl Fn(u8) -> bool) {
+        while let [byte, rest @ ..] = self.rest
+            && is_blank(*byte)
+        {
+            self.rest = rest;
+        }
+    }
+
+    /// Returns the next bytes, which must end with a whole character.
+    #[inline(always)]
+    pub fn take(&mut self, length: usize) -> &'a str {
+        let begin = self.at();
+        self.advance(length);
+        &self.text[begin..begin + length]
+    }
+}
+
+/// The parts of an event in one notation. Each function parses one at the cursor, or returns `None`.
+pub trait Grammar {
+    /// Returns the batch's predictions for this notation.
+    fn predictions(batch: &mut Batch) -> &mut Predictions;
+
+    /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next>;
+
+    /// Parses an integer that is not negative.
+    fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64>;
+
+    /// Parses a string or keyword.
+    fn name<'a>(cursor: &mut Cursor<'a>) -> Option<&'a str>;
+
+    fn event_type(cursor: &mut Cursor<'_>) -> Option<EventType>;
+
+    fn process(cursor: &mut Cursor<'_>, names: &mut Names) -> Option<ParsedProcess>;
+
+    /// Parses a value that is not a list.
+    fn scalar<'a>(cursor: &mut Cursor<'a>, lists: &mut Lists) -> Option<Item<'a>>;
+
+    /// Packs a list, which may contain lists up to `depth` levels. Returns the cursor after it: a cursor that is passed by
+    /// value stays in registers.
+    fn list<'a>(cursor: Cursor<'a>, depth: usize, lists: &mut Lists) -> Option<Cursor<'a>>;
+}
+
+/// Parses the event at the cursor. Returns it with the cursor after it, or `None` if it does not have the usual shape.
+#[inline(always)]
+pub fn event<'a, G: Grammar>(cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
+    if batch.renaming.concerns_events() {
+        return None;
+    }
+    let known = batch.lists.bytes.len();
+    let event = fields::<G>(cursor, batch);
+    if event.is_none() {
+        batch.lists.bytes.truncate(known);
+    }
+    event
+}
+
+#[inline(always)]
+fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
+    let at = cursor.at() as u32;
+    let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
+    let (mut function, mut key, mut value) = (None, None, BatchedValue::Nil);
+    let mut seen = 0_u32;
+    for position in 0..FIELDS + 1 {
+        let Next::Field(field) = gap::<G>(&mut cursor, position, G::predictions(batch))? else { break };
+        // Rejects a repeated field. An eighth field is always one, so the loop cannot end inside an event.
+        if seen & 1 << field as u32 != 0 {
+            return None;
+        }
+        seen |= 1 << field as u32;
+        match field {
+            Field::Index => index = Some(G::unsigned(&mut cursor)?),
+            Field::Time => time = Some(G::unsigned(&mut cursor)?),
+            Field::Process => process = G::process(&mut cursor, &mut batch.names)?,
+            Field::Type => event_type = Some(G::event_type(&mut cursor)?),
+            Field::F => function = Some(function_at::<G>(&mut cursor, batch)?),
+            Field::Key => key = Some(value_at::<G>(&mut cursor, &mut batch.lists)?),
+            Field::Value => value = value_at::<G>(&mut cursor, &mut batch.lists)?,
+        }
+    }
+    let function = match function {
+        Some(function) => function,
+        None => batch.names.id_of(function_of(batch.lists.item(value))?),
+    };
+    let event = BatchedEvent {
+        at,
+        event_type: event_type?,
+        process,
+        function,
+        index,
+        time,
+        in_seconds: false,
+        key,
+        value,
+        error: None,
+        is_final: false,
+    };
+    Some((event, cursor))
+}
+
+#[inline(always)]
+fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, predictions: &mut Predictions) -> Option<Next> {
+    let next;
+    (cursor.rest, next) = match predictions.gap(position, cursor.rest) {
+        Some(known) => known,
+        None => learn_gap::<G>(*cursor, position, predictions)?,
+    };
+    Some(next)
+}
+
+#[cold]
+fn learn_gap<'a, G: Grammar>(
+    begin: Cursor<'a>,
+    position: usize,
+    predictions: &mut Predictions,
+) -> Option<(&'a [u8], Next)> {
+    let mut end = begin;
+    let next = G::gap(&mut end, position == 0)?;
+    predictions.learn_gap(position, &begin.rest[..end.at() - begin.at()], next);
+    Some((end.rest, next))
+}
+
+#[inline(always)]
+fn function_at<G: Grammar>(cursor: &mut Cursor<'_>, batch: &mut Batch) -> Option<Name> {
+    let name;
+    (cursor.rest, name) = match G::predictions(batch).function(cursor.rest) {
+        Some(known) => known,
+        None => learn_function::<G>(*cursor, batch)?,
+    };
+    Some(name)
+}
+
+#[cold]
+fn learn_function<'a, G: Grammar>(begin: Cursor<'a>, batch: &mut Batch) -> Option<(&'a [u8], Name)> {
+    let mut end = begin;
+    let name = batch.names.id_of(G::name(&mut end)?);
+    G::predictions(batch).learn_function(begin.rest, end.at() - begin.at(), name);
+    Some((end.rest, name))
+}
+
+/// Parses a key or a value.
+#[inline(always)]
+fn value_at<G: Grammar>(cursor: &mut Cursor<'_>, lists: &mut Lists) -> Option<BatchedValue> {
+    if cursor.rest.first() == Some(&b'[') {
+        let begin = lists.bytes.len();
+        *cursor = G::list(*cursor, LISTS - 1, lists)?;
+        return Some(lists.packed_since(begin));
+    }
+    Some(match G::scalar(cursor, lists)? {
+        Item::Nil => BatchedValue::Nil,
+        Item::Int(number) => BatchedValue::Int(number),
+        other => lists.take(other.to_value()),
+    })
+}

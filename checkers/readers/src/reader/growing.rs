@@ -1,0 +1,164 @@
+//! Reads a history that is still being written, so that it can be checked while a test runs.
+//!
+//! ```text
+//!   file ──► events ──► SoFar ──► Look: checks it, and returns the operations that are no longer needed
+//!              ▲                    │
+//!              └───── removed ◄─────┘
+//! ```
+//!
+//! Events are in the order of their lines; indices are ignored.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use shakedown_history::{History, ReadError};
+
+use super::look::Look;
+use super::read::{history_in, read_in_pieces};
+use crate::origin::{Origin, ReadOptions};
+use crate::renaming::Renaming;
+use crate::source::deadline_reader::DeadlineReader;
+
+/// The number of bytes after which the callback sees the history again, if the source does not pause earlier.
+const BETWEEN_LOOKS: usize = 1 << 20;
+
+/// Reads a history like [`read_with`](super::read_with), but from a source that returns [`ErrorKind::WouldBlock`] while
+/// it has no more data. Uses only the current thread. Returns the remaining history at the end.
+///
+/// # Errors
+/// The same as [`read_with`](super::read_with).
+pub fn read_growing(
+    name: &str,
+    source: impl Read + Send,
+    options: &ReadOptions,
+    look: &mut Look<'_>,
+) -> Result<History, ReadError> {
+    read_in_pieces(Origin::new(name), source, options, BETWEEN_LOOKS, Some(look))
+}
+
+/// Follows a file while it grows. For the directory of a run, follows the history in it. `-` is standard input, which
+/// ends when it is closed, as pipes do. `is_over` receives the time since the last write and returns true to stop.
+///
+/// # Errors
+/// The same as [`read_growing`]; also if the file cannot be opened, or becomes shorter.
+pub fn follow_file(
+    path: &Path,
+    options: &ReadOptions,
+    is_over: &(dyn Fn(Duration) -> bool + Sync),
+    look: &mut Look<'_>,
+) -> Result<History, ReadError> {
+    Renaming::default().follow_file(path, options, is_over, look)
+}
+
+impl Renaming {
+    /// Like [`follow_file`], with new names for fields and functions.
+    ///
+    /// # Errors
+    /// The same as [`follow_file`].
+    pub fn follow_file(
+        &self,
+        path: &Path,
+        options: &ReadOptions,
+        is_over: &(dyn Fn(Duration) -> bool + Sync),
+        look: &mut Look<'_>,
+    ) -> Result<History, ReadError> {
+        if path.is_dir() {
+            return self.follow_file(&history_in(path)?, options, is_over, look);
+        }
+        let name = path.display().to_string();
+        let source = match path {
+            _ if path == Path::new("-") => Source::Pipe(DeadlineReader::new(io::stdin(), None)),
+            _ if path.exists() && !path.is_file() => {
+                Source::Pipe(DeadlineReader::new(NamedPipe(path.to_owned(), None), None))
+            }
+            _ => match File::open(path) {
+                Ok(file) => Source::File(file, path),
+                Err(source) => return Err(ReadError::Io { file: name, source }),
+            },
+        };
+        let now = Instant::now();
+        let source = Growing { source, bytes_read: 0, last: now, last_pause: now, is_over };
+        read_in_pieces(Origin { file: &name, renaming: self }, source, options, BETWEEN_LOOKS, Some(look))
+    }
+}
+
+/// The interval between checks for new data.
+const TICK: Duration = Duration::from_millis(20);
+
+/// The minimum interval between two `WouldBlock` errors.
+const PAUSE: Duration = Duration::from_millis(200);
+
+enum Source<'a> {
+    File(File, &'a Path),
+    Pipe(DeadlineReader),
+}
+
+/// A named pipe. Opening it blocks until a process opens it for writing, so it is opened on the first read.
+struct NamedPipe(PathBuf, Option<File>);
+
+impl Read for NamedPipe {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let file = match &mut self.1 {
+            Some(file) => file,
+            None => self.1.insert(File::open(&self.0)?),
+        };
+        file.read(buffer)
+    }
+}
+
+/// A source that is still being written.
+struct Growing<'a> {
+    source: Source<'a>,
+    bytes_read: u64,
+    /// The time of the last successful read.
+    last: Instant,
+    /// The time of the last `WouldBlock` error.
+    last_pause: Instant,
+    is_over: &'a (dyn Fn(Duration) -> bool + Sync),
+}
+
+impl Source<'_> {
+    /// Reads the available data. Returns `None` if there is none for now.
+    fn now(&mut self, buffer: &mut [u8], bytes_read: u64) -> io::Result<Option<usize>> {
+        match self {
+            Source::File(file, path) => {
+                let read = file.read(buffer)?;
+                if read == 0 && path.metadata()?.len() < bytes_read {
+                    let problem = "the file was truncated or replaced while it was followed";
+                    return Err(io::Error::new(ErrorKind::InvalidData, problem));
+                }
+                Ok(Some(read).filter(|read| *read > 0))
+            }
+            Source::Pipe(pipe) => match pipe.read_until(Instant::now() + TICK, buffer) {
+                Err(error) if error.kind() == ErrorKind::TimedOut => Ok(None),
+                read => read.map(Some),
+            },
+        }
+    }
+}
+
+/// The number of bytes needed to recognise the compression.
+const MAGIC: u64 = 4;
+
+impl Read for Growing<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            if let Some(read) = self.source.now(buffer, self.bytes_read)? {
+                (self.bytes_read, self.last) = (self.bytes_read + read as u64, Instant::now());
+                return Ok(read);
+            }
+            if (self.is_over)(self.last.elapsed()) {
+                return Ok(0);
+            }
+            if self.bytes_read >= MAGIC && self.last_pause.elapsed() >= PAUSE {
+                self.last_pause = Instant::now();
+                return Err(ErrorKind::WouldBlock.into());
+            }
+            if let Source::File(..) = self.source {
+                std::thread::sleep(TICK);
+            }
+        }
+    }
+}

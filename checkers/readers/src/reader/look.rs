@@ -1,0 +1,52 @@
+//! A callback that follows a history while it is read.
+
+use shakedown_history::History;
+
+use crate::assembly::Assembly;
+
+/// The current state of a history that is still being written.
+pub struct SoFar<'a> {
+    assembly: &'a Assembly,
+    is_at_rest: bool,
+    bytes: u64,
+}
+
+/// The instruction of a [`Look`] on how to continue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    /// Keep all operations.
+    GoOn,
+    /// Remove these operations, given by row. Open operations are kept regardless.
+    Forget(Vec<bool>),
+    /// Stop reading.
+    Enough,
+}
+
+/// A callback that follows a history. It runs after each MiB of text, and whenever the source has no more data for now.
+pub type Look<'a> = dyn FnMut(&SoFar<'_>) -> Next + 'a;
+
+impl<'a> SoFar<'a> {
+    pub(crate) fn of(assembly: &'a Assembly, bytes: u64, is_at_rest: bool) -> SoFar<'a> {
+        SoFar { assembly, is_at_rest, bytes }
+    }
+
+    /// True if the source has no more data for now.
+    pub fn is_at_rest(&self) -> bool {
+        self.is_at_rest
+    }
+
+    /// The number of bytes of text read so far.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// The number of events so far, including removed ones.
+    pub fn events(&self) -> u64 {
+        self.assembly.events()
+    }
+
+    /// The current history, without removed operations. *Cost:* linear in its size.
+    pub fn history(&self) -> History {
+        self.assembly.so_far()
+    }
+}

@@ -1,0 +1,225 @@
+//! Merges the pieces of a text into a history, in order.
+//!
+//! The events of a piece that starts between two events were already parsed and are added directly. If an event crosses
+//! the start of the piece, or if the parser assumed the wrong brackets or commas, the piece is parsed again after the
+//! remaining text of the previous pieces.
+
+use std::time::Instant;
+
+use memchr::{memchr_iter, memrchr};
+use shakedown_history::{Limit, Place, ReadError};
+
+use super::look::{Look, Next, SoFar};
+use crate::assembly::Assembly;
+use crate::formats::batch::Batch;
+use crate::formats::notation::{Notation, Problem, Progress, Stop};
+use crate::origin::{Origin, ReadOptions};
+use crate::source::pieces::{Following, Piece};
+
+/// The maximum length in bytes of a line, or of an event in formats that are not line-based.
+pub(crate) const LONGEST: usize = if cfg!(test) { 1 << 20 } else { 32 << 20 };
+
+/// The history so far, and the position in the text.
+pub(crate) struct Merge<'a, N: Notation> {
+    notation: &'a N,
+    origin: Origin<'a>,
+    options: &'a ReadOptions,
+    /// The state after the merged text.
+    state: N::State,
+    /// Unmerged text of the previous pieces.
+    left_over: Vec<u8>,
+    /// The number of bytes of `left_over` already parsed without finding a complete event.
+    tried: usize,
+    /// The number of line ends in the merged text, and of bytes after the last one.
+    lines: usize,
+    column: usize,
+    /// The number of bytes in all pieces so far.
+    bytes: u64,
+    assembly: Assembly,
+    ended: Option<Result<(), ReadError>>,
+}
+
+impl<'a, N: Notation> Merge<'a, N> {
+    pub fn new(notation: &'a N, origin: Origin<'a>, options: &'a ReadOptions, assembly: Assembly) -> Self {
+        Merge {
+            notation,
+            origin,
+            options,
+            state: notation.beginning(),
+            left_over: Vec::new(),
+            tried: 0,
+            lines: 0,
+            column: 0,
+            bytes: 0,
+            assembly,
+            ended: None,
+        }
+    }
+
+    /// The state after the merged text.
+    pub fn state(&self) -> N::State {
+        self.state
+    }
+
+    /// True once the text is merged completely, or an error was found.
+    pub fn has_ended(&self) -> bool {
+        self.ended.is_some()
+    }
+
+    /// Passes the history so far to the callback and applies its decision.
+    pub fn show(&mut self, look: &mut Look<'_>, is_at_rest: bool) {
+        if self.has_ended() {
+            return;
+        }
+        match look(&SoFar::of(&self.assembly, self.bytes, is_at_rest)) {
+            Next::GoOn => {}
+            Next::Forget(settled) => self.assembly.forget(&settled),
+            Next::Enough => self.ended = Some(Ok(())),
+        }
+    }
+
+    /// True if the next piece starts between two events, in this state.
+    pub fn is_between_events(&self, state: N::State) -> bool {
+        self.left_over.is_empty() && self.state == state
+    }
+
+    /// Merges the next piece. `reading` holds the result if the piece was already parsed, together with the assumed
+    /// initial state.
+    pub fn take_turn(
+        &mut self,
+        piece: Piece,
+        bytes: &[u8],
+        reading: Option<(N::State, Reading<N::State>)>,
+        batch: &mut Batch,
+    ) {
+        self.bytes += bytes.len() as u64;
+        self.assembly.incomplete_lines += usize::from(piece.ignored_line);
+        let merged = match reading.filter(|(guess, _)| self.is_between_events(*guess)) {
+            Some((_, reading)) => self.merge(bytes, reading, batch),
+            None => self.read_again(bytes, !matches!(piece.following, Following::Nothing), batch),
+        };
+        self.ended = match (merged.and_then(|()| self.within_limits()), piece.following) {
+            (Err(error), _) => Some(Err(error)),
+            (Ok(()), Following::More | Following::Later) => None,
+            (Ok(()), Following::Nothing) => Some(Ok(())),
+            (Ok(()), Following::Broken(source)) => {
+                let place = self.place(&self.left_over, self.left_over.len());
+                Some(Err(self.origin.broken_off(place, self.bytes, source)))
+            }
+        };
+    }
+
+    /// Parses a piece together with the remaining text of the previous pieces.
+    fn read_again(&mut self, bytes: &[u8], more: bool, batch: &mut Batch) -> Result<(), ReadError> {
+        let mut text = std::mem::take(&mut self.left_over);
+        text.extend_from_slice(bytes);
+        // If the text contains no complete event, wait until it has doubled, which keeps the total cost linear.
+        if more && text.len() < 2 * self.tried && text.len() <= LONGEST {
+            self.left_over = text;
+            return Ok(());
+        }
+        let reading = Reading::of(self.notation, &text, self.state, more, batch);
+        self.merge(&text, reading, batch)
+    }
+
+    /// Adds the events parsed from a text.
+    fn merge(&mut self, text: &[u8], reading: Reading<N::State>, batch: &mut Batch) -> Result<(), ReadError> {
+        let Reading { progress, lines, column } = reading;
+        let start = (self.lines, self.column);
+        let added = self.assembly.add(batch, &|at| place_after(start, text, at));
+        added.map_err(|(place, problem)| self.origin.malformed(place, problem))?;
+        if let Some(Stop { problem, .. }) = progress.stopped {
+            return Err(self.origin.malformed(self.place(text, problem.at), problem.sentence));
+        }
+        let left_over = &text[progress.consumed..];
+        if left_over.len() > LONGEST {
+            let problem = format!("found {} of more than {} MiB: expected a shorter one", N::UNIT, LONGEST >> 20);
+            return Err(self.origin.malformed(self.place(text, progress.consumed), problem));
+        }
+        self.left_over.extend_from_slice(left_over);
+        self.tried = left_over.len();
+        self.state = progress.state;
+        self.column = if lines == 0 { self.column + column } else { column };
+        self.lines += lines;
+        Ok(())
+    }
+
+    /// The place of a byte in a text that follows the merged one.
+    fn place(&self, text: &[u8], at: usize) -> Place {
+        place_after((self.lines, self.column), text, at)
+    }
+
+    fn within_limits(&self) -> Result<(), ReadError> {
+        let allowed = self.options.max_bytes.filter(|&allowed| self.assembly.bytes() as u64 > allowed);
+        let memory = allowed.map(|allowed| Limit::Memory { allowed });
+        let late = self.options.deadline.is_some_and(|deadline| Instant::now() > deadline);
+        match memory.or(late.then_some(Limit::Time)) {
+            None => Ok(()),
+            Some(what) => {
+                let place = self.place(&[], 0);
+                Err(self.origin.over_budget(what, self.assembly.events(), self.bytes, place))
+            }
+        }
+    }
+
+    /// Returns all events, or the first error.
+    pub fn finish(self) -> Result<Assembly, ReadError> {
+        self.ended.unwrap_or(Ok(())).map(|()| self.assembly)
+    }
+}
+
+/// The place of a byte in a text that follows this many line ends, and this many bytes on the last line.
+fn place_after((lines, column): (usize, usize), text: &[u8], at: usize) -> Place {
+    let before = &text[..at.min(text.len())];
+    match memrchr(b'\n', before) {
+        None => Place { line: lines + 1, column: column + at + 1 },
+        Some(newline) => Place { line: lines + 1 + memchr_iter(b'\n', before).count(), column: at - newline },
+    }
+}
+
+/// The result of parsing a piece.
+pub(crate) struct Reading<S> {
+    progress: Progress<S>,
+    /// The number of line ends in the parsed text, and of bytes after the last one.
+    lines: usize,
+    column: usize,
+}
+
+impl<S: Copy> Reading<S> {
+    /// Parses the events at the start of `bytes` into an empty batch.
+    pub fn of<N: Notation<State = S>>(
+        notation: &N,
+        bytes: &[u8],
+        state: S,
+        more: bool,
+        batch: &mut Batch,
+    ) -> Reading<S> {
+        batch.clear();
+        let (text, damage) = valid_text(bytes, more);
+        let mut progress = notation.read(text, state, more || damage.is_some(), batch);
+        match (&progress.stopped, damage) {
+            (Some(stop), damage) if stop.is_final(text.len()) || (!more && damage.is_none()) => {}
+            (_, Some(problem)) => progress.stopped = Some(Stop { problem, seen: 0 }),
+            (Some(_), None) => progress.stopped = None,
+            (None, None) => {}
+        }
+        let read = &bytes[..progress.consumed];
+        let lines = memchr_iter(b'\n', read).count();
+        Reading { progress, lines, column: memrchr(b'\n', read).map_or(read.len(), |newline| read.len() - newline - 1) }
+    }
+}
+
+/// The valid UTF-8 text at the start of `bytes`, and the error at the byte after it. If `more` text follows, the last
+/// character may be incomplete.
+fn valid_text(bytes: &[u8], more: bool) -> (&str, Option<Problem>) {
+    let error = match std::str::from_utf8(bytes) {
+        Ok(text) => return (text, None),
+        Err(error) => error,
+    };
+    let (valid, rest) = bytes.split_at(error.valid_up_to());
+    let text = std::str::from_utf8(valid).unwrap_or_default();
+    if error.error_len().is_none() && more {
+        return (text, None);
+    }
+    (text, Some(Problem::new(valid.len(), format_args!("found the byte 0x{:02x}: expected UTF-8 text", rest[0]))))
+}

@@ -1,0 +1,209 @@
+//! New names for the columns, fields and functions of a source.
+//!
+//! ```text
+//!   who,act,value,…                        ──►   client,op,value,…
+//!   0,store,7,…                                  0,write,7,…          who=client, act=op, store=write
+//! ```
+//!
+//! Readers ask for the new name wherever a name has a meaning: in the header of a table, for the fields of an event, and
+//! for its function. Values are never changed.
+
+use serde_json::{Map, Value};
+
+use super::formats::column::Column;
+
+/// Pairs of an old and a new name. They apply at once, so that `a=b,b=a` exchanges two names.
+#[derive(Clone, Debug, Default)]
+pub struct Renaming {
+    names: Vec<(String, String)>,
+    /// True if a usual field of an event has another meaning.
+    concerns_events: bool,
+}
+
+/// Keeps all names.
+pub(super) static NO_RENAMING: Renaming = Renaming { names: Vec::new(), concerns_events: false };
+
+/// The fields that a fast reader knows by heart.
+const OF_EVENTS: [&str; 7] = ["index", "time", "process", "type", "f", "key", "value"];
+
+impl Renaming {
+    /// Creates a renaming from pairs of an old and a new name: `[("who", "client")]`.
+    pub fn new(names: &[(String, String)]) -> Renaming {
+        let is_usual = |old: &str| OF_EVENTS.iter().any(|name| name.eq_ignore_ascii_case(old));
+        Renaming { names: names.to_vec(), concerns_events: names.iter().any(|(old, _)| is_usual(old)) }
+    }
+
+    /// The new name, or the same one. A name in another case is renamed, too, if none matches exactly.
+    pub(super) fn of<'a>(&'a self, name: &'a str) -> &'a str {
+        let mut names = self.names.iter();
+        let exact = names.clone().find(|(old, _)| *old == *name);
+        exact.or_else(|| names.find(|(old, _)| old.eq_ignore_ascii_case(name))).map_or(name, |(_, new)| new)
+    }
+
+    /// The name in the source of something that is now called `name`.
+    pub(super) fn original<'a>(&'a self, name: &'a str) -> &'a str {
+        self.names.iter().find(|(_, new)| *new == *name).map_or(name, |(old, _)| old)
+    }
+
+    /// True if a usual field of an event has another meaning.
+    pub(super) fn concerns_events(&self) -> bool {
+        self.concerns_events
+    }
+
+    /// The new name as events spell it: `process` for `client`.
+    pub(super) fn of_field<'a>(&'a self, name: &'a str) -> &'a str {
+        let new = self.of(name);
+        if new == name { name } else { Column::named(new).map_or(new, |column| column.name()) }
+    }
+
+    /// The meaning of each column, with its unit. A renamed column replaces others with the same meaning.
+    pub(super) fn columns(&self, names: &[&str]) -> Vec<Option<(Column, Option<u64>)>> {
+        let is_renamed = |name: &str| self.of(name) != name;
+        let renamed = names.iter().filter(|name| is_renamed(name)).filter_map(|name| Column::with_unit(self.of(name)));
+        let renamed: Vec<Column> = renamed.map(|(column, _)| column).collect();
+        let column = |name: &&str| {
+            let found = Column::with_unit(self.of(name));
+            found.filter(|(column, _)| is_renamed(name) || !renamed.contains(column))
+        };
+        names.iter().map(column).collect()
+    }
+
+    /// Renames the fields of an object. A renamed field replaces others with the same meaning.
+    pub(super) fn fields(&self, object: Map<String, Value>) -> Map<String, Value> {
+        if self.names.is_empty() {
+            return object;
+        }
+        let names: Vec<&str> = object.keys().map(String::as_str).collect();
+        let is_replaced: Vec<bool> = names
+            .iter()
+            .zip(self.columns(&names))
+            .map(|(name, column)| column.is_none() && Column::with_unit(self.of(name)).is_some())
+            .collect();
+        let fields = object.into_iter().zip(is_replaced).filter(|(_, is_replaced)| !is_replaced);
+        fields.map(|((name, value), _)| (self.of(&name).to_owned(), value)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use shakedown_history::History;
+
+    use super::*;
+    use crate::ReadOptions;
+
+    fn renaming(names: &[(&str, &str)]) -> Renaming {
+        Renaming::new(&names.iter().map(|(old, new)| ((*old).to_owned(), (*new).to_owned())).collect::<Vec<_>>())
+    }
+
+    fn told(history: &History) -> Vec<String> {
+        let told = history.operations().map(|one| {
+            let key = one.key().map(ToString::to_string).unwrap_or_default();
+            format!("{} {} {key} {} {}", one.client(), one.function(), one.argument(), one.result())
+        });
+        told.collect()
+    }
+
+    fn read(names: &[(&str, &str)], text: &str) -> Vec<String> {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("h");
+        fs::write(&file, text).unwrap();
+        told(&renaming(names).read_file(&file, &ReadOptions::default()).unwrap_or_else(|error| panic!("{error}")))
+    }
+
+    #[test]
+    fn names_are_renamed_in_every_format_and_values_are_not() {
+        let names = [("who", "process"), ("phase", "type"), ("act", "f"), ("store", "write"), ("fetch", "read")];
+        let events = [("invoke", "store", "\"store\""), ("ok", "store", "\"store\""), ("invoke", "fetch", "null")];
+        let json = events.map(|(phase, act, value)| {
+            format!("{{\"who\":\"who\",\"phase\":\"{phase}\",\"act\":\"{act}\",\"value\":{value}}}")
+        });
+        let edn = events.map(|(phase, act, value)| {
+            format!("{{:who \"who\", :phase :{phase}, :act :{act}, :value {}}}\n", value.replace("null", "nil"))
+        });
+        let rows = events.map(|(phase, act, value)| format!("who,{phase},{act},{}\n", value.replace("null", "")));
+        for text in [
+            json.join("\n"),
+            format!("[{}]", json.join(",")),
+            format!("{{\"seed\":1,\"history\":[{}]}}", json.join(",\n")),
+            format!("INFO {}\n", json.join("\nINFO ")),
+            edn.concat(),
+            format!("who,phase,act,value\n{}", rows.concat()),
+        ] {
+            assert_eq!(read(&names, &text), ["who write  store store", "who read  nil nil"], "{text}");
+        }
+    }
+
+    #[test]
+    fn operations_are_read_under_their_new_functions() {
+        let names = [("who", "client"), ("begun", "start"), ("done", "end"), ("store", "write"), ("fetch", "read")];
+        let rows = "who,begun,done,op,value\na,10,20,STORE,1\nb,30,40,fetch,1\n";
+        let json = r#"{"who":"a","begun":10,"done":20,"op":"STORE","value":1}
+                      {"who":"b","begun":30,"done":40,"op":"fetch","value":1}"#;
+        for text in [rows, json] {
+            assert_eq!(read(&names, text), ["a write  1 1", "b read  nil 1"], "{text}");
+        }
+    }
+
+    #[test]
+    fn names_can_be_exchanged_and_replaced() {
+        let text = "client,op,key,value,start,end\n0,write,1,7,10,20\n";
+        assert_eq!(read(&[("key", "value"), ("value", "key")], text), ["0 write 7 1 1"]);
+        let text = r#"{"process":0,"type":"invoke","f":"write","key":1,"value":7}"#;
+        assert_eq!(read(&[("key", "value"), ("value", "key")], text), ["0 write 7 1 nil"]);
+        let text = "client,op,v,wanted,start,end\n0,write,1,7,10,20\n";
+        assert_eq!(read(&[("wanted", "value")], text), ["0 write  7 7"]);
+        let text = r#"{"client":0,"op":"write","v":1,"wanted":7,"start":10,"end":20}"#;
+        assert_eq!(read(&[("wanted", "value")], text), ["0 write  7 7"]);
+    }
+
+    /// If the duration and the start had different units, these operations would overlap, and a stale read be legal.
+    #[test]
+    fn a_renamed_start_has_the_unit_that_its_numbers_or_its_name_show() {
+        let folder = tempfile::tempdir().unwrap();
+        let read = |new: &str, times: [&str; 3]| {
+            let rows = times.map(|time| format!("{time},0,write,1,5\n")).concat();
+            let file = folder.path().join("h.csv");
+            fs::write(&file, format!("timestamp,client,op,value,latency_ms\n{rows}")).unwrap();
+            renaming(&[("timestamp", new)]).read_file(&file, &ReadOptions::default())
+        };
+        for (new, times) in [
+            ("start", ["1764583200000", "1764583200010", "1764583200020"]),
+            ("end", ["1764583200000", "1764583200010", "1764583200020"]),
+            ("start", ["1764583200000000", "1764583200010000", "1764583200020000"]),
+            ("start", ["1764583200000000000", "1764583200010000000", "1764583200020000000"]),
+            ("start", ["1764583200", "1764583201", "1764583202"]),
+            ("start", ["0", "0.01", "0.02"]),
+            ("start", ["2026-01-31T12:00:00Z", "2026-01-31T12:00:00.01Z", "2026-01-31T12:00:00.02Z"]),
+            ("start_ms", ["0", "10", "20"]),
+        ] {
+            let history = read(new, times).unwrap();
+            let places: Vec<_> = history.operations().map(|one| (one.invoked(), one.completed())).collect();
+            assert_eq!(places, [(0, 1), (2, 3), (4, 5)], "{new} {times:?}");
+        }
+        // The second may be nanoseconds of a machine that was started half an hour ago.
+        for times in [["0", "10", "20"], ["1764583200000", "1764783200000", "1764983200000"]] {
+            let error = read("start", times).unwrap_err().to_string();
+            assert!(error.contains("`--rename timestamp=start_ms`"), "{error}");
+        }
+    }
+
+    #[test]
+    fn joined_and_growing_files_are_renamed() {
+        let folder = tempfile::tempdir().unwrap();
+        let files = [0, 1].map(|client| {
+            let event = |kind: &str, at: u32| {
+                format!("{{\"who\":{client},\"time\":{at},\"type\":\"{kind}\",\"f\":\"store\",\"value\":{client}}}\n")
+            };
+            let file = folder.path().join(client.to_string());
+            fs::write(&file, event("invoke", client) + &event("ok", client + 2)).unwrap();
+            file
+        });
+        let names = renaming(&[("who", "process"), ("store", "write")]);
+        let options = ReadOptions::default();
+        assert_eq!(told(&names.read_joined(&files, &options).unwrap()), ["0 write  0 0", "1 write  1 1"]);
+        let look = &mut |_: &crate::SoFar<'_>| crate::Next::GoOn;
+        assert_eq!(told(&names.follow_file(&files[1], &options, &|_| true, look).unwrap()), ["1 write  1 1"]);
+    }
+}
