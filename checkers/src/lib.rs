@@ -33,6 +33,7 @@ extern crate self as shakedown_checkers;
 pub mod causal;
 pub mod check;
 pub mod claim;
+mod components;
 pub mod convergence;
 pub mod fingerprint;
 pub mod history;

@@ -41,7 +41,6 @@ mod aborts;
 mod allowance;
 mod atomic;
 mod commits;
-mod components;
 mod cycles;
 mod dependencies;
 mod explain;

@@ -4,6 +4,7 @@
 use super::limits::Exhausted;
 use super::sessions::{NONE, Node, Read, Sessions};
 use super::stopped::Stopped;
+use crate::components::for_each_component;
 
 /// The kind of an edge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -145,48 +146,17 @@ impl<'a> Relation<'a> {
         Ok(())
     }
 
-    /// Returns the strongly connected component of each node (Tarjan 1972).
+    /// Returns the number of the strongly connected component of each node.
     pub fn components(&self) -> Vec<u32> {
-        let nodes = self.sessions.len();
-        let mut component = vec![NONE; nodes];
-        // Discovery time, and the earliest discovery time reachable.
-        let (mut met, mut low) = (vec![NONE; nodes], vec![0_u32; nodes]);
-        let (mut open, mut waiting): (Vec<(Node, usize)>, Vec<Node>) = (Vec::new(), Vec::new());
-        let (mut time, mut components) = (0, 0);
-        for root in 0..nodes as Node {
-            if met[root as usize] != NONE {
-                continue;
-            }
-            open.push((root, 0));
-            while let Some((node, nth)) = open.last_mut() {
-                let at = *node as usize;
-                if *nth == 0 {
-                    (met[at], low[at]) = (time, time);
-                    time += 1;
-                    waiting.push(*node);
-                }
-                if let Some(from) = self.next_source(*node, nth, |from| component[from as usize] == NONE) {
-                    match met[from as usize] {
-                        NONE => open.push((from, 0)),
-                        earlier => low[at] = low[at].min(earlier),
-                    }
-                    continue;
-                }
-                if low[at] == met[at] {
-                    while let Some(member) = waiting.pop() {
-                        component[member as usize] = components;
-                        if member as usize == at {
-                            break;
-                        }
-                    }
-                    components += 1;
-                }
-                open.pop();
-                if let Some(&(under, _)) = open.last() {
-                    low[under as usize] = low[under as usize].min(low[at]);
-                }
-            }
-        }
+        let mut component = vec![NONE; self.sessions.len()];
+        let mut count = 0;
+        let number = |members: &[Node]| {
+            members.iter().for_each(|member| component[*member as usize] = count);
+            count += 1;
+        };
+        // Reversing all edges does not change the components.
+        let next_source = |node, visited: &mut usize| self.next_source(node, visited, |_| true);
+        for_each_component(self.sessions.len(), |_| 0, next_source, number);
         component
     }
 

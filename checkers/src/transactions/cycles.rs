@@ -19,7 +19,6 @@ use crate::levels::Level;
 
 use super::NONE;
 use super::allowance::Allowance;
-use super::components::components;
 use super::dependencies::{Dependency, Graph, Kind};
 use super::micro::{self, MicroOperations};
 use super::order;
@@ -79,12 +78,12 @@ pub(super) fn cyclic(
     }
     let (times, nodes) = order::real_time(history, took_effect, nodes);
     // Real-time order implies the order of each process.
-    if history.has_real_time() && components(&Graph::new(nodes as usize, &[dependencies, &times])).is_empty() {
+    if history.has_real_time() && Graph::new(nodes as usize, &[dependencies, &times]).components().is_empty() {
         return None;
     }
     let (sessions, nodes) = order::process(history, took_effect, nodes);
     let graph = Graph::new(nodes as usize, &[dependencies, &times, &sessions]);
-    let parts = components(&graph);
+    let parts = graph.components();
     if parts.is_empty() {
         return None;
     }
@@ -149,7 +148,7 @@ pub(super) struct Part {
 impl Part {
     fn of(edges: &[Dependency], original: &[u32]) -> Option<Part> {
         let graph = Graph::new(original.len(), &[edges]);
-        let mut parts = components(&graph);
+        let mut parts = graph.components();
         if parts.is_empty() {
             return None;
         }
@@ -178,7 +177,7 @@ impl Part {
         let nodes = 2 * self.original.len();
         let edges: Vec<Dependency> = self.edges.iter().flat_map(copies).collect();
         let mut component = vec![NONE; nodes];
-        for (at, members) in (0..).zip(components(&Graph::new(nodes, &[&edges]))) {
+        for (at, members) in (0..).zip(Graph::new(nodes, &[&edges]).components()) {
             members.into_iter().for_each(|node| component[node as usize] = at);
         }
         let is_inside = |edge: Dependency| {
@@ -205,7 +204,7 @@ pub(super) fn seen(
     allowance: &mut Allowance,
 ) -> Option<Cycle> {
     let graph = Graph::new(rows, &[dependencies, seen]);
-    let parts = components(&graph);
+    let parts = graph.components();
     if parts.is_empty() {
         return None;
     }

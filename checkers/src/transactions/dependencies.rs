@@ -5,6 +5,8 @@
 //!   rw  T1 read a version, T2 wrote the one after it   process, realtime  T1 ended before T2 began
 //! ```
 
+use crate::components::for_each_component;
+
 /// The kind of a dependency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Kind {
@@ -87,6 +89,19 @@ impl Graph {
 
     pub fn to(&self, edge: u32) -> u32 {
         self.to[edge as usize]
+    }
+
+    /// Returns the strongly connected components with more than one node.
+    pub fn components(&self) -> Vec<Vec<u32>> {
+        let mut found = Vec::new();
+        let next_target = |_, edges: &mut std::ops::Range<u32>| edges.next().map(|edge| self.to(edge));
+        let keep = |members: &[u32]| {
+            if members.len() > 1 {
+                found.push(members.to_vec());
+            }
+        };
+        for_each_component(self.nodes(), |node| self.edges(node), next_target, keep);
+        found
     }
 
     pub fn kind(&self, edge: u32) -> Kind {

@@ -23,7 +23,6 @@ use crate::History;
 use crate::history::Outcome;
 
 use super::allowance::{Allowance, Late};
-use super::components::components;
 use super::dependencies::{Dependency, Graph, Kind};
 use super::fans::Fans;
 use super::list_append::{index, lost_updates, outcome, rows_of_writes};
@@ -324,7 +323,7 @@ impl Registers<'_, '_> {
                 all.push(dependency((initial[version.key as usize], id as u32)));
             }
         }
-        for component in components(&Graph::new(self.versions.len(), &[&all])) {
+        for component in Graph::new(self.versions.len(), &[&all]).components() {
             let key = self.versions[component[0] as usize].key;
             cyclic[key as usize] = true;
             let name = self.micro.key_value(key);

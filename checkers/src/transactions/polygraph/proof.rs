@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use crate::transactions::NONE;
 use crate::transactions::dependencies::{Dependency, Graph, Kind};
-use crate::transactions::{components, explain};
+use crate::transactions::explain;
 use crate::verdict::Anomaly;
 
 use super::saturation::{Ambiguous, Because, Contradiction, Excluded, Path, Reason, Saturation};
@@ -159,7 +159,7 @@ fn shortest_cycle(saturation: &Saturation<'_>) -> Vec<u32> {
         .map(|(key, &(from, to))| Dependency { from, to, kind: Kind::Onward, key })
         .collect();
     let graph = Graph::new(saturation.nodes(), &[&edges]);
-    let mut parts = components::components(&graph);
+    let mut parts = graph.components();
     parts.sort_by_key(Vec::len);
     let Some(part) = parts.first() else {
         let own = edges.iter().find(|edge| edge.from == edge.to);
