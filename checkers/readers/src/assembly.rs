@@ -30,10 +30,11 @@ use rustc_hash::FxHashSet;
 use shakedown_history::internal::ClientEvent;
 use shakedown_history::{BrokenRule, EventType, History, HistoryBuilder, Item, NemesisEvent, Place, ValueId};
 
-use super::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, Name, Names, ParsedProcess};
+use super::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
 use super::formats::debug_output::notation_of;
 use super::formats::layout::EXPECTED;
 use super::formats::moment;
+use super::formats::names::{Name, Names};
 use super::renaming::Renaming;
 use super::spelling;
 use super::times::with_times_like;

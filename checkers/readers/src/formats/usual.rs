@@ -5,53 +5,17 @@
 //! Property tests check that both parsers agree.
 
 mod integer;
-mod predictions;
 
 use shakedown_history::{EventType, Item};
 
-use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, Name, Names, ParsedProcess, function_of};
+use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of};
+use super::names::{Name, Names};
+use super::predictions::{FIELDS, Field, Next, Predictions};
 
 pub use integer::integer;
-pub use predictions::Predictions;
 
-/// The fields of such an event, each at most once.
-#[derive(Clone, Copy)]
-pub enum Field {
-    Index,
-    Time,
-    Process,
-    Type,
-    F,
-    Key,
-    Value,
-}
-
-const FIELDS: usize = 7;
-
-impl Field {
-    pub fn named(name: &str) -> Option<Field> {
-        Some(match name {
-            "index" => Field::Index,
-            "time" => Field::Time,
-            "process" => Field::Process,
-            "type" => Field::Type,
-            "f" => Field::F,
-            "key" => Field::Key,
-            "value" => Field::Value,
-            _ => return None,
-        })
-    }
-}
-
-/// The maximum nesting of lists in its value.
+/// The maximum nesting of lists in a value.
 const LISTS: usize = 4;
-
-/// The part of an event after an opening brace or a value.
-#[derive(Clone, Copy)]
-pub enum Next {
-    Field(Field),
-    End,
-}
 
 /// A position in a text.
 #[derive(Clone, Copy)]

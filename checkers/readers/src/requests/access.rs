@@ -22,8 +22,8 @@ use chrono::DateTime;
 use crate::formats::table::duration_of;
 
 use super::cell::Cell;
-use super::last_numbers::{LastNumber, NO_DURATIONS};
-use super::record::Records;
+use super::last_numbers::NO_DURATIONS;
+use super::record::{LastNumber, Records};
 use super::row_error::RowError;
 use super::time::of_access_log;
 

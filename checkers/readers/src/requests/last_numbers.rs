@@ -7,16 +7,9 @@
 //! | `$upstream_status` of nginx | the status of the entry, with few exceptions |
 //! | a port | the same in all entries |
 
-use super::record::Record;
+use super::record::{LastNumber, Record};
 
 pub(super) const NO_DURATIONS: &str = "an access log in this format has no durations";
-
-/// The last number of an entry.
-pub(super) struct LastNumber {
-    /// The index of its record.
-    pub record: usize,
-    pub number: u64,
-}
 
 /// The shortest log in which equal numbers are no coincidence.
 const FEW: usize = 3;

@@ -10,7 +10,6 @@ use shakedown_history::requests::{Attempt, AttemptOutcome};
 
 use super::cell::{Cell, json_fields};
 use super::fields::{Column, Field, plain};
-use super::last_numbers::LastNumber;
 use super::row_error::RowError;
 use super::time::{Moment, SECOND};
 use super::{LogOptions, outcome};
@@ -158,6 +157,13 @@ pub(super) struct InProgress {
     /// The index of the record for the open request of each process.
     pub records: HashMap<u64, usize, FxBuildHasher>,
     pub has_healed: bool,
+}
+
+/// The number at the end of an entry of an access log, which may be a duration.
+pub(super) struct LastNumber {
+    /// The index of the entry's record.
+    pub record: usize,
+    pub number: u64,
 }
 
 /// The requests that have been read.

@@ -4,8 +4,9 @@ use std::borrow::Cow;
 
 use shakedown_history::{EventType, Value};
 
-use super::super::batch::{Batch, BatchedEvent, BatchedValue, Names, ParsedProcess, function_of};
+use super::super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess, function_of};
 use super::super::moment;
+use super::super::names::Names;
 use super::super::notation::Problem;
 use super::super::rebalances::with_rebalances;
 use super::number::number;

@@ -3,8 +3,10 @@
 use shakedown_history::internal::{OpenList, pack_item};
 use shakedown_history::{EventType, Item};
 
-use super::super::batch::{Batch, Lists, Names, ParsedProcess};
-use super::super::usual::{self, Cursor, Field, Grammar, Next, Predictions};
+use super::super::batch::{Batch, Lists, ParsedProcess};
+use super::super::names::Names;
+use super::super::predictions::{Field, Next, Predictions};
+use super::super::usual::{self, Cursor, Grammar};
 use super::token::digits;
 
 /// Adds consecutive events to a batch, from the one at this offset, as long as they have the usual shape. Returns the

@@ -7,10 +7,11 @@
 
 use shakedown_history::{EventType, Value};
 
-use super::super::batch::{Name, Names, ParsedProcess};
+use super::super::batch::ParsedProcess;
 use super::super::call_arguments::key_and_value;
 use super::super::column::Column;
 use super::super::moment;
+use super::super::names::{Name, Names};
 use super::super::outcome::{is_success, word_of};
 use super::super::table::{is_function, moment_of};
 use crate::formats::event_type;

@@ -6,8 +6,9 @@ use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess
 use shakedown_history::internal::AValue;
 use shakedown_history::{EventType, Value};
 
-use super::super::batch::{Batch, BatchedEvent, Name, Names, ParsedProcess, function_of};
+use super::super::batch::{Batch, BatchedEvent, ParsedProcess, function_of};
 use super::super::moment;
+use super::super::names::{Name, Names};
 use super::super::outcome::{is_error, word_of};
 use super::super::rebalances::with_rebalances;
 use super::super::table::moment_of;

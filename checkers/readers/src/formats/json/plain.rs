@@ -4,8 +4,10 @@
 use shakedown_history::internal::{OpenList, pack_int, pack_item, pack_text};
 use shakedown_history::{EventType, Item};
 
-use super::super::batch::{Batch, BatchedEvent, Lists, Names, ParsedProcess};
-use super::super::usual::{self, Cursor, Field, Grammar, Next, Predictions, integer};
+use super::super::batch::{Batch, BatchedEvent, Lists, ParsedProcess};
+use super::super::names::Names;
+use super::super::predictions::{Field, Next, Predictions};
+use super::super::usual::{self, Cursor, Grammar, integer};
 
 /// Parses the event at this offset and returns the offset of its end. Returns `None` if the event does not have the
 /// usual shape.

@@ -8,8 +8,43 @@
 //! A program writes all its events with the same fields, order and spaces. One comparison of 16 bytes then replaces the
 //! parsing of a comma, a name, a colon and spaces. Mison (Li et al., VLDB 2017) speculates on the order in a similar way.
 
-use super::super::batch::Name;
-use super::{FIELDS, Next};
+use super::names::Name;
+
+/// The fields of an event of the usual shape, each at most once.
+#[derive(Clone, Copy)]
+pub enum Field {
+    Index,
+    Time,
+    Process,
+    Type,
+    F,
+    Key,
+    Value,
+}
+
+pub const FIELDS: usize = 7;
+
+impl Field {
+    pub fn named(name: &str) -> Option<Field> {
+        Some(match name {
+            "index" => Field::Index,
+            "time" => Field::Time,
+            "process" => Field::Process,
+            "type" => Field::Type,
+            "f" => Field::F,
+            "key" => Field::Key,
+            "value" => Field::Value,
+            _ => return None,
+        })
+    }
+}
+
+/// The part of an event after an opening brace or a value.
+#[derive(Clone, Copy)]
+pub enum Next {
+    Field(Field),
+    End,
+}
 
 /// The number of bytes that must be left for a prediction: a power of two above the length of any pattern.
 const WINDOW: usize = 32;
