@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "clippy knows only functions with #[test] as tests")]
 
 use std::fmt::Write;
-use std::path::Path;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -12,13 +11,12 @@ use shakedown_checkers::history::{Item, Operation, Outcome, ValueId, read, read_
 use shakedown_checkers::transactions::{self, Options, Workload};
 use shakedown_checkers::{Budget, History, Level, Verdict};
 
+use crate::corpora::corpora;
+
 #[test]
+#[ignore = "needs ../shared/corpora"]
 fn plume_text_has_the_same_verdicts() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpora/causal");
-    if !folder.is_dir() {
-        eprintln!("skipped: there is no folder {}", folder.display());
-        return;
-    }
+    let folder = corpora().join("causal");
     let (mut files, mut verdicts) = (0, 0);
     for part in ["planted", "recorded"] {
         for entry in std::fs::read_dir(folder.join(part)).unwrap() {
@@ -37,7 +35,6 @@ fn plume_text_has_the_same_verdicts() {
     assert!(files >= 38 && verdicts > 300, "only {verdicts} verdicts on {files} files");
 }
 
-/// Returns whether the level holds, or `None` if the check was undecided.
 /// The second session has number 1 between the numbers 0 and 2 of the first one.
 #[test]
 fn transactions_that_sessions_number_are_written_in_their_order() {
@@ -50,6 +47,7 @@ fn transactions_that_sessions_number_are_written_in_their_order() {
     assert_eq!(written(lines.as_bytes()), lines);
 }
 
+/// Returns whether the level holds, or `None` if the check was undecided.
 fn verdict(history: &History, level: Level) -> Option<bool> {
     let budget = Budget::default();
     let verdict = if causal::DECIDED.contains(&level) {

@@ -7,13 +7,15 @@
 use crate::definition;
 use crate::generate;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use definition::Shape;
 use generate::{generate, repeated, text};
 use shakedown_checkers::history::{self, read_file};
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Budget, Consistency, History, Level, ModelName, Question, Subject, Verdict, check};
+
+use crate::corpora::corpora;
 
 fn histories() -> u64 {
     std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(1_000)
@@ -93,8 +95,7 @@ fn object_levels_are_consistent() {
 
 /// Returns the smaller recorded histories of any kind.
 fn recorded() -> Vec<PathBuf> {
-    let corpora = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpora");
-    let mut left = vec![corpora];
+    let mut left = vec![corpora()];
     let mut files = Vec::new();
     while let Some(folder) = left.pop() {
         for entry in std::fs::read_dir(&folder).into_iter().flatten().flatten() {
@@ -111,6 +112,7 @@ fn recorded() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "needs ../shared/corpora"]
 fn recorded_histories_are_consistent() {
     let mut count = 0;
     // Limit only configurations, so that the result does not depend on the machine.
@@ -125,9 +127,5 @@ fn recorded_histories_are_consistent() {
         is_one_answer(&history, subject, &budget, false, &file.display().to_string());
         count += 1;
     }
-    if count == 0 {
-        eprintln!("skipped: there are no recorded histories here");
-    } else {
-        eprintln!("{count} recorded histories");
-    }
+    assert!(count > 0, "no recorded history was checked");
 }

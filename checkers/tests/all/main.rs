@@ -6,6 +6,7 @@ mod adya;
 mod causal;
 mod causal_choices;
 mod causal_transactions;
+mod corpora;
 mod damaged;
 #[path = "../definition/mod.rs"]
 mod definition;

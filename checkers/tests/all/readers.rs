@@ -16,6 +16,8 @@ use shakedown_checkers::history::{
 };
 use shakedown_checkers::{History, Value};
 
+use crate::corpora::corpora;
+
 proptest! {
     #[test]
     fn a_written_history_is_read_back(history in a_history()) {
@@ -93,8 +95,9 @@ fn text_that_resembles_another_format_is_a_value() {
 }
 
 #[test]
+#[ignore = "needs ../shared/corpora"]
 fn the_recorded_corpora_are_read_without_error() {
-    let Some(corpora) = corpora() else { return };
+    let corpora = corpora();
     let mut files = Vec::new();
     for folder in ["causal", "elle", "elle-cli", "etcd", "generated", "knossos", "kv"] {
         files_under(&corpora.join(folder), &mut files);
@@ -109,8 +112,9 @@ fn the_recorded_corpora_are_read_without_error() {
 
 /// Each line of this file contains a separate history.
 #[test]
+#[ignore = "needs ../shared/corpora"]
 fn elle_test_histories_are_read_except_two_with_concurrent_processes() {
-    let Some(corpora) = corpora() else { return };
+    let corpora = corpora();
     let text = std::fs::read_to_string(corpora.join("elle-unit/elle-unit-corpus.jsonl")).unwrap();
     let (mut alone, mut refused) = (0, 0);
     for line in text.lines() {
@@ -132,15 +136,6 @@ fn elle_test_histories_are_read_except_two_with_concurrent_processes() {
     }
     assert!(alone > 40, "only {alone} histories of completions alone");
     assert_eq!(refused, 2);
-}
-
-fn corpora() -> Option<PathBuf> {
-    let corpora = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpora");
-    if !corpora.is_dir() {
-        eprintln!("skipped: there is no folder {}", corpora.display());
-        return None;
-    }
-    Some(corpora)
 }
 
 fn assert_reads_back(history: &History, name: &str) {
