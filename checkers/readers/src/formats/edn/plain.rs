@@ -1,4 +1,6 @@
 //! The EDN grammar of the [fast parser](usual): integers, keywords, short vectors. The tokenizer reads all other events.
+//!
+//! This second parser is kept because large histories take almost three times as long to read with the tokenizer alone.
 
 use shakedown_history::internal::{OpenList, pack_item};
 use shakedown_history::{EventType, Item};
