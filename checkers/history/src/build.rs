@@ -126,8 +126,8 @@ impl HistoryBuilder {
         self.history.number_of(self.history.events)
     }
 
-    /// Removes operations by row, all nemesis events, and unused values. The remaining operations keep their order and
-    /// index, and open ones are always kept.
+    /// Removes the operations whose rows are `settled`, all nemesis events, and unused values. The remaining operations
+    /// keep their order and index, and open ones are always kept.
     #[doc(hidden)]
     pub fn forget(&mut self, settled: &[bool]) {
         let old = std::mem::take(&mut self.history);

@@ -47,9 +47,9 @@ pub enum LockEvent {
     },
     /// The resource accepted an access.
     Accepted {
-        /// The process that sent it.
+        /// The process that sent the access.
         holder: Arc<str>,
-        /// The token that came with it.
+        /// The token that came with the access.
         token: u64,
     },
 }

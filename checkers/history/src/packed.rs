@@ -377,7 +377,7 @@ impl OpenList {
         }
     }
 
-    /// The space reserved is enough for most lists. Longer ones have to be moved.
+    /// Moves the items of a long list, whose header needs more than the three reserved bytes.
     #[cold]
     fn end_long(begin: usize, items: usize, bytes: usize, out: &mut Vec<u8>) {
         out.extend_from_slice(&[0; 6]);

@@ -24,7 +24,7 @@ pub struct Attempt {
     pub outcome: AttemptOutcome,
     /// The time by which the caller needs the answer.
     pub deadline: Option<u64>,
-    /// The time at which the callee began to work on it.
+    /// The time at which the callee began to work on the attempt.
     pub work_began: Option<u64>,
 }
 
@@ -55,7 +55,7 @@ pub enum AttemptOutcome {
 pub struct Trigger {
     /// The start, in nanoseconds.
     pub start: u64,
-    /// The end, in nanoseconds. Without one, recovery cannot be judged.
+    /// The end, in nanoseconds. Without an end, recovery cannot be judged.
     pub end: Option<u64>,
 }
 

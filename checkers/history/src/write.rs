@@ -13,10 +13,10 @@ use super::{EventPosition, EventType, History, NEVER, NemesisEvent, Operation, O
 ///
 /// `time`, `key` and `error` are omitted if the history has none. Invocations have the index of their operation. Other
 /// events have their position as the index, or none if the indices of operations differ from their positions. If two
-/// operations have the same index, or the indices contradict the order of the lines, as transactions that each session
-/// numbers, all events have their positions. Histories without invocations are written without them, and operations that
-/// never completed have no completion line. Reading the lines yields the same history, except that gaps between
-/// positions, as left by [`History::restricted_to`], are closed.
+/// operations have the same index, or the indices contradict the order of the lines (as when each session numbers its
+/// own transactions), all events have their positions as indices. A history without invocations is written as
+/// completions only, and operations that never completed have no completion line. Reading the lines yields the same
+/// history, except that gaps between positions, as left by [`History::restricted_to`], are closed.
 ///
 /// Keys of JSON objects are always text. A key of a [`Value::Map`] that is not text is therefore written as the JSON of
 /// that key, and so is text that could be mistaken for such JSON: `{"0":10}` is EDN's `{0 10}`, `{"\"0\"":10}` its
@@ -34,7 +34,8 @@ pub fn write_json_lines(history: &History, out: &mut impl Write) -> io::Result<(
         .collect();
     completions.sort_unstable();
 
-    // Readers order events by their indices. If sessions number their transactions, these may contradict the lines.
+    // Readers order events by their indices. If sessions number their transactions, those numbers may contradict the
+    // order of the lines.
     let keeps_order = history.has_real_time() || history.index.is_sorted();
     let has_indices = keeps_order && !has_duplicates(&history.index);
     let index = |operation: Operation<'_>| if has_indices { operation.index() } else { operation.invoked().into() };

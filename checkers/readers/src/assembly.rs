@@ -93,7 +93,7 @@ pub(crate) enum FormatRules {
     None,
     /// A pair may contain a key: see [`IndependentKeys`].
     KeysInPairs,
-    /// Transactions are numbered, and registers start as 0; a read of that is stored as nil: see
+    /// Transactions are numbered, and registers start as 0; a read of that initial 0 is stored as nil: see
     /// [`accesses`](super::formats::accesses).
     KeysStartAtZero,
 }
@@ -143,7 +143,7 @@ impl Assembly {
         Assembly { has_commit_order: true, ..self }
     }
 
-    /// Shows times like this one, which is one of the first.
+    /// Shows times in the notation of `written`, one of the first times of the source.
     pub fn with_times_like(self, written: Option<Box<str>>) -> Assembly {
         Assembly { written_time: self.written_time.or(written), ..self }
     }
@@ -426,7 +426,7 @@ impl Assembly {
         }
     }
 
-    /// True if the event is a completion. Call it only until the first invocation.
+    /// True if the event is a completion without an invocation. Must not be called after the first invocation.
     fn is_alone(
         &mut self,
         event_type: EventType,

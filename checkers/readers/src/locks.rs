@@ -163,7 +163,7 @@ impl<'o> Rows<'o> {
         Rows { options, all: Vec::new(), texts: BTreeMap::new(), without_unit: BTreeSet::new() }
     }
 
-    /// Adds a line, unless it is something else.
+    /// Adds a line if it is an event or a lease.
     fn add(&mut self, cells: Vec<(Cow<'_, str>, Cell<'_>)>, line: u32) -> Result<(), RowError> {
         let mut row = Row { line, ..Row::default() };
         let mut found: Vec<Found<'_>> = (cells.iter())
@@ -174,7 +174,8 @@ impl<'o> Rows<'o> {
             })
             .collect();
         found.sort_by_key(|found| (found.column.field, found.column.rank));
-        // One of several outcomes may be a refusal, and one of several events a known one.
+        // All outcomes and events of a line are kept, because any outcome may be a refusal, and any event may be a
+        // known one.
         let counts_once = |field| !matches!(field, Field::Event | Field::Outcome | Field::Status | Field::Error);
         found.dedup_by(|other, first| other.column.field == first.column.field && counts_once(first.column.field));
         for found in &found {
@@ -241,7 +242,7 @@ impl<'o> Rows<'o> {
     /// Returns the unit of times that are plain numbers, in nanoseconds. Small whole numbers may have any unit, which
     /// matters only beside times and durations that have one.
     fn unit(&self) -> Result<f64, String> {
-        /// The least time since 1970 that is recognised as nanoseconds.
+        /// The smallest number that is recognised as nanoseconds since 1970.
         const CALENDAR: f64 = 1e18;
         let times = || self.all.iter().flat_map(Row::times);
         let unit = unit_of(times());

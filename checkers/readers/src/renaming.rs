@@ -23,7 +23,7 @@ pub struct Renaming {
 /// Keeps all names.
 pub(super) static NO_RENAMING: Renaming = Renaming { names: Vec::new(), concerns_events: false };
 
-/// The fields that a fast reader knows by heart.
+/// The fields whose names are built into the fast parser.
 const OF_EVENTS: [&str; 7] = ["index", "time", "process", "type", "f", "key", "value"];
 
 impl Renaming {

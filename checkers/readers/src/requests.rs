@@ -60,7 +60,7 @@ pub struct RequestLog {
     pub retries: RetriesShown,
     /// True if requests without an answer have no line.
     pub omits_unanswered: bool,
-    /// True if no line names a caller, and each `service` got one of its own.
+    /// True if no line names a caller, so each `service` was given a separate caller.
     pub callers_by_service: bool,
     fields: BTreeSet<Field>,
 }
@@ -120,7 +120,7 @@ pub(crate) fn open(path: &Path) -> Result<(String, Box<dyn Read + Send>), ReadEr
     }
 }
 
-/// True if the beginning of a file reads as a log of requests, and its first line as no operation of a history.
+/// True if the beginning of a file parses as a log of requests, and its first line names no field of a history.
 pub fn is_request_log(path: &Path) -> bool {
     const HEAD: u64 = 64 << 10;
     const OF_HISTORIES: [&str; 9] = ["action", "cmd", "command", "f", "func", "function", "op", "operation", "process"];

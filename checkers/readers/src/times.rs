@@ -47,7 +47,7 @@ const SECOND: i64 = 1_000_000_000;
 const NOISE: u64 = 256;
 
 impl WrittenTime {
-    /// Finds the notation in which this time, in nanoseconds, is written as `text`.
+    /// Finds the notation that writes `time`, in nanoseconds, as `text`.
     fn of(text: &str, time: u64) -> Option<WrittenTime> {
         let found = if text.parse::<f64>().is_ok() {
             let decimals = text.split_once('.').map_or(0, |(_, part)| if part.ends_with('0') { part.len() } else { 0 });
@@ -55,7 +55,7 @@ impl WrittenTime {
         } else {
             DATES.into_iter().find_map(|format| WrittenTime::of_date(text, time, format))
         };
-        // All units write 0 alike.
+        // A time of 0 looks the same in every unit, so it shows no notation.
         found.filter(|_| time > 0)
     }
 
@@ -112,7 +112,7 @@ impl TimeNotation for WrittenTime {
     }
 }
 
-/// The decimals of a number without the zeros at their end, but at least this many.
+/// The decimals of a number without trailing zeros, but with at least `least` digits.
 fn with_decimals(separator: char, digits: &str, least: usize) -> String {
     let significant = digits.trim_end_matches('0').len().max(least.min(digits.len()));
     if significant == 0 { String::new() } else { format!("{separator}{}", &digits[..significant]) }

@@ -1,4 +1,4 @@
-//! Events whose index shows that they come later, or that others come before them.
+//! Holds back events that may be out of order, until their indices can be sorted.
 
 use shakedown_history::internal::ClientEvent;
 use shakedown_history::{EventType, HistoryBuilder, Operation, Place};

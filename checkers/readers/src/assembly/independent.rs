@@ -48,9 +48,9 @@ enum Pairs {
 struct Function<'a> {
     name: &'a str,
     is_of_registers: bool,
-    /// True if it has no argument. In its invocations, only a key can precede nil.
+    /// True if the function has no argument. In its invocations, only a key can precede nil.
     takes_nothing: bool,
-    /// True if it concerns an element, and answers whether that was there.
+    /// True if the function takes an element, and answers whether the element was present.
     is_of_elements: bool,
 }
 
@@ -89,7 +89,8 @@ impl Pairs {
     }
 }
 
-/// True for the answer `[7 true]` to a question about `[7 1]`. Without keys, it would be `true` or `[[7 1] true]`.
+/// True for the answer `[7 true]` to a question about `[7 1]`. Without keys, the answer would be `true` or
+/// `[[7 1] true]`.
 fn is_keyed_truth(answer: Item<'_>, open: Operation<'_>) -> bool {
     let asked = open.history().item(open.argument_id());
     let (Some((key, truth)), Some((asked_key, element))) = (answer.as_pair(), asked.as_pair()) else { return false };

@@ -47,7 +47,8 @@ pub(crate) enum Placement {
 }
 
 impl Order {
-    /// True if the event can be added without recording its index: it equals the position, or indices are ignored.
+    /// True if the event can be added without recording its index: the index equals the position, or indices are
+    /// ignored.
     pub fn is_in_place(&self, place: u32, index: Option<u64>) -> bool {
         match self {
             Order::Lines => true,

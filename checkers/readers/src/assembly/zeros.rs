@@ -3,7 +3,7 @@
 use rustc_hash::FxHashSet;
 use shakedown_history::{History, Item, List, Outcome, Value, ValueId};
 
-/// Replaces reads of nil by 0 for keys to which a committed transaction writes 0.
+/// Replaces reads of nil by reads of 0, for keys to which a committed transaction writes 0.
 pub(super) fn read_written(history: &mut History) {
     fn accesses(history: &History, value: ValueId) -> impl Iterator<Item = (Item<'_>, Item<'_>, Item<'_>)> {
         let list = if let Item::List(list) = history.item(value) { list } else { List::default() };

@@ -51,7 +51,7 @@ enum Client {
 }
 
 impl Client {
-    /// A number stays one, because readers are fastest with numbers.
+    /// The client as JSON. A number is not quoted, because readers are fastest with numbers.
     fn json(&self) -> String {
         match self {
             Client::Number(number) => number.to_string(),
@@ -131,7 +131,7 @@ pub(crate) fn events_of_rows(text: &[u8], table: &Table, whole: &Whole<'_>) -> R
     let table = table.clone().above(rows);
     let (mut calls, mut hours) = (Calls::default(), TimesOfDay::default());
     let (mut end, mut has_begun) = (0, false);
-    // The number of other operations and of reads, and of reads with a value.
+    // `reads` counts other operations, then reads. `answers` counts the reads with a value.
     let (mut reads, mut answers) = ([0_u64; 2], 0);
     for line in rows.split_inclusive('\n') {
         let at = end;
@@ -145,7 +145,7 @@ pub(crate) fn events_of_rows(text: &[u8], table: &Table, whole: &Whole<'_>) -> R
         let (mut is_read, mut has_value) = (false, false);
         for Cell { column, unit, name, text: cell } in row {
             let cell = cell.trim();
-            // The name of an empty start is needed for the error.
+            // An empty start is kept, because the error names its column.
             if known.contains(&column) || cell.is_empty() && !matches!(column, Column::Value | Column::Start) {
                 continue;
             }
@@ -184,8 +184,8 @@ pub(crate) fn events_of_rows(text: &[u8], table: &Table, whole: &Whole<'_>) -> R
     calls.into_events(text.len(), whole)
 }
 
-/// True if integers may be nanoseconds, because each client then ends an operation before it begins the next. In another
-/// unit, operations are far longer than the time between them.
+/// True if each client ends an operation before it begins the next, with integer times read as nanoseconds. If the
+/// integers have another unit, that reading makes operations far longer than the time between them.
 fn are_apart(calls: &[Call]) -> bool {
     let mut clients: HashMap<&Client, Vec<(u64, Option<u64>)>> = HashMap::new();
     for call in calls {

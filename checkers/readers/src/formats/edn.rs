@@ -5,8 +5,8 @@
 //!                         └─event──► event
 //! ```
 //!
-//! Events are built directly from the tokens, without an intermediate tree. Those of the common shape need no tokens
-//! either (`plain.rs`).
+//! Events are built directly from the tokens, without an intermediate tree. A second parser (`plain.rs`) reads events
+//! of the usual shape without tokens.
 
 mod event;
 mod number;

@@ -1,4 +1,4 @@
-//! Reader for exports of Google Cloud Logging, which begin with the newest entry unless told otherwise.
+//! Reader for exports of Google Cloud Logging, which begin with the newest entry by default.
 //!
 //! ```text
 //! [{"insertId":"b","jsonPayload":{"process":0,"type":"ok","f":"read","value":1},"timestamp":"2026-08-01T10:00:01Z"},

@@ -17,7 +17,7 @@ pub(crate) struct FirstObject<'a> {
 }
 
 impl<'a> FirstObject<'a> {
-    /// Finds the first object. Its fields have their new names.
+    /// Finds the first object, and renames its fields.
     pub fn of(text: &'a str, renaming: &'a Renaming) -> Option<FirstObject<'a>> {
         let mut object = FirstObject::default();
         let mut rest = text;
@@ -101,7 +101,7 @@ impl<'a> FirstObject<'a> {
             self.has_column(Column::Function) || self.names.iter().any(|name| holds_request(name)) || is_transaction();
         let has_times = || self.has_column(Column::Start) || ends() || self.names.iter().any(|name| holds_times(name));
         let is_record = has_function && has_times();
-        // The error then names the missing field.
+        // A record that lacks only its function counts too, so that the error can name the missing field.
         let lacks_function = self.has_column(Column::Start) && self.has_column(Column::End);
         let lacks_function = lacks_function && self.has_column(Column::Value);
         !self.is_event() && (is_call || is_record || lacks_function)

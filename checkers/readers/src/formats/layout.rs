@@ -96,7 +96,7 @@ pub(crate) fn events_in_field(head: &[u8], renaming: &Renaming) -> Option<usize>
     (first.is_event() || first.whole_text() == Some(WholeText::Calls)).then(|| text.len() - array.len())
 }
 
-/// The same for a test that Jepsen printed as a map: `{:name "a", :history [{:process 0, …`.
+/// The offset of the events in a test that Jepsen printed as a map: `{:name "a", :history [{:process 0, …`.
 fn events_in_map(text: &str) -> Option<usize> {
     let (before, history) = text.split_once(":history")?;
     let is_field = before.ends_with(['{', ',', ' ', '\n']);

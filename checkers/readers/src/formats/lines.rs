@@ -85,7 +85,7 @@ fn event_in(line: &str, line_at: usize, batch: &mut Batch) -> Option<BatchedEven
         match found {
             Some((event, end)) if closes(&line[end..]) => return Some(BatchedEvent { at: line_at as u32, ..event }),
             Some(_) => {
-                // Another event may follow, which must not be taken for the only one.
+                // The rest of the line may hold another event, which would be lost if the first were accepted.
                 batch.lists.bytes.truncate(known);
                 return None;
             }
@@ -193,7 +193,7 @@ fn event_in_pairs(line: &str, line_at: usize, batch: &mut Batch) -> Option<Batch
             rest = &behind[end..];
         }
     }
-    // A line of other pairs may have one of these names.
+    // Both names are required, because a line that is no event may have one of them.
     let has = |column| fields.keys().any(|name| Column::named(batch.renaming.of(name)) == Some(column));
     let is_event = has(Column::Type) && has(Column::Function);
     is_event.then(|| event_in(&serde_json::Value::from(fields).to_string(), line_at, batch)).flatten()

@@ -129,7 +129,7 @@ fn logged_message(line: &str) -> Option<&str> {
     Some(message.strip_prefix("- ").map_or(message, str::trim_start))
 }
 
-/// Parses columns of which the second starts after this tab. Any text may precede the first.
+/// Parses the columns of an event whose second column starts after this tab. Any text may precede the first column.
 fn tabbed_columns(line: &str, tab: usize) -> Option<Columns<'_>> {
     let process = line[..tab].rsplit(char::is_whitespace).next().unwrap_or_default();
     columns_at(&line[tab - process.len()..])

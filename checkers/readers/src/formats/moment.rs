@@ -117,7 +117,7 @@ fn of_local_text(text: &str) -> Option<i64> {
     };
     let second = number(second).filter(|second| *second <= 60 && parts.next().is_none())?;
     let nanoseconds = number(&format!("{:0<9}", fraction.get(..9).unwrap_or(fraction)))?;
-    // Some tools write the half of the day behind 24 hours: `14:03 PM`.
+    // Some tools append AM or PM to a 24-hour time: `14:03 PM`.
     let hour = half.filter(|_| hour <= 12).map_or(hour, |half| hour % 12 + half);
     Some((((days * 24 + hour) * 60 + minute) * 60 + second) * SECOND + nanoseconds)
 }

@@ -27,7 +27,7 @@ use crate::origin::{Origin, Whole};
 enum Access {
     Named(Named),
     Short(Kind, Key, Option<i64>),
-    /// Of dbcop 0.1.
+    /// An access as dbcop 0.1 writes it.
     Flat {
         write: bool,
         variable: Key,
@@ -36,7 +36,7 @@ enum Access {
     },
 }
 
-// `deserialize_with` refuses an access without this field. It would otherwise count as one of nil.
+// `deserialize_with` refuses an access without this field. The missing value would otherwise be read as nil.
 #[derive(Deserialize)]
 enum Named {
     Read {

@@ -31,7 +31,7 @@ pub(crate) use missing::{is_function, missing, quoted};
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Table {
     header: String,
-    /// A blank for columns that are aligned by blanks.
+    /// The character between cells: a blank if the columns are aligned by blanks.
     separator: char,
     /// For aligned columns: where the name of each column starts and ends, in characters.
     spans: Vec<(usize, usize)>,
@@ -81,7 +81,7 @@ impl Table {
         let cells: Vec<_> = names.iter().map(|(_, name)| Cow::Borrowed(*name)).collect();
         let spans = names.iter().map(|(begin, name)| (*begin, begin + name.chars().count())).collect();
         let table = Table { spans, ..Table::with_columns(line, ' ', &cells, renaming) };
-        // A sentence may contain some of the names.
+        // A sentence may contain names of columns too, so a header may have only one unknown word.
         let is_header = table.columns.iter().filter(|column| column.is_none()).count() <= 1;
         Table { columns: if is_header { table.columns } else { Vec::new() }, ..table }
     }
@@ -137,7 +137,7 @@ impl Table {
         unknown.map(|(name, _)| &**name)
     }
 
-    /// The names of the unknown columns, if none has the results of operations.
+    /// The names of the unknown columns, if the table has no column of results.
     pub fn without_result(&self) -> Option<String> {
         let unknown = quoted(self.unknown());
         (self.separator != ' ' && !self.has(Column::Result) && !unknown.is_empty()).then_some(unknown)

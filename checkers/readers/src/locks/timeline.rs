@@ -40,7 +40,7 @@ struct Lock {
     latest: Option<Arc<str>>,
 }
 
-/// Plain numbers are times in `unit`, in nanoseconds.
+/// Builds the events of all locks. `unit` is the length in nanoseconds of the unit of times that are plain numbers.
 pub(super) fn of(rows: Vec<Row>, unit: f64) -> LockEvents {
     let mut locks: BTreeMap<Option<Arc<str>>, Vec<Event>> = BTreeMap::new();
     for row in rows.into_iter().filter(|row| !row.is_refused) {
@@ -93,11 +93,11 @@ impl Lock {
         let lease = self.leases.get_mut(&holder);
         match (kind, lease) {
             (Kind::Asked, _) => _ = self.asked.insert(holder, at),
-            // The end or renewal of a lease that its holder has replaced.
+            // Ignores the end or renewal of an old lease if its holder already has a newer one.
             (Kind::Renewed | Kind::Ended, Some(lease)) if token.is_some() && token < lease.token => {}
             (Kind::Renewed, Some(lease)) => lease.expires = expires.or(lease.expires),
-            // Some logs repeat a lease whenever it is renewed, or list it at the lock service and at its holder. Without
-            // a token, it may as well be a new lease after a crash.
+            // Some logs repeat a lease whenever it is renewed, or list it at the lock service and at its holder.
+            // Without a token, the line may also be a new lease after a crash.
             (Kind::Acquired, Some(lease))
                 if token.is_some() && lease.token == token && lease.expires.is_none_or(|end| at <= end) =>
             {

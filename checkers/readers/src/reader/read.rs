@@ -178,7 +178,7 @@ pub(crate) fn assemble(
             drop(text);
             let max_bytes = options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
             let left = ReadOptions { max_bytes, ..options.clone() };
-            // Entries of a log contain the events as they were. Operations have their new names already.
+            // Events from a log export still need renaming. The other layouts were renamed during their conversion.
             let origin = if layout == WholeText::LogExport { origin } else { Origin::new(name) };
             let mut assembly = assemble(origin, &mut &*lines, &left, size, None, known)?.with_times_like(time);
             assembly.incomplete_lines += usize::from(ignored_line);
@@ -300,7 +300,7 @@ fn read_head(text: &mut impl Read, head: &mut Vec<u8>) -> io::Result<()> {
     let mut significant = 0;
     while significant < 6 && head.len() < BLANK_HEAD {
         let known = head.len();
-        // Without room, `read_to_end` starts with reads of 32 bytes.
+        // Without spare capacity, `read_to_end` starts with reads of 32 bytes.
         head.reserve(4096);
         match text.by_ref().take(4096).read_to_end(head) {
             Ok(0) => break,

@@ -44,8 +44,8 @@ pub(crate) fn read<N: Notation>(
     let mut pieces = pieces;
     let beginning = notation.beginning();
     let mut merge = Merge::new(notation, origin, options, assembly);
-    // The calling thread reads the first piece. That is all of a short text, and for a long one it shows the state in
-    // which later pieces start.
+    // The calling thread reads the first piece. A short text has no other pieces. In a long text, the first piece shows
+    // the state in which later pieces start.
     let mut buffers = Buffers::new(origin.renaming);
     if let Some(piece) = buffers.take(&mut pieces) {
         buffers.read(notation, beginning, &piece);
@@ -82,7 +82,8 @@ pub(crate) fn read<N: Notation>(
     merge.finish()
 }
 
-/// The number of pieces in memory for each thread. With one, a thread would often wait for the piece before its own.
+/// The number of pieces in memory for each thread. With only one piece, a thread would often wait until the previous
+/// piece is merged.
 const PIECES_PER_THREAD: usize = 2;
 
 /// The state shared by the threads.

@@ -63,7 +63,7 @@ pub(super) fn entry(line: &str, number: u32, records: &mut Records<'_>) -> Resul
             records.notes.insert(note);
             (if matches!(date, Date::Start) { "start_ns" } else { "end_ns" }, ("duration_ns", length))
         }
-        // A user who gives the last number a unit knows that it is the duration.
+        // If the user has given the last number a unit, it is the duration.
         (None, Some(number)) if records.renamed(DURATION) != DURATION => ("start_ns", (DURATION, number)),
         (None, Some(_)) => ("start_ns", ("duration_ns", 0)),
         (None, None) => {
@@ -111,7 +111,7 @@ fn duration_in(words: &[&str]) -> Option<(u64, Date, &'static str)> {
     let mut named = named.filter(|(name, _)| matches!(*name, "rt" | "request_time" | "duration"));
     let alone = || words.iter().find_map(|word| seconds(word));
     let last = words.last()?;
-    // Some formats only name the time that the server behind took.
+    // Some formats name only the time that the upstream server took.
     let behind = || seconds(last.split_once('=')?.1);
     if let Some(time) = named.find_map(|(_, time)| seconds(time)).or_else(alone).or_else(behind) {
         return Some((nanoseconds(time), Date::End, NGINX));

@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, SeqAccess, Vis
 
 use super::row_error::RowError;
 
-/// The length up to which a decimal number keeps all its digits as a fraction.
+/// The maximum length of a decimal number that an `f64` holds without losing digits.
 const EXACT: usize = 15;
 
 /// A value. Tables only have texts, which are parsed when a number is needed.
@@ -33,7 +33,7 @@ impl<'a> Cell<'a> {
             "" | "-" | "null" | "NULL" | "NaN" => Cell::Other,
             _ => match (trimmed.parse(), trimmed.parse::<f64>()) {
                 (Ok(number), _) => Cell::Whole(number),
-                // Longer texts may be identifiers, and rounded ones would look the same.
+                // Longer numbers may be identifiers, and rounding could make different ones equal.
                 (_, Ok(number)) if number.is_finite() && trimmed.len() <= EXACT => Cell::Fraction(number),
                 _ => Cell::Text(text),
             },
@@ -81,7 +81,7 @@ impl<'de> Visitor<'de> for AnyCell {
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<Cell<'de>, E> {
-        // Only negative numbers arrive here. Some tracers write identifiers as such.
+        // Only negative numbers arrive here. They are kept as text, because some tracers write negative identifiers.
         Ok(Cell::Text(Cow::Owned(number.to_string())))
     }
 

@@ -22,7 +22,7 @@ impl Columns {
         (names.len() > 1).then_some(Columns { names, separator })
     }
 
-    /// True if these columns, with the names that the user gave them, say when a request was sent or answered.
+    /// True if a column, after renaming, holds the time at which a request was sent or answered.
     pub(super) fn have_requests(&self, records: &Records<'_>) -> bool {
         let is_time = |name: &String| {
             let column = Column::of(records.renamed(name));

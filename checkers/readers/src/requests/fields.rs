@@ -3,13 +3,13 @@
 /// A property of a request that a log can record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Field {
-    /// The time at which it was sent.
+    /// The time at which the request was sent.
     Start,
     /// The time of the answer.
     End,
-    /// A time that may be either.
+    /// A time that may be the start or the end.
     Time,
-    /// The time between both.
+    /// The time from the start to the end.
     Duration,
     /// The outcome as a word.
     Outcome,
@@ -29,7 +29,7 @@ pub enum Field {
     Attempts,
     /// The number of all attempts for the request after the first one.
     Retries,
-    /// The tier that sent it.
+    /// The tier that sent the request.
     Caller,
     /// The tier that was asked.
     Callee,

@@ -11,9 +11,9 @@ use super::record::{LastNumber, Record};
 
 pub(super) const NO_DURATIONS: &str = "an access log in this format has no durations";
 
-/// The shortest log in which equal numbers are no coincidence.
+/// The minimum number of entries for which equal numbers count as a constant, such as a port.
 const FEW: usize = 3;
-/// No request takes fewer microseconds.
+/// The minimum duration of a request in microseconds.
 const LEAST_MICROSECONDS: u64 = 10;
 /// The maximum duration of a request in seconds.
 const MOST_SECONDS: u64 = 3_600;

@@ -40,7 +40,7 @@ pub(super) struct Record {
     pub queued: Option<u64>,
 }
 
-/// A line whose fields are being read. The meaning of some depends on the others.
+/// A line whose fields are being read. The meaning of a field may depend on the other fields.
 #[derive(Default)]
 struct Row {
     record: Record,
@@ -53,9 +53,9 @@ struct Row {
     is_timed: bool,
     /// True if the callee is the `service` that wrote the line.
     names_service: bool,
-    /// The problem with a duration without a unit. Start and end make up for it.
+    /// The error for a duration without a unit. It is ignored if the line has a start and an end.
     bare_duration: Option<RowError>,
-    /// The outcome that a status stands for if it is a word, or the problem with that word.
+    /// For a status that is a word: its outcome, or the error for an unknown word.
     status_word: Option<Result<AttemptOutcome, RowError>>,
     /// True for the beginning of the trigger, false for its end.
     trigger: Option<bool>,
@@ -146,7 +146,7 @@ impl Found<'_> {
 }
 
 const OUTCOMES: &str = "ok, failed, timed-out or refused; --rename WORD=failed translates it";
-/// The classes of the rule `isolated`, and the usual one.
+/// The two classes that the rule `isolated` compares, and the default class `normal`.
 const CLASSES: [&str; 3] = ["critical", "normal", "batch"];
 /// The maximum number of attempts that one line may stand for.
 const MOST_ATTEMPTS: u32 = 1_000;
@@ -175,7 +175,7 @@ pub(super) struct Records<'o> {
     pub columns: BTreeMap<String, Option<Column>>,
     texts: BTreeMap<String, Arc<str>>,
     requests: HashMap<Box<str>, u64, FxBuildHasher>,
-    /// True if a `service` without a caller got one of its own.
+    /// True if a `service` without a caller was given a separate caller.
     pub names_services: bool,
     /// The number of attempts without a line of their own.
     pub unlisted: usize,
@@ -183,7 +183,7 @@ pub(super) struct Records<'o> {
     /// Only histories record the start and the end of a request in different lines.
     pub in_progress: InProgress,
     pub notes: BTreeSet<&'static str>,
-    /// Of an access log.
+    /// The last number of each entry, if the log is an access log.
     pub last_numbers: Vec<LastNumber>,
     pub omits_unanswered: bool,
     pub other_lines: usize,
@@ -292,7 +292,7 @@ impl<'o> Records<'o> {
         }
         let names_service = row.names_service;
         let mut record = row.finish()?;
-        // A trace passes through several services. With one caller, their lines would look like retries.
+        // A trace passes through several services. If they shared one caller, their lines would look like retries.
         if let (true, None, Some(service)) = (names_service, &record.caller, &record.callee) {
             record.caller = Some(self.text(&format!("client of {service}")));
             self.names_services = true;
@@ -303,7 +303,7 @@ impl<'o> Records<'o> {
         Ok(())
     }
 
-    /// Returns false for a column `request` that does not identify the request.
+    /// Returns false for a column named `request` that holds no identifier.
     fn is_identifier(&mut self, name: &str, cell: &Cell<'_>, text: &str) -> bool {
         // nginx's `$request` is a line such as `GET /cart HTTP/1.1`.
         if name == "request" && text.contains([' ', '/']) {
@@ -321,7 +321,7 @@ impl<'o> Records<'o> {
         let (record, text) = (&mut row.record, &*found.text);
         match field {
             Field::Start => record.start = Some(found.moment()?),
-            // No answer, like 0.
+            // An end of -1, like one of 0, means that there was no answer.
             Field::End if text == "-1" => {}
             Field::End => record.end = Some(found.moment()?),
             Field::Time => row.time = Some(found.moment()?),
@@ -376,7 +376,7 @@ impl<'o> Records<'o> {
     }
 
     fn outcome_in(&self, found: &Found<'_>) -> Result<AttemptOutcome, RowError> {
-        // 1 is true in a column `success`, and no HTTP status.
+        // In a column `success`, 1 means true and is not an HTTP status.
         let word = self.renamed(&found.text);
         let is_true = word == "1" && matches!(&*plain(self.renamed(found.name)), "ok" | "success");
         let word = if is_true { "true" } else { word };

@@ -1,8 +1,8 @@
 //! Finds the unit of times that are plain numbers.
 //!
-//! Times since 1970 show it by their size, and a duration with a known unit shows it beside start and end. Otherwise the
-//! unit is the one in which the log looks most like a service under load. If two units are about as likely, the user
-//! must name one.
+//! Times since 1970 show their unit by their size. So does a duration with a known unit, if the line also has a start
+//! and an end. Otherwise the unit is the one in which the log looks most like a service under load. If two units are
+//! about as likely, the user must name one.
 
 use super::fields::Field;
 use super::record::{Record, Records};
@@ -20,9 +20,9 @@ struct Evidence {
     lasted: Option<(f64, usize)>,
 }
 
-/// Logs with fewer requests do not show the rate.
+/// The minimum number of requests from which the rate is estimated.
 const LEAST_FOR_RATE: usize = 20;
-/// Two units whose distances differ by less are about as likely.
+/// Two units count as equally likely if their distances differ by less than this.
 const CLEAR: f64 = 1.5;
 
 impl Evidence {
@@ -104,7 +104,7 @@ impl Records<'_> {
     }
 }
 
-/// Returns the unit in which start and end are as far apart as the durations say, if these have a unit.
+/// If durations have a unit, returns the unit of times in which each start and end are that far apart.
 fn unit_by_durations(all: &[Record]) -> Option<f64> {
     let unit = |record: &Record| {
         let took = record.end?.plain()? - record.start?.plain()?;
@@ -116,7 +116,7 @@ fn unit_by_durations(all: &[Record]) -> Option<f64> {
     (far(nearest) < 1.0).then_some(nearest)
 }
 
-/// The beginning of a sentence about columns: `start` and `end` have.
+/// Formats names of columns as the subject and verb of a sentence: "`start` and `end` have".
 fn have(names: &[&str]) -> String {
     let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     format!("{} {}", quoted.join(" and "), if names.len() == 1 { "has" } else { "have" })

@@ -31,8 +31,8 @@ pub(super) struct Record {
 pub(super) struct Pairs {
     reads: u32,
     writes: u32,
-    /// True if the first item of a written pair is not always the client. If it is, pairs may be values that clients
-    /// make unique: `[client, 7]`.
+    /// True if the first item of some written pair is not the client. Otherwise, pairs may be values that clients make
+    /// unique with their own number: `[client, 7]`.
     have_keys: bool,
     /// True if some value is not a pair, or if a key has its own field.
     have_exceptions: bool,
@@ -94,7 +94,7 @@ impl Record {
     /// Parses an object that describes a whole operation.
     pub fn of(object: &Map<String, Value>, renaming: &Renaming) -> Result<Record, String> {
         let client = client(object);
-        // With a function beside it, the input is only an argument.
+        // If the record also names a function, its input is only the argument.
         let has_function = object.keys().any(|name| Column::named(name) == Some(Column::Function));
         let input = field(object, &["input"]).filter(|input| input.is_object() || !has_function);
         if let (Some(input), Some(call)) = (input, field(object, &["call"])) {
@@ -220,7 +220,7 @@ impl Record {
         let error = value(Column::Error).map(|error| plain(&error)).filter(|error| is_error(error));
         let outcome = match status {
             Some(status) if is_plain_failure(&plain(&status)) => outcome_of_failure(error.as_deref()),
-            // A read that found nothing has observed that.
+            // A read that found nothing has succeeded: it observed that the value is missing.
             Some(Value::String(status)) if returns_value && status.starts_with("404") => "ok",
             Some(Value::String(status)) => outcome_of(&status)?,
             Some(Value::Number(code)) if code.as_u64().is_some_and(|code| (100..600).contains(&code)) => {
@@ -411,7 +411,7 @@ fn arguments_of(object: &Map<String, Value>, function: &str) -> (Option<Value>, 
     }
 }
 
-/// The truth value that a result is or has as its only one: `{"swapped":false}`.
+/// Returns a result that is a boolean, or the only boolean field of a result: `{"swapped":false}`.
 fn truth_in(result: &Value) -> Option<Value> {
     let Value::Object(fields) = result else { return Some(result.clone()).filter(Value::is_boolean) };
     let mut truths = fields.values().filter(|value| value.is_boolean());

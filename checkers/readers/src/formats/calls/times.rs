@@ -73,8 +73,9 @@ pub(super) enum Scale {
 }
 
 impl Scale {
-    /// Finds the unit of integers. It matters only beside durations, because it does not change the order of times.
-    /// Returns `None` if several units are possible. `may_be_nanoseconds` tells whether nanoseconds are.
+    /// Finds the unit of integer times. The unit matters only beside durations, because it does not change the order of
+    /// times. Returns `None` if several units are possible. `may_be_nanoseconds` tells whether nanoseconds are
+    /// possible.
     pub fn of(spans: impl Iterator<Item = Span> + Clone, may_be_nanoseconds: impl FnOnce() -> bool) -> Option<Scale> {
         let is_unknown = |moment: &Moment| moment.unit == Unit::Unknown;
         if spans.clone().flat_map(Span::moments).any(|moment| moment.unit == Unit::Seconds) {
@@ -153,7 +154,7 @@ impl<'a> Field<'a> {
         length.map(|length| length.round() as u64).ok_or_else(|| self.refused(expected))
     }
 
-    /// True for a duration in nanoseconds. A time beside it that is a mere number is one in nanoseconds, too.
+    /// True for a duration in nanoseconds. Plain numbers beside such a duration are times in nanoseconds, too.
     pub fn is_in_nanoseconds(self) -> bool {
         self.unit == Some(1) || self.value.as_str().is_some_and(|text| text.ends_with("ns"))
     }

@@ -1,4 +1,5 @@
-//! Fields of an event that have other names than Jepsen's. They apply only if the usual ones are missing.
+//! Fields of an event that have other names than Jepsen's. They apply only if the fields with Jepsen's names are
+//! missing.
 //!
 //! ```text
 //!   {"client":0,"phase":"request","op":"put","args":["x",7],"ts":1764583200123}
@@ -103,7 +104,7 @@ impl Alternatives {
         *known = Some(value);
     }
 
-    /// The type of the event. The flag is true if it names only the end of the operation.
+    /// The type of the event. The flag is true if the type says only that the operation ended.
     pub fn event_type(&self) -> Option<(EventType, bool)> {
         let of = |name: &Option<Value>| match name {
             Some(Value::Text(name)) => {

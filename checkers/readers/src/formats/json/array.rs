@@ -19,7 +19,7 @@ pub(crate) struct JsonObjects {
     pub may_break_off: bool,
 }
 
-/// The last element before the current position.
+/// The part of the array that was parsed last.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum State {
     /// Not in an array.

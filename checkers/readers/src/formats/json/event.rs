@@ -19,7 +19,7 @@ use crate::renaming::Renaming;
 
 /// Deserializes the event at offset `at` of its piece.
 pub(super) struct AnEvent<'b> {
-    /// Stores names and lists.
+    /// The batch that stores the names and lists of the event.
     pub batch: &'b mut Batch,
     pub at: u32,
 }
@@ -310,7 +310,7 @@ impl<'de> Visitor<'de> for AFunction<'_> {
     }
 }
 
-/// The type of an event. The flag is true if it names only the end of the operation.
+/// Deserializes the type of an event. The flag is true if the type says only that the operation ended.
 struct AType;
 
 impl<'de> DeserializeSeed<'de> for AType {

@@ -56,7 +56,7 @@ pub(crate) fn missing(head: &str, renaming: &Renaming) -> Option<String> {
 /// The number of rows that show what a column holds.
 const ROWS: usize = 20;
 
-/// The first rows of a table, whose last one may be incomplete.
+/// The first rows of a table. The last of these rows may be incomplete.
 struct Sample<'t> {
     table: &'t Table,
     rows: Vec<Vec<Cow<'t, str>>>,
@@ -64,7 +64,7 @@ struct Sample<'t> {
     is_regular: bool,
 }
 
-/// A missing column, with the name of the one that must be it, if there is just one.
+/// A missing column, and the name of the unknown column that could replace it, if there is exactly one.
 type Missing<'t> = (Column, Option<&'t str>);
 
 impl<'t> Sample<'t> {
@@ -109,7 +109,7 @@ impl<'t> Sample<'t> {
         fitting.next().is_none().then(|| &*self.table.names[found])
     }
 
-    /// The only two columns of times, of which one is never earlier than the other.
+    /// The start and end columns, if exactly two columns hold times and one is never earlier than the other.
     fn start_and_end(&self) -> (Option<&'t str>, Option<&'t str>) {
         let time = |cell: Option<Cow<'_, str>>| moment_of(&cell?, None).map(|(time, _)| time);
         let times = |at: usize| self.column(at).map(time).collect::<Option<Vec<u64>>>();
