@@ -213,8 +213,9 @@ fn other_file_types_are_rejected() {
     );
     assert!(error_of("{:process 0 \0}").starts_with("h:1:13: found `\\u{0}`: expected an EDN value"));
     assert!(error_of("INFO  jepsen.util - 0 :invoke :read \0").starts_with("h:1:37: found `\\u{0}`"));
-    let directory = read_file(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap_err();
-    assert!(matches!(directory, ReadError::Io { .. }) && directory.to_string().contains("checkers: "));
+    let folder = env!("CARGO_MANIFEST_DIR");
+    let error = read_file(Path::new(folder)).unwrap_err();
+    assert!(matches!(error, ReadError::Io { .. }) && error.to_string().starts_with(&format!("{folder}: ")));
 }
 
 #[test]
