@@ -15,6 +15,7 @@
 
 use crate::History;
 use crate::levels::{self, Level};
+use crate::sorting::SharedSort;
 use crate::transactions::Analysis;
 use crate::verdict::{Anomaly, Undecided, Verdict};
 
@@ -89,7 +90,7 @@ impl Fingerprint {
     pub fn just_above(&self) -> Vec<(Level, &Anomaly)> {
         let is_lowest = |level: Level| self.invalid().all(|(other, _)| other == level || !level.implies(other));
         let mut lowest: Vec<(Level, &Anomaly)> = self.invalid().filter(|(level, _)| is_lowest(*level)).collect();
-        lowest.sort_by_key(|(level, _)| *level);
+        lowest.shared_sort_by_key(|(level, _)| *level);
         lowest
     }
 

@@ -45,6 +45,8 @@ pub mod model;
 #[doc(hidden)]
 pub mod parallel;
 pub mod requests;
+#[doc(hidden)]
+pub mod sorting;
 pub mod transactions;
 pub mod verdict;
 

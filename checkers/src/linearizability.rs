@@ -59,6 +59,7 @@ use crate::model::{
     Semaphore, Stack, StartingAt, UnorderedQueue, without_unrecorded,
 };
 use crate::parallel;
+use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
 
 use case::Case;
@@ -212,7 +213,7 @@ const SHARES: u64 = 16;
 fn check_objects(history: &History, mut objects: Vec<Object>, judge: &dyn Judge, budget: &Budget) -> Verdict {
     let most = if history.len() < WORTH_THREADS { 1 } else { budget.threads.unwrap_or_else(parallel::cores) };
     let threads = most.clamp(1, SHARES as usize);
-    objects.sort_by_key(|object| object.operations.len());
+    objects.shared_sort_by_key(|object| object.operations.len());
     let mut left: Vec<&Object> = objects.iter().collect();
     let mut alone: Vec<&Object> = Vec::new();
     let mut undecided: Vec<(&Object, EventPosition, Spent)> = Vec::new();

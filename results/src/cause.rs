@@ -32,6 +32,7 @@ mod votes;
 mod words;
 
 use shakedown_checkers::requests::RECOVERS;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Outcome};
 
 use crate::page::text::{counted, seconds, visible};
@@ -263,7 +264,7 @@ pub(crate) fn events<'a>(
     let facts = Facts::of(record, history, trace)?;
     proven(&facts)?;
     let mut events = facts.cited.take();
-    events.sort_by_key(|line| line.time);
+    events.shared_sort_by_key(|line| line.time);
     Some(events)
 }
 

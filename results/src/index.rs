@@ -7,6 +7,7 @@ mod modes;
 use std::collections::BTreeMap;
 
 use askama::Template;
+use shakedown_checkers::sorting::SharedSort;
 
 use crate::bound;
 use crate::page::policy;
@@ -112,9 +113,9 @@ pub fn render_index_after(runs: &[RunRecord], earlier: &[RunRecord], again: &Aga
 /// Like [`render_index_after`], for a campaign of any length. The `shrunk` runs are listed, but not counted.
 pub fn render_tally(tally: &Tally, shrunk: &[RunRecord], earlier: &[RunRecord], again: &Again) -> String {
     let mut ordered: Vec<(&RunRecord, usize)> = tally.weighted().chain(shrunk.iter().map(|run| (run, 0))).collect();
-    ordered.sort_by(|(a, _), (b, _)| order(a).cmp(&order(b)));
+    ordered.shared_sort_by(|(a, _), (b, _)| order(a).cmp(&order(b)));
     let mut earlier_ordered: Vec<&RunRecord> = earlier.iter().collect();
-    earlier_ordered.sort_by(|a, b| order(a).cmp(&order(b)));
+    earlier_ordered.shared_sort_by(|a, b| order(a).cmp(&order(b)));
     let earlier_rows = earlier_ordered.iter().map(|run| Run { is_earlier: true, ..row(run) });
     let (reach, modes) = (reach(tally), modes::rows(tally));
     let (failed, undecided) = (tally.with_verdict(VerdictWord::Invalid), tally.with_verdict(VerdictWord::Unknown));
@@ -228,7 +229,7 @@ fn failures(ordered: &[(&RunRecord, usize)]) -> Vec<Failure> {
             (group.runs(), failure)
         })
         .collect();
-    failures.sort_by_key(|(runs, _)| std::cmp::Reverse(*runs));
+    failures.shared_sort_by_key(|(runs, _)| std::cmp::Reverse(*runs));
     failures.into_iter().map(|(_, failure)| failure).collect()
 }
 
@@ -285,7 +286,7 @@ fn names(run: &RunRecord) -> String {
 fn reach(tally: &Tally) -> Vec<Reach> {
     // This one is no state of the system.
     let mut marks: Vec<(&str, Reached)> = tally.reach().into_iter().filter(|(mark, _)| *mark != "defect-bit").collect();
-    marks.sort_by_key(|(_, reached)| reached.runs);
+    marks.shared_sort_by_key(|(_, reached)| reached.runs);
     let row = |(mark, Reached { runs, times })| Reach {
         mark: visible(mark),
         runs: grouped(runs),

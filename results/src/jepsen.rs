@@ -85,7 +85,8 @@ fn edn(json: &Json) -> String {
         Json::Array(items) => format!("[{}]", items.iter().map(edn).collect::<Vec<_>>().join(" ")),
         Json::Object(entries) => {
             // Keys that aren't strings are stored as JSON text.
-            let key = |key: &String| serde_json::from_str(key).unwrap_or_else(|_| Json::from(key.as_str()));
+            let key =
+                |key: &String| serde_json::from_slice(key.as_bytes()).unwrap_or_else(|_| Json::from(key.as_str()));
             let entries: Vec<(String, String)> =
                 entries.iter().map(|(name, value)| (edn(&key(name)), edn(value))).collect();
             // Sets are stored as maps from each element to itself.

@@ -206,7 +206,7 @@ impl Journal {
     pub fn campaign_of(folder: &Path) -> Option<CampaignRecord> {
         let mut first = String::new();
         BufReader::new(File::open(folder.join(JOURNAL)).ok()?).read_line(&mut first).ok()?;
-        serde_json::from_str(&first).ok()
+        serde_json::from_slice(first.as_bytes()).ok()
     }
 
     /// Returns the finished runs, for resuming the same campaign.
@@ -360,7 +360,7 @@ pub fn earlier(folder: &Path, is_repeated: impl Fn(&str) -> bool) -> Vec<RunReco
     let mut names: BTreeSet<String> = BTreeSet::new();
     let mut runs = Vec::new();
     // If a run was repeated, the last time counts.
-    for mut run in text.lines().rev().filter_map(|line| serde_json::from_str::<RunRecord>(line).ok()) {
+    for mut run in text.lines().rev().filter_map(|line| serde_json::from_slice::<RunRecord>(line.as_bytes()).ok()) {
         if is_repeated(&run.run) || !names.insert(run.run.clone()) {
             continue;
         }

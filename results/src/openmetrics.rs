@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation};
 
 use crate::page::text::outcome_word;
@@ -165,7 +166,7 @@ impl Family {
         header(out, name, kind, help);
         let suffix = if kind == "counter" { "_total" } else { "" };
         for (labels, changes) in &mut self.series {
-            changes.sort_by_key(|(at, _)| *at);
+            changes.shared_sort_by_key(|(at, _)| *at);
             let labels = if labels.is_empty() { String::new() } else { format!("{{{labels}}}") };
             let (mut value, mut left) = (0.0, changes.iter().peekable());
             for time in times {

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation, Outcome};
 
 use crate::page::text::{fields, seconds, visible};
@@ -44,7 +45,7 @@ pub fn log(record: &RunRecord, history: &History, trace: &[TraceLine], messages:
         events.push(ShivizEvent { time: message.sent, kind: Kind::Sent, at, host: &message.from });
         events.extend(message.arrived.map(|time| ShivizEvent { time, kind: Kind::Came, at, host: &message.to }));
     }
-    events.sort_by_key(|event| (event.time, event.kind, event.at));
+    events.shared_sort_by_key(|event| (event.time, event.kind, event.at));
     let wrong = record.anomalies.iter().find(|anomaly| anomaly.claimed).and_then(|anomaly| {
         let is_meant = |operation: &Operation<'_>| {
             operation.outcome() == Outcome::Ok && anomaly.operations.contains(&operation.index())

@@ -18,6 +18,7 @@ use crate::invariants::Invariant;
 use crate::levels::Level;
 use crate::linearizability;
 use crate::model::ModelName;
+use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Verdict};
 
 use super::subset::Subset;
@@ -52,7 +53,7 @@ impl Answer {
         let mut ends: Vec<(EventPosition, Anomaly)> =
             anomalies.drain(..).map(|anomaly| (end(history, &anomaly), anomaly)).collect();
         // Anomalies without operations come last.
-        ends.sort_by_key(|(end, anomaly)| (anomaly.proof.is_empty(), *end));
+        ends.shared_sort_by_key(|(end, anomaly)| (anomaly.proof.is_empty(), *end));
         anomalies.extend(ends.into_iter().map(|(_, anomaly)| anomaly));
         self
     }
@@ -81,7 +82,7 @@ pub fn all_wrong(history: &History, question: &Question, answer: &Answer, budget
             AllWrong { operations: operations.collect(), is_complete: true }
         }
     };
-    all.operations.sort_by_key(|wrong| end(history, &wrong.anomaly));
+    all.operations.shared_sort_by_key(|wrong| end(history, &wrong.anomaly));
     all
 }
 
@@ -279,7 +280,7 @@ impl PrefixSearch<'_> {
                 return all;
             };
             found.retain(|anomaly| !anomaly.proof.is_empty());
-            found.sort_by_key(|anomaly| end(&remaining, anomaly));
+            found.shared_sort_by_key(|anomaly| end(&remaining, anomaly));
             let mut forgotten: Vec<OperationId> = Vec::new();
             for anomaly in found {
                 let operation = blamed_operation(&remaining, &anomaly);

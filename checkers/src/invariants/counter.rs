@@ -17,6 +17,7 @@
 
 use crate::History;
 use crate::history::{EventPosition, Operation, Outcome, Value};
+use crate::sorting::SharedSort;
 
 use super::objects::{Object, anomaly, objects, others};
 use super::{Findings, Options};
@@ -92,7 +93,7 @@ fn pushing<'a>(changes: &[(Operation<'a>, i128)], read: Operation<'_>, sign: i12
         change.outcome() == Outcome::Ok && change.completed() < read.invoked() && amount * sign > 0
     };
     let mut certain: Vec<&(Operation<'_>, i128)> = changes.iter().filter(counts).collect();
-    certain.sort_by_key(|(_, amount)| -amount * sign);
+    certain.shared_sort_by_key(|(_, amount)| -amount * sign);
     let mut past = off * sign;
     let mut taken = Vec::new();
     for (change, amount) in certain {

@@ -24,6 +24,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::History;
 use crate::history::{Operation, Outcome, Value};
+use crate::sorting::SharedSort;
 use crate::verdict::Anomaly;
 
 use super::objects::{Object, anomaly, objects, others};
@@ -84,9 +85,9 @@ impl<'u, 'a> Tally<'u, 'a> {
             }
         }
         // The first violation of each kind is described.
-        tally.lost.sort_by_key(|(_, enqueue)| enqueue.completed());
-        tally.duplicated.sort_by_key(|(_, _, out, _)| out.completed());
-        tally.unexpected.sort_by_key(|(_, out)| out.completed());
+        tally.lost.shared_sort_by_key(|(_, enqueue)| enqueue.completed());
+        tally.duplicated.shared_sort_by_key(|(_, _, out, _)| out.completed());
+        tally.unexpected.shared_sort_by_key(|(_, out)| out.completed());
         tally
     }
 }
@@ -186,7 +187,7 @@ impl<'a> Uses<'a> {
         let mut earlier: Vec<Operation<'a>> =
             self.out.iter().copied().take_while(|other| other.completed() < out.completed()).collect();
         earlier.dedup_by_key(|out| out.id());
-        earlier.sort_by_key(|out| std::cmp::Reverse(times(out)));
+        earlier.shared_sort_by_key(|out| std::cmp::Reverse(times(out)));
         let mut taken = times(&out);
         let mut fewest = vec![out];
         for other in earlier {
@@ -230,7 +231,7 @@ fn uses_by_element<'a>(object: &Object<'a>) -> Vec<(&'a Value, Uses<'a>)> {
         }
     }
     for (_, uses) in &mut uses_by_element {
-        uses.out.sort_by_key(|out| out.completed());
+        uses.out.shared_sort_by_key(|out| out.completed());
     }
     uses_by_element
 }

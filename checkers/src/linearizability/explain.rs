@@ -13,6 +13,7 @@ use std::time::Instant;
 use rustc_hash::FxHashSet;
 
 use crate::history::{EventPosition, NEVER, OperationId, Outcome};
+use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget};
 
 use super::automaton::{Automaton, Call, Effect, State};
@@ -226,7 +227,7 @@ impl<'a> Trials<'a> {
     /// set that is enough.
     fn minimal_window(&mut self, calls: &[Call]) -> Option<Vec<usize>> {
         let mut by_closing: Vec<usize> = (0..calls.len()).filter(|&at| calls[at].must).collect();
-        by_closing.sort_by_key(|&at| calls[at].closed);
+        by_closing.shared_sort_by_key(|&at| calls[at].closed);
         let mut latest = 8;
         loop {
             let mut bound = by_closing[by_closing.len() - latest.min(by_closing.len())..].to_vec();

@@ -16,6 +16,7 @@
 
 use crate::History;
 use crate::levels::Level;
+use crate::sorting::SharedSort;
 
 use super::NONE;
 use super::allowance::Allowance;
@@ -152,7 +153,7 @@ impl Part {
         if parts.is_empty() {
             return None;
         }
-        parts.sort_by_key(Vec::len);
+        parts.shared_sort_by_key(Vec::len);
         let Inside { nodes, edges } = within(&graph, &parts);
         let graph = Graph::new(nodes.len(), &[&edges]);
         Some(Part { graph, edges, original: nodes.iter().map(|&node| original[node as usize]).collect() })

@@ -15,6 +15,7 @@ mod rollouts;
 
 use std::ops::Range;
 
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Claim, Level, Operation, Outcome, Value};
 use shakedown_engine::catalogue::{JudgedRun, Pairing, Replanned};
 use shakedown_engine::chance::Seed;
@@ -357,7 +358,7 @@ impl Measured {
         }
         self.record.figures.extend(self.outages.finish());
         let guarantees = &mut self.record.guarantees;
-        guarantees.sort_by_key(|guarantee| self.columns.iter().position(|(name, _)| *name == guarantee.name));
+        guarantees.shared_sort_by_key(|guarantee| self.columns.iter().position(|(name, _)| *name == guarantee.name));
         self.record
     }
 }

@@ -6,6 +6,7 @@
 mod versions;
 
 use shakedown_checkers::history::EventPosition;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::verdict::{Edge, PartialOrder, Zone};
 use shakedown_checkers::{
     Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, OperationId, Question, Undecided,
@@ -121,7 +122,7 @@ fn anomalies(judged: &Judgement, mode: &ModeInfo, execution: &Execution) -> Vec<
         anomalies.extend(verdict.anomalies().iter().map(|anomaly| proved(anomaly, broken.name(), claimed, history)));
     }
     // The earliest anomaly is closest to the cause.
-    anomalies.sort_by_key(|anomaly| {
+    anomalies.shared_sort_by_key(|anomaly| {
         let is_precursor = PRECURSORS.contains(&&*anomaly.name);
         (!anomaly.claimed, is_precursor, anomaly.at, anomaly.operations.len())
     });

@@ -4,6 +4,7 @@
 use std::cell::RefCell;
 use std::collections::HashMap;
 
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation, Outcome};
 
 use super::faults;
@@ -89,7 +90,7 @@ impl<'a> Facts<'a> {
                 time: operation.completed_at().or(operation.invoked_at()).unwrap_or_default(),
             })
             .collect();
-        operations.sort_by_key(|seen| seen.time);
+        operations.shared_sort_by_key(|seen| seen.time);
         let at = anomaly.at.unwrap_or(record.phases.ended);
         let (cited, told) = Default::default();
         Some(Facts { record, anomaly, operations, trace, at, cited, told })

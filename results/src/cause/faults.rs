@@ -1,5 +1,7 @@
 //! Faults as clauses of a sentence.
 
+use shakedown_checkers::sorting::SharedSort;
+
 use crate::page::text::{clipped, counted, listed, seconds};
 use crate::record::{FaultRecord, RunRecord};
 
@@ -28,7 +30,7 @@ pub fn clauses(faults: &[&FaultRecord], record: &RunRecord) -> Option<String> {
 fn side(text: &str) -> String {
     let is_node = |word: &&str| !word.starts_with('(') && !word.starts_with("clients-");
     let mut nodes: Vec<&str> = text.split(' ').filter(is_node).collect();
-    nodes.sort_by_key(|node| (node.len(), *node));
+    nodes.shared_sort_by_key(|node| (node.len(), *node));
     if nodes == ["all"] { "all nodes".to_owned() } else { clipped(&listed(&nodes), 40) }
 }
 

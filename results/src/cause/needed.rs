@@ -3,6 +3,8 @@
 //! Faults are only known to be needed if shrinking has removed all others. What followed a fault is taken from the
 //! trace.
 
+use shakedown_checkers::sorting::SharedSort;
+
 use super::facts::Facts;
 use super::faults::{self, separates};
 use crate::page::text::{counted, listed, seconds};
@@ -17,7 +19,7 @@ pub fn sentence(facts: &Facts<'_>, cause: &str) -> Option<String> {
         return None;
     }
     let mut all: Vec<&FaultRecord> = facts.faults().collect();
-    all.sort_by_key(|fault| fault.began);
+    all.shared_sort_by_key(|fault| fault.began);
     if all.is_empty() {
         return Some("No fault is needed for this".to_owned());
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use shakedown_checkers::requests::RECOVERS;
+use shakedown_checkers::sorting::SharedSort;
 
 use super::facts::{Cause, Facts};
 use super::faults;
@@ -60,7 +61,7 @@ pub fn stayed_overloaded(facts: &Facts<'_>) -> Option<Cause> {
         }
     }
     let mut loads: Vec<(&str, Load<'_>)> = loads.into_iter().collect();
-    loads.sort_by_key(|(node, load)| (std::cmp::Reverse(load.useless), *node));
+    loads.shared_sort_by_key(|(node, load)| (std::cmp::Reverse(load.useless), *node));
     let Some((node, load)) = loads.first() else { return Some(facts.cause(backlog(facts)?)) };
     let sent = load.attempts as f64 / load.requests.len().max(1) as f64;
     let repeats = sent >= 1.5 && load.callers.iter().all(|caller| *caller != "clients");

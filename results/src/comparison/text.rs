@@ -1,6 +1,7 @@
 //! The terminal text of a comparison: one screen, or with `--verbose` a row for each mode.
 
 use comfy_table::{CellAlignment, Table, presets};
+use shakedown_checkers::sorting::SharedSort;
 
 use super::conditions::Conditions;
 use super::own_table::{DASH, NOT_MEASURED};
@@ -87,7 +88,7 @@ impl Comparison {
                 selected.push(mode);
             }
         }
-        selected.sort_by_key(|mode| self.modes.iter().position(|known| std::ptr::eq(known, *mode)));
+        selected.shared_sort_by_key(|mode| self.modes.iter().position(|known| std::ptr::eq(known, *mode)));
         selected
     }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use shakedown_checkers::sorting::SharedSort;
 
 use crate::page::roles::{State, bands};
 use crate::record::RunRecord;
@@ -76,7 +77,7 @@ impl TimelineRecord {
                 });
             }
         }
-        held.sort_by(|a, b| a.from_ms.total_cmp(&b.from_ms));
+        held.shared_sort_by(|a, b| a.from_ms.total_cmp(&b.from_ms));
         let late = late(record, trace).into_iter().filter(|late| late.at_ms <= milliseconds(to)).collect();
         let timeline =
             TimelineRecord { seed: record.seed, from_ms: milliseconds(from), to_ms: milliseconds(to), held, late };

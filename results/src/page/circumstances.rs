@@ -1,5 +1,7 @@
 //! The faults that belong to a failure: those that it needs, if this is known, or else those at the time.
 
+use shakedown_checkers::sorting::SharedSort;
+
 use super::text::seconds;
 use super::witness::Witness;
 use crate::record::{FaultRecord, RunRecord};
@@ -33,13 +35,13 @@ impl<'a> Circumstances<'a> {
         }
         let mut earlier: Vec<&FaultRecord> =
             began().filter(|fault| fault.was_felt() && fault.ended.is_some_and(|ended| ended < witness.from)).collect();
-        earlier.sort_by_key(|fault| fault.ended);
+        earlier.shared_sort_by_key(|fault| fault.ended);
         let earlier = earlier.split_off(earlier.len().saturating_sub(EARLIER));
         Circumstances::new("Last faults before it, which had ended", earlier, "None had begun.")
     }
 
     fn new(title: impl Into<String>, mut faults: Vec<&'a FaultRecord>, none: &'static str) -> Circumstances<'a> {
-        faults.sort_by_key(|fault| fault.began);
+        faults.shared_sort_by_key(|fault| fault.began);
         let title = if faults.is_empty() { "Faults".to_owned() } else { title.into() };
         Circumstances { title, faults, none }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use shakedown_checkers::history::NEVER;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ValueId};
 
 use super::text;
@@ -146,7 +147,7 @@ pub struct ReachRow {
 fn reach(record: &RunRecord) -> (Vec<ReachRow>, Vec<String>) {
     let mut reached: Vec<(&String, u64)> =
         record.reach.iter().map(|(mark, &count)| (mark, count)).filter(|(_, count)| *count > 0).collect();
-    reached.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    reached.shared_sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     let row = |(mark, count): (&String, u64)| ReachRow { mark: text::visible(mark), count: text::grouped(count) };
     let never = record.reach.iter().filter(|(_, count)| **count == 0).map(|(mark, _)| text::visible(mark)).collect();
     (reached.into_iter().map(row).collect(), never)

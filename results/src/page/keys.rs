@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ValueId};
 
 use super::text::{clipped, grouped, shortened};
@@ -51,7 +52,7 @@ pub fn rows(history: &History, witness: Option<&Witness>) -> (Vec<KeyRow>, usize
     let all = keys.len();
     let mut keys: Vec<(ValueId, Seen, String)> =
         keys.into_iter().map(|(key, seen)| (key, seen, letters(key).join(" "))).collect();
-    keys.sort_by_cached_key(|(key, seen, letters)| {
+    keys.shared_sort_by_key(|(key, seen, letters)| {
         (letters.is_empty(), std::cmp::Reverse(seen.outcomes.iter().sum::<u64>()), *key)
     });
     let rows = keys.into_iter().take(MOST).map(|(key, seen, letters)| KeyRow {

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use serde_json::Value as Json;
 use shakedown_checkers::Outcome;
+use shakedown_checkers::sorting::SharedSort;
 
 use super::text::{seconds, visible};
 use super::witness::Witness;
@@ -69,7 +70,7 @@ impl<'a> Knowledge<'a> {
             .collect();
         // In reverse order of time, so that the influence of a message's receiver is known before the message is
         // examined.
-        between.sort_by_key(|message| std::cmp::Reverse(message.arrived.unwrap_or(message.sent)));
+        between.shared_sort_by_key(|message| std::cmp::Reverse(message.arrived.unwrap_or(message.sent)));
         let mut known: HashMap<&str, u64> = HashMap::from([(node, at)]);
         let mut influences = |message: &MessageLine, from: &'a str| {
             let is_heard = message.arrived.is_some_and(|at| known.get(&*message.to).is_some_and(|until| at <= *until));
@@ -93,7 +94,7 @@ impl<'a> Knowledge<'a> {
     /// Describes its knowledge of each other node, oldest first.
     pub fn sentence(&self) -> String {
         let mut others: Vec<(&str, Option<u64>)> = self.newest.iter().map(|(node, newest)| (*node, *newest)).collect();
-        others.sort_by_key(|(_, newest)| *newest);
+        others.shared_sort_by_key(|(_, newest)| *newest);
         let unknown = others.into_iter().map(|(node, newest)| match newest {
             None => format!("anything on {}", visible(node)),
             Some(newest) => {

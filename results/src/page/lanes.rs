@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use shakedown_checkers::history::NEVER;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Outcome};
 
 /// The number of lanes after which unrelated processes may share one.
@@ -44,7 +45,7 @@ pub fn lanes(history: &History) -> Vec<Lane> {
     }
     let mut lanes: Vec<Lane> =
         lanes.into_iter().map(|lives| lives.into_iter().map(|life| life.process).collect()).collect();
-    lanes.sort_by_key(|processes: &Lane| processes.iter().min().copied());
+    lanes.shared_sort_by_key(|processes: &Lane| processes.iter().min().copied());
     lanes
 }
 
@@ -60,7 +61,7 @@ fn lives(history: &History) -> Vec<Life> {
         life.gone = operation.outcome() == Outcome::Info;
     }
     let mut lives: Vec<Life> = by_process.into_values().collect();
-    lives.sort_by_key(|life| life.begins);
+    lives.shared_sort_by_key(|life| life.begins);
     lives
 }
 

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;
 
 use serde_json::Value as Json;
+use shakedown_checkers::sorting::SharedSort;
 
 use super::packed::packed;
 use super::text;
@@ -153,9 +154,9 @@ pub fn leading_to<'a>(trace: &'a [TraceLine], moment: u64, sentence: &str, count
     let mut places: Vec<(f64, usize)> = trace.iter().map(weight).zip(0..).collect();
     // This event only tells that a planted defect took effect.
     places.retain(|(_, place)| trace[*place].event != "defect-bit");
-    places.sort_by(|one, other| other.0.total_cmp(&one.0).then(other.1.cmp(&one.1)));
+    places.shared_sort_by(|one, other| other.0.total_cmp(&one.0).then(other.1.cmp(&one.1)));
     places.truncate(count);
-    places.sort_by_key(|(_, place)| *place);
+    places.shared_sort_by_key(|(_, place)| *place);
     places.into_iter().map(|(_, place)| &trace[place]).collect()
 }
 

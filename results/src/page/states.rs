@@ -12,6 +12,7 @@ mod legal_order;
 use std::collections::{BTreeMap, HashSet};
 
 use shakedown_checkers::model::{Call, Counter, FifoQueue, Model, PriorityQueue, Set, Stack, StringKv, UnorderedQueue};
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ModelName, Operation, OperationId, Outcome, Value, ValueId};
 
 use self::legal_order::legal_order;
@@ -104,7 +105,7 @@ fn each_key<M: Placed>(history: &History, witness: Option<&Witness>, model: &M) 
     let shown: HashSet<Option<ValueId>> =
         witness.iter().flat_map(|witness| &witness.proofs).map(|proof| history.operation(proof.id).key_id()).collect();
     let mut keys: Vec<(Option<ValueId>, Vec<Operation<'_>>)> = keys.into_iter().collect();
-    keys.sort_by_key(|(key, _)| !shown.contains(key));
+    keys.shared_sort_by_key(|(key, _)| !shown.contains(key));
     let mut left = OPERATIONS;
     let mut states = Vec::new();
     for (_, operations) in keys {

@@ -5,6 +5,7 @@
 use std::collections::HashSet;
 
 use anstyle::Style;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation, Outcome, Value};
 
 use super::{BAD, DIM, clipped, faults_around, filled};
@@ -168,7 +169,7 @@ fn rows(
     let mut shown: Vec<Operation<'_>> =
         history.operations().filter(|operation| named.contains(&operation.index())).collect();
     let time = |operation: &Operation<'_>| operation.completed_at().or(operation.invoked_at());
-    shown.sort_by_key(time);
+    shown.shared_sort_by_key(time);
     let answers = answers(trace);
     // Two reads can contradict each other. Then the wrong one is that of a node that had been replaced.
     let is_wrong = |operation: &&Operation<'_>| {

@@ -1,6 +1,7 @@
 //! The table of a campaign.
 
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
+use shakedown_checkers::sorting::SharedSort;
 
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
 use crate::tally::{Group, Tally};
@@ -86,7 +87,7 @@ fn table_in(tally: &Tally, columns: u16) -> String {
 /// Returns the anomalies that the mode allows, with the number of runs that showed them.
 fn seen(group: &Group<'_>) -> String {
     let mut names: Vec<(&str, usize)> = group.allowed().into_iter().collect();
-    names.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
+    names.shared_sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
     let more = names.len().saturating_sub(SEEN);
     let mut shown: Vec<String> = names.into_iter().take(SEEN).map(|(name, runs)| format!("{name} {runs}")).collect();
     shown.extend((more > 0).then(|| format!("{more} more")));

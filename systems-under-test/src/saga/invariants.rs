@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use shakedown_checkers::Claim;
 use shakedown_checkers::invariants::saga::{self, Entry, SagaEvent};
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_workloads::saga::{SAGAS_WHOLE, Step};
 
 use crate::system::{Invariant, Observation, Violation};
@@ -97,7 +98,7 @@ impl SagasWhole {
 
     fn all(&self) -> saga::Sagas {
         let mut trace: Vec<Entry> = self.sagas.values().flatten().copied().collect();
-        trace.sort_by_key(|entry| entry.at);
+        trace.shared_sort_by_key(|entry| entry.at);
         saga::check(&trace)
     }
 }

@@ -27,6 +27,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::history::{EventPosition, NEVER, Operation, Outcome, Value};
+use crate::sorting::SharedSort;
 use crate::verdict::Anomaly;
 
 use super::selection::{all, small};
@@ -143,7 +144,7 @@ impl<'a> Ledger<'a> {
         let mut others: Vec<Step<'a>> =
             self.steps.iter().filter(matters).filter(|step| step.is_read).copied().collect();
         others.retain(|other| other.operation.id() != read.operation.id());
-        others.sort_by_key(|other| std::cmp::Reverse(other.completed));
+        others.shared_sort_by_key(|other| std::cmp::Reverse(other.completed));
         let with = |other: Option<Step<'a>>| -> Vec<Step<'a>> {
             let end = other.map_or(read.completed, |other| other.completed.max(read.completed));
             let is_kept = |step: &&Step<'a>| {
@@ -379,7 +380,7 @@ impl Search<'_> {
             };
             shows.extend(found.into_iter().map(|chosen| (chosen.into_iter().map(|at| open[at]).collect(), read)));
         }
-        shows.sort_by_key(|(chosen, read)| std::cmp::Reverse((chosen.len(), *read != closes)));
+        shows.shared_sort_by_key(|(chosen, read)| std::cmp::Reverse((chosen.len(), *read != closes)));
         choices.extend(shows.into_iter().map(|(chosen, read)| Choice::Shows(chosen, self.steps[read as usize].sum)));
         choices
     }

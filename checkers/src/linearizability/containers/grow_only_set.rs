@@ -23,6 +23,7 @@ use rustc_hash::FxHashMap;
 use crate::History;
 use crate::history::{EventPosition, NEVER, Operation, OperationId, Outcome, Value, ValueId};
 use crate::model::set::elements;
+use crate::sorting::SharedSort;
 
 use crate::model::set::truth;
 use crate::model::{Call, Set};
@@ -104,7 +105,7 @@ impl GrowOnlySet<'_> {
     }
 
     fn violation(&mut self, reads: &mut [(Vec<&Value>, OperationId)], operations: &[OperationId]) -> Option<Violation> {
-        reads.sort_by_key(|(elements, _)| elements.len());
+        reads.shared_sort_by_key(|(elements, _)| elements.len());
         let mut groups: Vec<Vec<OperationId>> = Vec::new();
         let mut seen = 0;
         for (number, (answer, read)) in reads.iter().enumerate() {

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use rustc_hash::FxHashMap;
 
+use crate::sorting::SharedSort;
 use crate::transactions::NONE;
 use crate::transactions::dependencies::{Dependency, Graph, Kind};
 use crate::transactions::explain;
@@ -160,7 +161,7 @@ fn shortest_cycle(saturation: &Saturation<'_>) -> Vec<u32> {
         .collect();
     let graph = Graph::new(saturation.nodes(), &[&edges]);
     let mut parts = graph.components();
-    parts.sort_by_key(Vec::len);
+    parts.shared_sort_by_key(Vec::len);
     let Some(part) = parts.first() else {
         let own = edges.iter().find(|edge| edge.from == edge.to);
         return own.map(|edge| edge.key).into_iter().collect();

@@ -13,6 +13,7 @@ use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use shakedown_built_in::pairings;
 use shakedown_checkers::parallel;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::scenario::{FaultSchedule, Rollout, Scenario};
@@ -303,7 +304,7 @@ fn table(all: &[Hunted]) -> String {
 /// The median, and the range if there are several values.
 fn spread(hunts: &[&Hunted], of: impl Fn(&Hunted) -> f64, decimals: usize) -> String {
     let mut values: Vec<f64> = hunts.iter().map(|hunted| of(hunted)).collect();
-    values.sort_by(f64::total_cmp);
+    values.shared_sort_by(f64::total_cmp);
     let median = values[values.len() / 2];
     match &*values {
         [least, .., most] => format!("{median:.decimals$} ({least:.decimals$} to {most:.decimals$})"),
@@ -313,7 +314,7 @@ fn spread(hunts: &[&Hunted], of: impl Fn(&Hunted) -> f64, decimals: usize) -> St
 
 fn sentence(tester: &str, hunted: &[&Hunted]) -> String {
     let mut times: Vec<f64> = hunted.iter().filter(|one| one.found).map(|one| one.cpu_seconds).collect();
-    times.sort_by(f64::total_cmp);
+    times.shared_sort_by(f64::total_cmp);
     let soon = times.iter().filter(|time| **time <= 10.0).count();
     let median =
         times.get(times.len() / 2).map_or(String::new(), |median| format!(", the median in {median:.1} CPU s"));

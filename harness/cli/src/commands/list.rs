@@ -8,6 +8,7 @@ use serde_json::json;
 use shakedown_built_in::pairings;
 use shakedown_checkers::invariants::Invariant;
 use shakedown_checkers::levels::Level;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Claim, ModelName, Rule};
 use shakedown_engine::catalogue::Pairing;
@@ -298,7 +299,7 @@ fn modes(pairings: &[Box<dyn Pairing>]) -> Vec<(&str, &ModeInfo, Vec<&'static st
             }
         }
     }
-    modes.sort_by_key(|(system, ..)| pairings.iter().position(|pairing| pairing.system().name == *system));
+    modes.shared_sort_by_key(|(system, ..)| pairings.iter().position(|pairing| pairing.system().name == *system));
     modes
 }
 

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use shakedown_built_in::pairings;
 use shakedown_checkers::parallel;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::shrink::{Effort, shrink_and_report};
@@ -206,7 +207,7 @@ fn run_missing(
     progress.end();
     let took = begun.elapsed();
     if let Some(mut records) = unsorted {
-        records.sort_by_cached_key(|record| position(record.seed, &record.run, of));
+        records.shared_sort_by_key(|record| position(record.seed, &record.run, of));
         if let Some(out) = out.filter(|_| journal.is_some()) {
             write_whole(out, of, &records)?;
         }

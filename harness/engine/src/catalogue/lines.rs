@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use shakedown_checkers::Outcome;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::TraceLine;
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::spans::{SpanId, SpanKind, SpanLine};
@@ -43,7 +44,7 @@ impl JudgedRun {
         let mut trace = self.execution.lines(&self.record.nodes)?;
         if self.record.mode == ONLY_MODE && trace.iter().all(|line| line.event != "answered") {
             trace.extend(self.answers());
-            trace.sort_by_key(|line| line.time);
+            trace.shared_sort_by_key(|line| line.time);
         }
         Ok(trace)
     }
@@ -111,7 +112,7 @@ impl JudgedRun {
         // A message can be sent in the same millisecond in which its parent began. The sort is stable, so messages come
         // last.
         let mut spans: Vec<SpanLine> = self.execution.spans.iter().map(work).chain(messages).collect();
-        spans.sort_by_key(|span| span.began);
+        spans.shared_sort_by_key(|span| span.began);
         spans
     }
 }

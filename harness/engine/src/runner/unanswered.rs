@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use shakedown_checkers::sorting::SharedSort;
+
 use super::{Passage, host_name};
 
 /// The maximum number of pairs of hosts in a description.
@@ -18,7 +20,7 @@ pub fn describe(passages: &[Passage], since: u64, nodes: &[String]) -> Option<St
     }
     let is_unanswered = |((from, to), _): &(&(&str, &str), &usize)| !sent.contains_key(&(*to, *from));
     let mut waiting: Vec<_> = sent.iter().filter(is_unanswered).collect();
-    waiting.sort_by_key(|(_, messages)| std::cmp::Reverse(**messages));
+    waiting.shared_sort_by_key(|(_, messages)| std::cmp::Reverse(**messages));
     let more = waiting.len().saturating_sub(NAMED);
     let mut pairs: Vec<String> = (waiting.into_iter().take(NAMED))
         .map(|((from, to), messages)| format!("{from} sent {to} {messages} messages and got none back"))

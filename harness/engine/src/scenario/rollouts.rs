@@ -14,6 +14,7 @@
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand_xoshiro::Xoshiro256PlusPlus;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
@@ -170,7 +171,7 @@ impl Setting<'_> {
         let mut nodes = self.nodes.to_vec();
         nodes.shuffle(chance);
         if self.has_open_load {
-            nodes.sort_by_key(|node| [self.nodes.first(), self.nodes.last()].contains(&Some(node)));
+            nodes.shared_sort_by_key(|node| [self.nodes.first(), self.nodes.last()].contains(&Some(node)));
         }
         nodes
     }

@@ -15,6 +15,7 @@ use std::pin::Pin;
 use std::sync::{Arc, LazyLock, Once};
 use std::task::{Context, Poll, Waker};
 
+use shakedown_checkers::sorting::SharedSort;
 use tracing::Dispatch;
 use tracing::subscriber::DefaultGuard;
 
@@ -91,7 +92,7 @@ impl Recording {
     pub fn sort_since_panic(&self) {
         record(|recorder| {
             let from = recorder.panicked_at.take().unwrap_or(recorder.events.len()).min(recorder.events.len());
-            recorder.events[from..].sort_by_cached_key(TraceEvent::order);
+            recorder.events[from..].shared_sort_by_key(TraceEvent::order);
         });
     }
 
@@ -152,7 +153,7 @@ pub fn drop_on<R>(host: Host, act: impl FnOnce() -> R) -> R {
     shakedown_machine::end_threads(host);
     CURRENT.set(before);
     record(|recorder| {
-        recorder.events[already..].sort_by_cached_key(TraceEvent::order);
+        recorder.events[already..].shared_sort_by_key(TraceEvent::order);
     });
     done
 }

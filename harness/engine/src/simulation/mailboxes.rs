@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
 use rustc_hash::FxHashMap;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::spans::{SpanContext, SpanId};
 use shakedown_system::{Address, Datagrams, Sent, Socket};
 
@@ -145,7 +146,7 @@ impl Mailboxes {
     pub fn sort_last_messages(&self) {
         lock(&self.state)
             .sent
-            .sort_by(|one, other| (one.from, one.to, &one.bytes).cmp(&(other.from, other.to, &other.bytes)));
+            .shared_sort_by(|one, other| (one.from, one.to, &one.bytes).cmp(&(other.from, other.to, &other.bytes)));
     }
 
     /// Drops what a host sent since the last call of [`Mailboxes::carry`].

@@ -2,6 +2,7 @@
 //! below.
 
 use shakedown_checkers::Outcome;
+use shakedown_checkers::sorting::SharedSort;
 
 use super::shapes::{Bar, Label, px};
 use super::{CHARACTER, Canvas, LEFT, SMALL_CHARACTER};
@@ -82,7 +83,7 @@ impl Canvas {
         }
         for process in processes {
             let mut own: Vec<&Proof> = proofs.iter().filter(|proof| proof.process == process).collect();
-            own.sort_by_key(|proof| proof.from);
+            own.shared_sort_by_key(|proof| proof.from);
             // The right edge of the last operation in each row.
             let mut rows: Vec<f64> = Vec::new();
             for proof in own {

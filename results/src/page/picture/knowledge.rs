@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use askama::Template;
+use shakedown_checkers::sorting::SharedSort;
 
 use super::axis::Axis;
 use super::shapes::{Label, Rect, Tick, px};
@@ -97,7 +98,7 @@ fn shown_messages<'k, 'a>(knowledge: &'k Knowledge<'a>, axis: &Axis) -> (Vec<&'k
         knowledge.messages.iter().filter(|(message, _)| came(message) as f64 >= axis.from).collect();
     let left_out = shown.len().saturating_sub(MOST);
     // The stable sort keeps the latest first within each group.
-    shown.sort_by_key(|(_, tells)| !tells);
+    shown.shared_sort_by_key(|(_, tells)| !tells);
     shown.truncate(MOST);
     (shown, left_out)
 }

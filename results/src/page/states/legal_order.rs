@@ -6,6 +6,7 @@ use std::collections::{HashSet, VecDeque};
 
 use shakedown_checkers::history::{EventPosition, NEVER};
 use shakedown_checkers::model::{Call, Model};
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome};
 
 use super::{KeyStep, Placed};
@@ -105,7 +106,7 @@ impl<'a, M: Placed> OrderSearch<'a, M> {
             self.mark_illegal(nth);
         } else {
             // The first order is shown.
-            next.sort_by_key(|partial| partial.early);
+            next.shared_sort_by_key(|partial| partial.early);
             self.partials = next;
         }
         true

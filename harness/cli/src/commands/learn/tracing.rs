@@ -1,6 +1,7 @@
 //! Runs a service whose database has a slow disk, and shows the trace of its slowest request.
 
 use shakedown_built_in::pairings;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome};
 use shakedown_engine::faults::{FaultKind, SlowSync};
 use shakedown_engine::plan::{Fault, Moment};
@@ -36,7 +37,7 @@ pub(super) fn run() -> Result<Status, CliError> {
     };
     let is_answered = |operation: &Operation<'_>| operation.outcome() == Outcome::Ok;
     let mut requests: Vec<Operation<'_>> = judged.execution.history.operations().filter(is_answered).collect();
-    requests.sort_by_key(lasted);
+    requests.shared_sort_by_key(lasted);
     let Some(slowest) = requests.last().copied() else { return Err(CliError("no request was answered".to_owned())) };
     let milliseconds = |operation: Operation<'_>| lasted(&operation) / 1_000_000;
     let (half, most) = (milliseconds(requests[requests.len() / 2]), milliseconds(slowest));
