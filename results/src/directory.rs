@@ -7,7 +7,6 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use serde::Serialize;
@@ -151,7 +150,7 @@ pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Resul
     file(MESSAGES, &|out| write_packed(run.messages, out))?;
     file(SPANS, &|out| write_packed(spans, out))?;
     file("verdict.json", &|out| out.write_all(record_text(run.record).as_bytes()))?;
-    let plan = serde_json::from_str(run.plan).unwrap_or_default();
+    let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;
     let page = page::render(&RunPage { record, history, trace, messages, plan: &plan });
     file("report.html", &|out| out.write_all(page.as_bytes()))?;
@@ -177,7 +176,7 @@ pub fn read_events(folder: &Path) -> Result<(History, Vec<TraceLine>), ReadError
     let path = folder.join("trace.jsonl");
     let text = fs::read_to_string(&path).map_err(|error| unreadable(&path, &error))?;
     let line = |(text, nth): (&str, usize)| {
-        serde_json::from_str(text).map_err(|error| ReadError(format!("{}:{nth}: {error}", path.display())))
+        serde_json::from_slice(text.as_bytes()).map_err(|error| ReadError(format!("{}:{nth}: {error}", path.display())))
     };
     Ok((history, text.lines().zip(1..).map(line).collect::<Result<_, _>>()?))
 }
@@ -205,7 +204,7 @@ fn read_packed<L: DeserializeOwned>(path: &Path) -> Result<Vec<L>, ReadError> {
     lines
         .map(|line| {
             let line = line.map_err(|error| unreadable(path, &error))?;
-            serde_json::from_str(&line).map_err(|error| unreadable(path, &error))
+            serde_json::from_slice(line.as_bytes()).map_err(|error| unreadable(path, &error))
         })
         .collect()
 }
@@ -282,7 +281,7 @@ pub fn write_lines(lines: &[impl Serialize], out: &mut impl Write) -> io::Result
 
 fn write_packed(lines: &[impl Serialize], out: &mut impl Write) -> io::Result<()> {
     // Every write to the encoder takes time, however short it is.
-    let mut packed = BufWriter::new(GzEncoder::new(out, Compression::default()));
+    let mut packed = BufWriter::new(GzEncoder::new(out, crate::COMPRESSION));
     write_lines(lines, &mut packed)?;
     packed.into_inner()?.finish().map(|_| ())
 }

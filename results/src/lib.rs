@@ -56,3 +56,6 @@ pub use record::{
 pub use tally::Tally;
 pub use trace::TraceLine;
 pub use versions::MixedVersions;
+
+/// The level for traces and pages. With the default of 6, compression is the largest part of writing a run.
+const COMPRESSION: flate2::Compression = flate2::Compression::new(2);

@@ -4,12 +4,13 @@ use std::io::Write;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use flate2::Compression;
 use flate2::write::DeflateEncoder;
+
+use crate::COMPRESSION;
 
 /// Returns text that can be embedded in a script element.
 pub fn packed(text: &str) -> String {
-    let mut deflated = DeflateEncoder::new(Vec::new(), Compression::default());
+    let mut deflated = DeflateEncoder::new(Vec::new(), COMPRESSION);
     let done = deflated.write_all(text.as_bytes()).and_then(|()| deflated.finish());
     STANDARD.encode(done.expect("writing to memory does not fail"))
 }
