@@ -6,7 +6,7 @@ use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
-use shakedown_results::{PlantedBug, RunRecord, VerdictWord, cause, terminal};
+use shakedown_results::{RunRecord, VerdictWord, cause, terminal};
 use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
@@ -15,10 +15,14 @@ use crate::plan::{Plan, PlanError, invalid_at};
 use crate::runner::{self, Execution, Options};
 use crate::scenario::Scenario;
 use crate::simulation::machine::{self, Schedules};
+use fit::{check_load, check_scenario, mode_of, planted_bug};
 
+mod fit;
 mod lines;
+mod plan_text;
 mod replanned;
 
+pub use plan_text::plan_text;
 #[doc(hidden)]
 pub use replanned::Replanned;
 
@@ -232,19 +236,7 @@ where
     }
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        // A burst has no effect without an open load. It is left out if there are other faults; alone, it would leave
-        // the run without any fault.
-        if !self.has_open_load() && matches!(scenario.kinds().as_deref(), Some(["burst"])) {
-            return Err(invalid_at("faults", needs_open_load(self.workload.name())));
-        }
-        let is_of_rollouts = self.has_open_load() && self.info.modes.iter().any(|mode| mode.versions > 1);
-        if is_of_rollouts
-            && matches!(scenario.kinds().as_deref(), Some(["reconfigure"]))
-            && scenario.rollout().is_none()
-        {
-            let problem = format!("{} changes its members only with --rollout blue-green", self.info.name);
-            return Err(invalid_at("faults", problem));
-        }
+        check_scenario(scenario, self)?;
         let plan = scenario.plan(&self.workload, seed, &self.info);
         plan.validate()?;
         plan.check_system(&self.info)?;
@@ -270,10 +262,6 @@ where
     }
 }
 
-fn needs_open_load(workload: &str) -> String {
-    format!("burst has no effect on {workload}, whose clients wait for each answer; use the workload requests")
-}
-
 impl<O: Source, W: Workload + Sync> Pair<O, W> {
     fn run_with(&self, plan: Plan, options: Options<'_>) -> Result<JudgedRun, PlanError>
     where
@@ -288,34 +276,19 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
 
     fn judged(&self, plan: Plan, plan_hash: &str, mode: &ModeInfo, workload: &W, execution: Execution) -> JudgedRun {
         let mut record = judge::judge_hashed(&plan, plan_hash.to_owned(), mode, workload, &execution);
-        let planted = self.info.defects.iter().find(|known| Some(known.name) == plan.defect.as_deref());
-        record.planted_bug =
-            planted.map(|defect| PlantedBug { wrong: defect.wrong.to_owned(), source: defect.source.to_owned() });
+        record.planted_bug = planted_bug(&plan, &self.info);
         JudgedRun { plan, record, execution }
     }
 
     /// Finds the mode of a plan, with the claims that are judged, and creates its workload.
     fn settle(&self, plan: &Plan) -> Result<(ModeInfo, W), PlanError> {
-        plan.validate()?;
-        for (place, found, expected) in
-            [("system", &plan.system, &*self.info.name), ("workload", &plan.workload, self.workload.name())]
-        {
-            if found != expected {
-                return Err(invalid_at(place, format!("found {found:?}, expected {expected:?}")));
-            }
-        }
-        let mode = plan.check_system(&self.info)?;
+        let mode = mode_of(plan, &self.info, self.workload.name())?;
         // Plans of schema 1 have no parameters.
         let defaults = plan.parameters.is_null().then(|| self.workload.parameters());
         let parameters = defaults.as_ref().unwrap_or(&plan.parameters);
         let workload =
             self.workload.with_parameters(parameters).map_err(|problem| invalid_at("parameters", problem))?;
-        if workload.open_load().is_some() {
-            plan.check_trigger()?;
-            plan.check_arrivals()?;
-        } else if let Some(at) = plan.faults.iter().position(|fault| fault.fault.name() == "burst") {
-            return Err(invalid_at(format!("faults[{at}]"), needs_open_load(workload.name())));
-        }
+        check_load(plan, workload.name(), workload.open_load().is_some())?;
         Ok((ModeInfo { claims: self.source.judged(mode, &workload), ..mode.clone() }, workload))
     }
 }
@@ -332,63 +305,4 @@ fn warn_if_tokio_is_not_seeded() {
             );
         });
     }
-}
-
-/// Formats a plan as JSON with a line for each operation and each fault.
-pub fn plan_text(plan: &Plan) -> String {
-    let text = serde_json::to_string(plan).expect("a plan has a JSON form");
-    break_lines(&text)
-}
-
-/// Breaks JSON into lines at the outer levels only. Each inner item stays on one line.
-fn break_lines(json: &str) -> String {
-    let mut out = String::with_capacity(json.len() * 5 / 4);
-    // For each open bracket: true if its items get their own lines.
-    let mut open: Vec<bool> = Vec::new();
-    let (mut in_text, mut escaped) = (false, false);
-    let new_line = |out: &mut String, depth: usize| {
-        out.push('\n');
-        out.extend(std::iter::repeat_n(' ', depth));
-    };
-    for (at, c) in json.char_indices() {
-        if in_text {
-            out.push(c);
-            in_text = escaped || c != '"';
-            escaped = !escaped && c == '\\';
-            continue;
-        }
-        match c {
-            '"' => {
-                in_text = true;
-                out.push(c);
-            }
-            '[' | '{' => {
-                let next = json.as_bytes().get(at + 1).copied();
-                // These are the plan itself, its lists of objects, and each client's list of operations.
-                let wide = open.last().copied().unwrap_or(true)
-                    && (open.is_empty() || next == Some(b'{') || json[at..].starts_with("{\"operations\""));
-                open.push(wide);
-                out.push(c);
-                if wide && !matches!(next, Some(b']' | b'}')) {
-                    new_line(&mut out, open.len());
-                }
-            }
-            ']' | '}' => {
-                let wide = open.pop().unwrap_or(false);
-                if wide && !matches!(json.as_bytes()[at - 1], b'[' | b'{') {
-                    new_line(&mut out, open.len());
-                }
-                out.push(c);
-            }
-            ',' => {
-                out.push(c);
-                if open.last().copied().unwrap_or(false) {
-                    new_line(&mut out, open.len());
-                }
-            }
-            _ => out.push(c),
-        }
-    }
-    out.push('\n');
-    out
 }

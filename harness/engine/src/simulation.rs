@@ -13,6 +13,9 @@
 //!                      reactor runs unchanged
 //!
 //!   host               shared types: hosts, delivery of messages, exits of processes
+//!   current            the host, operation and time of the code that runs on this thread
+//!   event              a `tracing` event, as a trace stores it
+//!   schedules          random delays that reorder the tasks of a node
 //!   time               the time since the start of the simulation
 //!   host_context       runs a future as part of a host: attributes its events and panics, and suspends it
 //!   spans              which message, disk sync or `tracing` span led to which
@@ -21,7 +24,8 @@
 //!   real_resources     remembers real files and sockets that a node opens, to name them
 //!   second_process     a copy of a machine, which runs under the same name
 //!   disk               files that lose unsynced data in a power loss
-//!   file_system        directories and open files on such a disk, for services that use `shakedown::fs`
+//!   file_system        directories and open files on such a disk
+//!   files              a node's handles of those files, for `shakedown::fs` and the system calls of `std::fs`
 //! ```
 //!
 //! `nemesis` and `faults` act on these parts, `fs` is the file API over them, and a machine's `Clock` belongs to the

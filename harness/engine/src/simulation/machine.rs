@@ -76,21 +76,25 @@ thread_local! {
 
 /// Runs a simulation on a thread of its own.
 pub fn run_apart<T: Send>(seed: u64, schedules: Schedules, run: impl FnOnce() -> T + Send) -> T {
+    let mut result = None;
+    on_new_thread(seed, schedules, Box::new(|| result = Some(run())));
+    result.expect("a panic of the run was passed on")
+}
+
+/// The part of [`run_apart`] that is compiled once, instead of once for each system and workload.
+fn on_new_thread(seed: u64, schedules: Schedules, run: Box<dyn FnOnce() + Send + '_>) {
     let apart = || {
         schedules::choose(schedules);
-        let random = Seed(seed).stream("machine");
-        RANDOM.set(Some(random));
-        // By default, fastrand's seed depends on the number of threads that the program has started.
+        RANDOM.set(Some(Seed(seed).stream("machine")));
+        // The default seed of fastrand depends on the number of threads that the program has started.
         fastrand::seed(Seed(seed).below("fastrand").0);
         let simulating = simulate(&ANSWERS);
-        let result = run();
+        run();
         drop(simulating);
-        (result, ThreadTime::now().as_duration())
+        ThreadTime::now().as_duration()
     };
     let ended = thread::scope(|scope| scope.spawn(apart).join());
-    let (result, time) = ended.unwrap_or_else(|panicked| resume_unwind(panicked));
-    TIME_APART.set(TIME_APART.get() + time);
-    result
+    TIME_APART.set(TIME_APART.get() + ended.unwrap_or_else(|panicked| resume_unwind(panicked)));
 }
 
 /// The CPU time of all runs that this thread has waited for.
