@@ -196,7 +196,7 @@ fn give_up(what: &str, place: &Backtrace) -> ! {
     ANSWERS.set(None);
     let place = place.to_string();
     let is_of_service = |line: &&str| {
-        !["/rustc/", "/registry/", "/harness/src/", "/harness/machine/", "./nptl/", "./csu/"]
+        !["/rustc/", "/registry/", "/harness/engine/", "/harness/machine/", "/harness/system/", "./nptl/", "./csu/"]
             .iter()
             .any(|known| line.contains(known))
     };
