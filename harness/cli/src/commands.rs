@@ -14,6 +14,8 @@ mod list;
 mod merge;
 mod output;
 mod progress;
+#[cfg(test)]
+mod reference;
 mod replay;
 mod report;
 mod run;
@@ -166,9 +168,9 @@ fn manual() -> Result<Status, CliError> {
     Ok(Status::Held)
 }
 
-/// The command that calls this program, for users to copy: `cargo run` if cargo started it.
+/// The command that calls this program, for users to copy: the alias of `.cargo/config.toml` if cargo started it.
 fn program() -> &'static str {
-    if std::env::var_os("CARGO_MANIFEST_DIR").is_some() { "cargo run --release --" } else { "shakedown" }
+    if std::env::var_os("CARGO_MANIFEST_DIR").is_some() { "cargo shakedown" } else { "shakedown" }
 }
 
 /// The current command line, for users to copy.
