@@ -13,4 +13,4 @@ jobs:
         if: always()
         with:
           name: runs
-          path: results/runs
+          path: target/ci-suite
