@@ -80,37 +80,3 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
         pair_in::<Clocks, _>(Registers::default(), all),
     ]
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use shakedown_engine::catalogue::plan_text;
-    use shakedown_engine::plan::Plan;
-    use shakedown_engine::scenario::Scenario;
-
-    #[test]
-    fn formatting_keeps_the_plan() {
-        for pairing in pairings() {
-            let system = pairing.system();
-            let scenario = Scenario::new(&system.name, &system.modes[0].name);
-            let drawn = pairing.draw(&scenario, 3).unwrap();
-            let text = plan_text(&drawn);
-            let plan: Plan = serde_json::from_str(&text).unwrap();
-            assert!(plan == drawn && !plan.is_edited());
-            assert!(plan_text(&plan) == text, "the text differs");
-            assert!(text.lines().count() > plan.operations());
-        }
-    }
-
-    #[test]
-    fn pairings_have_unique_names() {
-        let mut names: Vec<String> = Vec::new();
-        for pairing in pairings() {
-            names.push(format!("{}/{}", pairing.system().name, pairing.workload()));
-        }
-        let before = names.len();
-        names.sort_unstable();
-        names.dedup();
-        assert_eq!(names.len(), before);
-    }
-}

@@ -18,6 +18,7 @@ mod files;
 mod histories;
 mod lock_service;
 mod multi_primary;
+mod pairings;
 mod paxos_kv;
 mod planted_violations;
 mod primary_replica;
