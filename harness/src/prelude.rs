@@ -10,9 +10,7 @@ pub use shakedown_checkers::{Claim, Level, Rule};
 pub use shakedown_system::{
     Address, Client, Command, Failure, FaultName, Invariant, Node, Observation, Properties, Recovery, System, Violation,
 };
-pub use shakedown_workloads::{Check, FinalRead, Invocation, Invoke, Kv, Outcome, Requests, Workload};
+pub use shakedown_workloads::{Check, Invocation, Invoke, Kv, Look, Outcome, Requests, Workload};
 
-#[doc(hidden)]
-pub use crate::Look;
 pub use crate::scenario::{Rollout, Scenario};
 pub use crate::{Recovers, Schedules, Test, test};

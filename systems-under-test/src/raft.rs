@@ -173,21 +173,21 @@ pub struct Raft<C> {
     decided: Vec<(u64, Option<Index>)>,
     lease: bool,
     time: Time,
-    chance: SeededRng,
+    chance: Chance,
     bug: Option<Bug>,
 }
 
 /// The random choices of a process. Their hash is empty, so that a search over states merges those that differ only in
 /// them.
 #[derive(Clone, Debug)]
-struct SeededRng {
+struct Chance {
     /// The source of random election timeouts.
     timeouts: Xoshiro256PlusPlus,
     /// See [`Raft::compacts_eagerly`].
     is_eager: bool,
 }
 
-impl Hash for SeededRng {
+impl Hash for Chance {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
@@ -230,7 +230,7 @@ impl<C: Command> Raft<C> {
             decided: Vec::new(),
             lease,
             time,
-            chance: SeededRng { timeouts: Xoshiro256PlusPlus::seed_from_u64(seed), is_eager: seed % 3 == 2 },
+            chance: Chance { timeouts: Xoshiro256PlusPlus::seed_from_u64(seed), is_eager: seed % 3 == 2 },
             bug,
         };
         raft.reset_election_timer();

@@ -196,9 +196,18 @@ fn give_up(what: &str, place: &Backtrace) -> ! {
     ANSWERS.set(None);
     let place = place.to_string();
     let is_of_service = |line: &&str| {
-        !["/rustc/", "/registry/", "/harness/engine/", "/harness/machine/", "/harness/system/", "./nptl/", "./csu/"]
-            .iter()
-            .any(|known| line.contains(known))
+        ![
+            "/rustc/",
+            "/registry/",
+            "/harness/engine/",
+            "/harness/machine/",
+            "/harness/stand-ins/",
+            "/harness/system/",
+            "./nptl/",
+            "./csu/",
+        ]
+        .iter()
+        .any(|known| line.contains(known))
     };
     let place = place.lines().filter_map(|line| line.trim().strip_prefix("at ")).find(is_of_service);
     let place = place.map(|place| format!(" ({place})")).unwrap_or_default();
