@@ -21,9 +21,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install stable --profile minimal --no-self-update && rustup default stable
-      - run: cargo build --profile dist --locked -p shakedown --no-default-features --features command-line
+      - run: cargo build --profile dist --target ${{ matrix.target }} --locked -p shakedown --no-default-features --features command-line
       - name: Check the version, pack the binary, and run it
-        run: .ci/archive target/dist/shakedown "$GITHUB_REF_NAME" ${{ matrix.target }} dist
+        run: .ci/archive target/${{ matrix.target }}/dist/shakedown "$GITHUB_REF_NAME" ${{ matrix.target }} dist
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}
