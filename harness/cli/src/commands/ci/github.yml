@@ -10,7 +10,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
-      - run: cargo build --release
+      - run: cargo build --release -p shakedown --no-default-features --features command-line
       - uses: actions/upload-artifact@v4
         with:
           name: shakedown

@@ -7,7 +7,7 @@ default:
 build:
   stage: build
   script:
-    - cargo build --release
+    - cargo build --release -p shakedown --no-default-features --features command-line
   artifacts:
     paths: [target/release/shakedown]
 
