@@ -21,6 +21,7 @@ mod operation;
 mod packed;
 mod partial;
 pub mod requests;
+mod text;
 mod times;
 mod value;
 mod write;
@@ -49,6 +50,7 @@ pub mod internal {
     pub use crate::interner::hash_of_packed;
     pub use crate::json::{AValue, write_value};
     pub use crate::packed::{OpenList, pack, pack_int, pack_item, pack_text};
+    pub use crate::text::printable;
     pub use crate::times::{CALENDAR, TimeNotation};
     pub use crate::value::{KEY_NESTING, NESTING};
 

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json};
 use shakedown_checkers::{Operation, Outcome, Value};
+use shakedown_history::internal::printable;
 
 /// Formats simulated nanoseconds as seconds, with millisecond precision.
 pub fn seconds(nanoseconds: u64) -> String {
@@ -32,28 +33,7 @@ pub fn counted(number: u64, one: &str) -> String {
 /// Makes invisible characters of untrusted text visible. Control characters become their Unicode pictures. Characters
 /// that change the text direction become their code point, because they could falsify what the page says.
 pub fn visible(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '\0'..='\u{1f}' => {
-                shown.push(char::from_u32(0x2400 + character as u32).unwrap_or(char::REPLACEMENT_CHARACTER));
-            }
-            '\u{7f}' => shown.push('\u{2421}'),
-            '\u{80}'..='\u{9f}'
-            | '\u{61c}'
-            // The marks inserted below stay as they are, so that text can be escaped twice.
-            | '\u{200b}'..='\u{200d}'
-            | '\u{200f}'
-            | '\u{2028}'..='\u{202e}'
-            | '\u{2060}'..='\u{2069}'
-            | '\u{feff}' => {
-                // Direction marks keep the code readable inside right-to-left text.
-                let _ = write!(shown, "\u{200e}<{:04X}>\u{200e}", character as u32);
-            }
-            _ => shown.push(character),
-        }
-    }
-    shown
+    printable(text).into_owned()
 }
 
 /// Returns [`visible`] text of at most `limit` characters, with the total length if it's longer.
