@@ -5,6 +5,7 @@
 mod modes;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use askama::Template;
 use shakedown_checkers::sorting::SharedSort;
@@ -215,7 +216,7 @@ fn failures(ordered: &[(&RunRecord, usize)]) -> Vec<Failure> {
                 breaks: visible(breaks),
                 anomaly: anomaly_words(anomaly),
                 runs: grouped(group.runs() as u64),
-                first: first.run.clone(),
+                first: folder(first),
                 kept: first.directory.is_some(),
                 seed: first.seed,
                 needs: ordered.iter().find_map(|(run, _)| {
@@ -223,7 +224,7 @@ fn failures(ordered: &[(&RunRecord, usize)]) -> Vec<Failure> {
                         run.shrunk.as_ref().filter(|shrunk| group.0.iter().any(|(run, _)| run.run == shrunk.from))?;
                     let [operations, faults] = [shrunk.operations[1], shrunk.faults[1]].map(|count| count as u64);
                     let size = format!("{}, {}", counted(operations, "operation"), counted(faults, "fault"));
-                    Some((run.run.clone(), size))
+                    Some((folder(run), size))
                 }),
             };
             (group.runs(), failure)
@@ -231,6 +232,12 @@ fn failures(ordered: &[(&RunRecord, usize)]) -> Vec<Failure> {
         .collect();
     failures.shared_sort_by_key(|(runs, _)| std::cmp::Reverse(*runs));
     failures.into_iter().map(|(_, failure)| failure).collect()
+}
+
+/// The name of a run's directory. It has a number if the run was written beside an earlier one.
+fn folder(run: &RunRecord) -> String {
+    let name = run.directory.as_deref().and_then(|directory| Path::new(directory).file_name()?.to_str());
+    name.filter(|name| name.starts_with(&run.run)).unwrap_or(&run.run).to_owned()
 }
 
 fn row(run: &RunRecord) -> Run {
@@ -243,7 +250,7 @@ fn row(run: &RunRecord) -> Run {
             VerdictWord::Unknown => "? unknown",
             VerdictWord::Valid => "✓ valid",
         },
-        run: run.run.clone(),
+        run: folder(run),
         kept: run.directory.is_some(),
         subject: format!("{}, {}", subject(run), clipped(&run.workload, 40)),
         defect: run.defect.as_deref().map(visible).unwrap_or_default(),

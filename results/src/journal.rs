@@ -4,24 +4,32 @@
 //! merged. The content doesn't depend on the machine: the same seeds give the same bytes, regardless of interruptions
 //! and of the number of machines.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+mod earlier;
+mod takeover;
+mod writer;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::fs::{self, File, TryLockError};
-use std::io::{self, BufRead, BufReader, Write};
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::directory::{WriteError, read_record, write_file};
+use crate::directory::WriteError;
 use crate::record::RunRecord;
+
+pub use earlier::{earlier, keep_earlier};
+pub use takeover::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY, Takeover, set_aside};
+pub use writer::{Lock, Writer, write_whole};
 
 /// The schema of a [`CampaignRecord`].
 pub const CAMPAIGN_SCHEMA: &str = "shakedown/campaign/1";
 /// The file name of the journal.
 pub const JOURNAL: &str = "runs.jsonl";
-/// The file that the writer of a journal keeps locked.
-const LOCK: &str = ".journal";
+/// The largest number of seeds in a campaign.
+pub const MOST_SEEDS: u64 = 1_000_000;
 
 /// The definition of a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +68,19 @@ impl Subject {
 }
 
 impl CampaignRecord {
+    /// Parses the first line of a journal.
+    fn parse(line: &[u8]) -> Result<CampaignRecord, serde_json::Error> {
+        let campaign: CampaignRecord = serde_json::from_slice(line)?;
+        let problem = match (campaign.seeds, campaign.part) {
+            ([from, to], _) if from > to || to - from > MOST_SEEDS => {
+                format!("found the seeds {from}..{to}, expected at most {MOST_SEEDS} seeds")
+            }
+            (_, Some([part, parts])) if !(1..=parts).contains(&part) => format!("there is no part {part} of {parts}"),
+            _ => return Ok(campaign),
+        };
+        Err(serde::de::Error::custom(problem))
+    }
+
     /// Returns the names of all runs in order, each with its command.
     pub fn runs(&self) -> impl Iterator<Item = (String, String)> {
         let [from, to] = self.seeds;
@@ -196,7 +217,7 @@ impl Journal {
             problem: error.to_string(),
         };
         let Some((first, _)) = lines.next().filter(|(first, _)| !first.is_empty()) else { return Ok(None) };
-        let campaign = serde_json::from_slice(first).map_err(|error| malformed(1, error))?;
+        let campaign = CampaignRecord::parse(first).map_err(|error| malformed(1, error))?;
         let run = |(text, line)| serde_json::from_slice(text).map_err(|error| malformed(line, error));
         let runs = lines.map(run).collect::<Result<_, _>>()?;
         Ok(Some(Journal { folder: folder.to_owned(), campaign, runs }))
@@ -206,7 +227,7 @@ impl Journal {
     pub fn campaign_of(folder: &Path) -> Option<CampaignRecord> {
         let mut first = String::new();
         BufReader::new(File::open(folder.join(JOURNAL)).ok()?).read_line(&mut first).ok()?;
-        serde_json::from_slice(first.as_bytes()).ok()
+        CampaignRecord::parse(first.as_bytes()).ok()
     }
 
     /// Returns the finished runs, for resuming the same campaign.
@@ -291,160 +312,4 @@ fn difference(one: &CampaignRecord, other: &CampaignRecord) -> Option<String> {
     let (mine, theirs) = (subjects(one), subjects(other));
     let odd = mine.iter().find(|of| !theirs.contains(of)).or_else(|| theirs.iter().find(|of| !mine.contains(of)));
     odd.map(|of| format!("only one has {}", of.replace("{seed}", "SEED")))
-}
-
-/// Returns the journal line of a run, without the fields that depend on the machine.
-fn line(run: &RunRecord) -> String {
-    let run = RunRecord { seconds: 0.0, directory: None, replay: String::new(), ..run.clone() };
-    serde_json::to_string(&run).expect("a run can be serialized")
-}
-
-/// The name given to the journal of an interrupted campaign when another one starts in the same directory.
-const SET_ASIDE: &str = "runs.interrupted.jsonl";
-
-/// Renames the journal of an interrupted campaign, so that another one can start in the same directory. Returns the
-/// number of its runs and the new path.
-///
-/// # Errors
-/// If it can't be read or renamed.
-pub fn set_aside(folder: &Path) -> Result<Option<(usize, PathBuf)>, JournalError> {
-    let path = folder.join(JOURNAL);
-    let Some(campaign) = Journal::campaign_of(folder).filter(|campaign| !campaign.open_ended) else { return Ok(None) };
-    let failed = |source| JournalError::Io { path: path.clone(), source };
-    let lines = BufReader::new(File::open(&path).map_err(failed)?).split(b'\n').count();
-    let parts = campaign.part.map_or(1, |[_, parts]| parts as usize);
-    let (runs, planned) = (lines.saturating_sub(1), campaign.runs().count() / parts);
-    if runs == 0 || runs >= planned {
-        return Ok(None);
-    }
-    let aside = folder.join(SET_ASIDE);
-    fs::rename(&path, &aside).map_err(failed)?;
-    Ok(Some((runs, aside)))
-}
-
-/// The runs of earlier campaigns in the same directory, one line each.
-const EARLIER: &str = "runs.earlier.jsonl";
-/// The maximum number of earlier runs to keep.
-const MOST_EARLIER: usize = 2_000;
-
-/// Keeps the runs of the present campaign of a directory, so that the overview page of the next one lists them, too.
-/// The newest ones come last.
-///
-/// # Errors
-/// If they can't be written.
-pub fn keep_earlier(folder: &Path) -> Result<(), WriteError> {
-    let Ok(journal) = File::open(folder.join(JOURNAL)) else { return Ok(()) };
-    let before = fs::read_to_string(folder.join(EARLIER)).unwrap_or_default();
-    let mut newest: VecDeque<String> = before.split_inclusive('\n').map(str::to_owned).collect();
-    let mut journal = BufReader::new(journal);
-    let mut line = String::new();
-    let mut is_first = true;
-    // The last line of an interrupted campaign may be incomplete.
-    while journal.read_line(&mut line).is_ok_and(|_| line.ends_with('\n')) {
-        let run = std::mem::take(&mut line);
-        // The first line describes the campaign.
-        if !std::mem::take(&mut is_first) {
-            newest.push_back(run);
-        }
-        if newest.len() > MOST_EARLIER {
-            newest.pop_front();
-        }
-    }
-    if newest.is_empty() { Ok(()) } else { write_file(folder, EARLIER, &String::from_iter(newest)).map(|_| ()) }
-}
-
-/// Returns the runs of earlier campaigns in a directory, except for those that `is_repeated` names. Runs whose pages are
-/// still there have a directory.
-pub fn earlier(folder: &Path, is_repeated: impl Fn(&str) -> bool) -> Vec<RunRecord> {
-    let text = fs::read_to_string(folder.join(EARLIER)).unwrap_or_default();
-    let mut names: BTreeSet<String> = BTreeSet::new();
-    let mut runs = Vec::new();
-    // If a run was repeated, the last time counts.
-    for mut run in text.lines().rev().filter_map(|line| serde_json::from_slice::<RunRecord>(line.as_bytes()).ok()) {
-        if is_repeated(&run.run) || !names.insert(run.run.clone()) {
-            continue;
-        }
-        let of = |name: &str| {
-            let place = folder.join(name);
-            let record = read_record(&place).ok()?;
-            Some(RunRecord { directory: Some(place.display().to_string()), ..record })
-        };
-        run.directory = of(&run.run).filter(|kept| kept.events_hash == run.events_hash).and_then(|kept| kept.directory);
-        let shrunk = run.directory.as_ref().and_then(|_| of(&format!("{}-shrunk", run.run)));
-        runs.push(run);
-        runs.extend(shrunk);
-    }
-    runs
-}
-
-/// A journal that is open for writing. While it exists, no other campaign can write to the same directory.
-#[derive(Debug)]
-pub struct Writer {
-    path: PathBuf,
-    file: File,
-    _lock: Lock,
-}
-
-/// The right to write to a directory. While it exists, no other campaign can write there.
-#[derive(Debug)]
-pub struct Lock {
-    folder: PathBuf,
-    _file: File,
-}
-
-impl Lock {
-    /// Locks a directory.
-    ///
-    /// # Errors
-    /// If it can't be written, or another campaign is writing there.
-    pub fn take(folder: &Path) -> Result<Lock, JournalError> {
-        let unwritten = |source| JournalError::Unwritten(WriteError { path: folder.to_owned(), source });
-        let file = File::options().create(true).truncate(false).write(true).open(folder.join(LOCK));
-        let file = file.map_err(unwritten)?;
-        match file.try_lock() {
-            Ok(()) => Ok(Lock { folder: folder.to_owned(), _file: file }),
-            Err(TryLockError::WouldBlock) => Err(JournalError::Busy(folder.to_owned())),
-            Err(TryLockError::Error(source)) => Err(unwritten(source)),
-        }
-    }
-}
-
-impl Writer {
-    /// Creates the journal of a directory, starting with the runs that are already finished.
-    ///
-    /// # Errors
-    /// If it can't be written, or another campaign is writing there.
-    pub fn begin(folder: &Path, campaign: &CampaignRecord, known: &[RunRecord]) -> Result<Writer, JournalError> {
-        Writer::begin_locked(Lock::take(folder)?, campaign, known)
-    }
-
-    /// As [`Writer::begin`], in a directory that is locked already.
-    ///
-    /// # Errors
-    /// If it can't be written.
-    pub fn begin_locked(lock: Lock, campaign: &CampaignRecord, known: &[RunRecord]) -> Result<Writer, JournalError> {
-        let path = write_whole(&lock.folder, campaign, known)?;
-        let opened = File::options().append(true).open(&path);
-        let file = opened.map_err(|source| JournalError::Unwritten(WriteError { path: path.clone(), source }))?;
-        Ok(Writer { path, file, _lock: lock })
-    }
-
-    /// Appends a finished run.
-    ///
-    /// # Errors
-    /// If it can't be written.
-    pub fn append(&mut self, run: &RunRecord) -> Result<(), WriteError> {
-        let written = self.file.write_all((line(run) + "\n").as_bytes());
-        written.map_err(|source| WriteError { path: self.path.clone(), source })
-    }
-}
-
-/// Writes a complete journal, with the runs in this order.
-///
-/// # Errors
-/// If it can't be written.
-pub fn write_whole(folder: &Path, campaign: &CampaignRecord, runs: &[RunRecord]) -> Result<PathBuf, WriteError> {
-    let mut text = serde_json::to_string(campaign).expect("a campaign can be serialized") + "\n";
-    runs.iter().for_each(|run| text.push_str(&(line(run) + "\n")));
-    write_file(folder, JOURNAL, &text)
 }

@@ -32,6 +32,8 @@ pub mod journal;
 pub mod openmetrics;
 #[cfg(feature = "exports")]
 pub mod otlp;
+#[doc(hidden)]
+pub mod owned;
 pub mod page;
 #[cfg(feature = "exports")]
 pub mod perfetto;
@@ -46,7 +48,7 @@ pub mod trace;
 mod transactions;
 mod versions;
 
-pub use page::text::visible;
+pub use page::text::{counted, visible};
 pub use page::witness::letter;
 pub use record::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, OrderRecord, Outcomes,

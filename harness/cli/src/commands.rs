@@ -29,7 +29,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use shakedown_engine::shell::quoted;
 
-use self::output::{inert, print, print_command};
+use self::output::{inert, print, print_command, warn};
 
 /// The exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

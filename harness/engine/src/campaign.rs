@@ -81,7 +81,7 @@ impl Campaign<'_> {
                 let kept = causes.entry(cause(&judged.record)).or_default();
                 let keep = job.keep || failed && *kept < KEPT_PER_CAUSE;
                 *kept += usize::from(failed);
-                let unwritten = self.out.filter(|_| keep).and_then(|out| self.keep(&mut judged, out).err());
+                let unwritten = self.out.filter(|_| keep).and_then(|out| judged.save(out, self.replay).err());
                 failures += usize::from(judged.record.verdict == VerdictWord::Invalid);
                 finished(judged, unwritten);
                 match self.stop_after {
@@ -108,13 +108,6 @@ impl Campaign<'_> {
         }
         judged.explain();
         judged
-    }
-
-    /// Writes the files of a run.
-    fn keep(&self, judged: &mut JudgedRun, out: &Path) -> Result<(), WriteError> {
-        let folder = out.join(&judged.record.run);
-        judged.settle(&folder, (self.replay)(&folder));
-        judged.write(out).map(drop).inspect_err(|_| judged.record.directory = None)
     }
 }
 

@@ -100,6 +100,16 @@ impl JudgedRun {
         self.record.directory = Some(folder.display().to_string());
     }
 
+    /// Writes the directory of the run below `out`, and records it with the command that `replay` returns for it.
+    ///
+    /// # Errors
+    /// If a file cannot be written. The run has no directory then.
+    pub fn save(&mut self, out: &Path, replay: &dyn Fn(&Path) -> String) -> Result<PathBuf, WriteError> {
+        let folder = directory::place(out, &self.record.run);
+        self.settle(&folder, replay(&folder));
+        self.write(out).inspect_err(|_| self.record.directory = None)
+    }
+
     /// Writes the directory of the run.
     ///
     /// # Errors

@@ -1,7 +1,6 @@
 //! Files that are generated from a run's directory: its page, and exports for other tools.
 
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -9,7 +8,10 @@ use chrono::DateTime;
 use serde_json::Value;
 use shakedown_checkers::History;
 
-use super::{MESSAGES, ReadError, SPANS, read_events, read_json, read_packed, read_record, unreadable, write_file};
+use super::{
+    MESSAGES, ReadError, SPANS, WriteError, read_events, read_json, read_packed, read_record, unreadable, write_beside,
+};
+use crate::owned::Folder;
 use crate::page::{self, RunPage};
 use crate::record::RunRecord;
 use crate::spans::SpanLine;
@@ -33,7 +35,8 @@ pub enum Drawing {
     OpenMetrics,
 }
 
-/// Generates one of the files again from the run's directory.
+/// Generates one of the files again from the run's directory. Returns its path, which has a number if a file of the
+/// usual name must be kept.
 ///
 /// # Errors
 /// If the run can't be read, or the file can't be written.
@@ -59,7 +62,7 @@ pub fn draw(folder: &Path, drawing: Drawing) -> Result<PathBuf, ReadError> {
         }
         Drawing::Jepsen => return write_store(folder, &record, &history),
     };
-    write_file(folder, name, &text).map_err(|error| ReadError(error.to_string()))
+    write_beside(folder, name, &text).map_err(|error| ReadError(error.to_string()))
 }
 
 /// Returns what the nodes did for an operation, as text. `index` is that of its invocation.
@@ -82,22 +85,29 @@ fn write_store(folder: &Path, record: &RunRecord, history: &History) -> Result<P
     let written = fs::metadata(&path).and_then(|file| file.modified()).map_err(|error| unreadable(&path, &error))?;
     let since = written.duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64);
     let time = DateTime::from_timestamp_millis(since).unwrap_or_default().format("%Y%m%dT%H%M%S%.3fZ").to_string();
-    let store = folder.join("store");
-    let place = store.join(&record.run).join(&time);
+    let place = format!("store/{}/{time}", record.run);
+    // The name comes from a file, and must not lead out of the store.
+    if Path::new(&record.run).file_name().is_none_or(|name| *name != *record.run) {
+        return Err(unreadable(&path, &format!("found the run {:?}, expected a name without slashes", record.run)));
+    }
     let write = || {
-        fs::create_dir_all(&place)?;
+        let mut locked = Folder::lock(folder)?;
+        fs::create_dir_all(folder.join(&place)).map_err(WriteError::at(folder))?;
         for (name, text) in jepsen::files(record, history) {
-            fs::write(place.join(name), text)?;
+            locked.write(&format!("{place}/{name}"), text.as_bytes())?;
         }
         #[cfg(unix)]
-        for (link, to) in
-            [(store.join("latest"), Path::new(&record.run).join(&time)), (place.with_file_name("latest"), time.into())]
-        {
-            let _ = fs::remove_file(&link);
-            std::os::unix::fs::symlink(to, link)?;
+        for (link, to) in [
+            ("store/latest".to_owned(), Path::new(&record.run).join(&time)),
+            (format!("store/{}/latest", record.run), time.into()),
+        ] {
+            // The store is complete without its links, so somebody else's link stays.
+            if locked.origin(&link).is_replaceable() {
+                locked.link(&link, &to)?;
+            }
         }
         Ok(())
     };
-    write().map_err(|error: io::Error| unreadable(&place, &error))?;
-    Ok(store)
+    write().map_err(|error: WriteError| ReadError(error.to_string()))?;
+    Ok(folder.join("store"))
 }

@@ -121,6 +121,7 @@ pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Status, Cl
     if let Some(status) = requests::check(arguments, json)?.or(locks::check(arguments, json)?) {
         return Ok(status);
     }
+    arguments.output.spare(&arguments.files)?;
     let request = CheckRequest::of(arguments)?;
     let limits = Limits::of(arguments)?;
     if arguments.follow {

@@ -1,7 +1,7 @@
 //! `shakedown compare`: runs several modes and systems under the same plans.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use clap::Args;
@@ -78,7 +78,7 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
         interrupted: &AtomicBool::new(false),
     };
     let mut modes = measure(&campaign, &wanted, arguments.seeds, json);
-    let examples = choose_examples(&mut modes, &wanted)?;
+    let examples = choose_examples(&mut modes, &wanted, &arguments.out)?;
     let unwritten = write_examples(&Campaign { out: Some(&arguments.out), ..campaign }, &examples, json);
     let comparison = Comparison {
         schema: COMPARISON_SCHEMA.to_owned(),
@@ -88,12 +88,12 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
         nodes: arguments.nodes,
         modes,
     };
-    directory::write_file(&arguments.out, "compare.html", &comparison.page())?;
+    let page = directory::write_beside(&arguments.out, "compare.html", &comparison.page())?;
     if json {
         print(serde_json::to_string(&comparison)?);
     } else {
         print(if arguments.verbose { comparison.text() + "\n" } else { comparison.summary() });
-        print(format_args!("Report  {}", arguments.out.join("compare.html").display()));
+        print(format_args!("Report  {}", page.display()));
     }
     Ok(match comparison.modes.iter().any(|mode| mode.failed > 0) {
         true => Status::Broken,
@@ -126,11 +126,16 @@ fn measure(campaign: &Campaign<'_>, wanted: &[Wanted<'_>], seeds: u32, json: boo
 
 /// Chooses an example run for each violation, for the page to link to. Returns these runs, which must be repeated
 /// because the campaign kept no files.
-fn choose_examples<'a>(modes: &mut [ModeRecord], wanted: &'a [Wanted<'a>]) -> Result<Vec<Job<'a>>, CliError> {
+fn choose_examples<'a>(
+    modes: &mut [ModeRecord],
+    wanted: &'a [Wanted<'a>],
+    out: &Path,
+) -> Result<Vec<Job<'a>>, CliError> {
     let mut shown: Vec<Job<'_>> = Vec::new();
     for (mode, (pairing, scenario)) in modes.iter_mut().zip(wanted) {
         for example in mode.guarantees.iter_mut().filter_map(|guarantee| guarantee.example.as_mut()) {
-            example.run = Some(pairing.draw(scenario, example.seed)?.name);
+            let folder = directory::place(out, &pairing.draw(scenario, example.seed)?.name);
+            example.run = folder.file_name().map(|name| name.to_string_lossy().into_owned());
             let is_known = |job: &Job<'_>| job.seed == example.seed && std::ptr::eq(job.scenario, scenario);
             if !shown.iter().any(is_known) {
                 shown.push(Job { pairing: *pairing, scenario, seed: example.seed, keep: true });

@@ -9,6 +9,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use shakedown_engine::campaign::{self, cause};
 use shakedown_results::index::{self, Again};
+use shakedown_results::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
+use shakedown_results::owned::Folder;
 use shakedown_results::saturation::Saturation;
 use shakedown_results::terminal::{self, Overview};
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal};
@@ -84,7 +86,7 @@ impl Ending<'_> {
         }
         notes.extend(summary.interruption(out.is_some()));
         notes.extend(self.advice.clone().filter(|_| summary.status() == Status::Held));
-        notes.extend(out.map(|out| format!("Report  {}", out.join("index.html").display())));
+        notes.extend(out.map(|out| format!("Report  {}", out.join(INDEX).display())));
         let repeated =
             |run: &RunRecord| RunRecord { replay: replay(run).replacen("shakedown", program(), 1), ..run.clone() };
         let failures: Vec<RunRecord> = failures.iter().map(repeated).collect();
@@ -126,10 +128,10 @@ impl Ending<'_> {
         let names: HashSet<&str> = self.runs.listed().iter().chain(self.smaller).map(|run| run.run.as_str()).collect();
         let mut earlier = journal::earlier(out, |run| names.contains(run));
         earlier.retain(|run| !self.runs.may_be_unlisted(run));
-        directory::write_file(out, "index.html", &index::render_tally(self.runs, self.smaller, &earlier, &self.again))?;
-        directory::write_file(out, "summary.json", &serde_json::to_string(summary)?)?;
-        directory::write_file(out, "junit.xml", &export::junit_of(self.runs))?;
-        Ok(())
+        directory::write_file(out, INDEX, &index::render_tally(self.runs, self.smaller, &earlier, &self.again))?;
+        directory::write_file(out, SUMMARY, &serde_json::to_string(summary)?)?;
+        directory::write_file(out, JUNIT, &export::junit_of(self.runs))?;
+        Ok(Folder::lock(out)?.remove(EARLIER_SUMMARY)?)
     }
 }
 
@@ -212,7 +214,7 @@ impl<'a> Summary<'a> {
             print(interruption);
         }
         let rate = self.runs as f64 / self.seconds.max(0.001);
-        let place = out.map(|out| format!("; {}", out.join("index.html").display())).unwrap_or_default();
+        let place = out.map(|out| format!("; {}", out.join(INDEX).display())).unwrap_or_default();
         print(format_args!(
             "{}, {} failing ({}), {} undecided, {:.1} s, {rate:.1} runs/s{place}",
             counted(self.runs, "run"),
@@ -237,8 +239,10 @@ impl EarlierCampaign {
     /// Reads a `summary.json`, or the one in a directory. A missing file gives a note instead of an error, so that the
     /// first nightly run passes.
     pub fn read(path: &Path) -> Result<Option<EarlierCampaign>, CliError> {
-        let file =
-            if path.extension().is_some_and(|is| is == "json") { path.to_owned() } else { path.join("summary.json") };
+        let file = if path.extension().is_some_and(|is| is == "json") { path.to_owned() } else { path.join(SUMMARY) };
+        // After a campaign was killed, its directory has only the summary of the one before.
+        let earlier = file.with_file_name(EARLIER_SUMMARY);
+        let file = if file.ends_with(SUMMARY) && !file.exists() && earlier.exists() { earlier } else { file };
         let trouble = |error: &dyn std::fmt::Display| CliError(format!("--against {}: {error}", file.display()));
         match std::fs::read(&file) {
             Ok(bytes) => {

@@ -128,10 +128,8 @@ fn report(
     }
     match explorer.replay(&mode.name, arguments.defect.as_deref(), scope, found) {
         Some(mut run) => {
-            let folder = arguments.out.join(&run.record.run);
-            run.settle(&folder, campaign::replay(&folder));
             let _root = directory::prepare(&arguments.out)?;
-            run.write(&arguments.out)?;
+            run.save(&arguments.out, &campaign::replay)?;
             if !json {
                 print(format_args!("to replay it in the simulated network: {}", run.record.replay));
             }

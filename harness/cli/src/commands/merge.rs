@@ -1,17 +1,17 @@
 //! `shakedown merge`: combines the shards of a campaign.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use clap::Args;
 use shakedown_engine::campaign::{KEPT_PER_CAUSE, cause};
 use shakedown_results::index::Again;
-use shakedown_results::journal::{Journal, write_whole};
+use shakedown_results::journal::{Journal, Lock, write_whole};
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
 
 use super::ending::{EarlierCampaign, Ending};
-use super::run::found;
+use super::run::{found, take_over};
 use super::{CliError, Status, command};
 
 #[derive(Args)]
@@ -33,39 +33,14 @@ pub(super) struct MergeArguments {
 pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, CliError> {
     let begun = Instant::now();
     let against = arguments.against.as_deref().map(EarlierCampaign::read).transpose()?.flatten();
-    let mut parts = Vec::new();
-    for folder in &arguments.parts {
-        let journal = Journal::read(folder)?;
-        parts.push(journal.ok_or_else(|| {
-            CliError(format!("{}: there is no runs.jsonl: expected a directory of `shakedown run`", folder.display()))
-        })?);
-    }
+    let parts = arguments.parts.iter().map(|folder| read_part(folder)).collect::<Result<Vec<_>, _>>()?;
     let (campaign, runs) = Journal::merge(&parts)?;
     let _root = directory::prepare(&arguments.out)?;
-    let mut causes: BTreeMap<String, usize> = BTreeMap::new();
-    let mut smaller = Vec::new();
-    for run in &runs {
-        if run.verdict != VerdictWord::Valid {
-            let of_cause = causes.entry(cause(run)).or_default();
-            *of_cause += 1;
-            if *of_cause > KEPT_PER_CAUSE {
-                continue;
-            }
-        }
-        for (folder, name) in parts.iter().flat_map(|part| {
-            [run.run.clone(), format!("{}-shrunk", run.run)].map(|name| (part.folder.join(&name), name))
-        }) {
-            if !folder.join("verdict.json").is_file() {
-                continue;
-            }
-            directory::copy(&folder, &arguments.out)?;
-            if name != run.run {
-                let here = arguments.out.join(name);
-                let record = directory::read_record(&here)?;
-                smaller.push(RunRecord { directory: Some(here.display().to_string()), ..record });
-            }
-        }
-    }
+    let lock = Lock::take(&arguments.out)?;
+    let is_out = |part: &Journal| part.folder.canonicalize().ok() == arguments.out.canonicalize().ok();
+    let is_repeated = Journal::campaign_of(&arguments.out).is_some_and(|there| there == campaign);
+    take_over(&lock, is_repeated || parts.iter().any(is_out))?;
+    let smaller = copy_runs(&parts, &runs, &arguments.out)?;
     write_whole(&arguments.out, &campaign, &runs)?;
     let planned = (campaign.seeds[1] - campaign.seeds[0]) as usize * campaign.subjects.len();
     let runs: Tally = found(runs, &campaign, &arguments.out).into_iter().collect();
@@ -84,4 +59,38 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
         advice: None,
     };
     ending.report(json)
+}
+
+fn read_part(folder: &Path) -> Result<Journal, CliError> {
+    let name = folder.display();
+    if Lock::is_taken(folder) {
+        return Err(CliError(format!("a campaign is still writing to {name}: merge it once it has ended")));
+    }
+    let journal = Journal::read(folder)?;
+    journal.ok_or_else(|| CliError(format!("{name}: there is no runs.jsonl: expected a directory of `shakedown run`")))
+}
+
+/// Copies the directories that a single machine would have kept. Returns the shrunk runs among them.
+fn copy_runs(parts: &[Journal], runs: &[RunRecord], out: &Path) -> Result<Vec<RunRecord>, CliError> {
+    let copy = |name: &str, is_wanted: &dyn Fn(&RunRecord) -> bool| {
+        let Some(kept) = parts.iter().find_map(|part| directory::find(&part.folder, name, is_wanted)) else {
+            return Ok(None);
+        };
+        let here = directory::copy_as(Path::new(kept.directory.as_deref().unwrap_or_default()), out, name)?;
+        Ok::<_, CliError>(Some(RunRecord { directory: Some(here.display().to_string()), ..kept }))
+    };
+    let mut causes: BTreeMap<String, usize> = BTreeMap::new();
+    let mut smaller = Vec::new();
+    for run in runs {
+        if run.verdict != VerdictWord::Valid {
+            let of_cause = causes.entry(cause(run)).or_default();
+            *of_cause += 1;
+            if *of_cause > KEPT_PER_CAUSE {
+                continue;
+            }
+        }
+        copy(&run.run, &|kept| kept.events_hash == run.events_hash)?;
+        smaller.extend(copy(&format!("{}-shrunk", run.run), &|_| true)?);
+    }
+    Ok(smaller)
 }

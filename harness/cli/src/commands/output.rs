@@ -5,6 +5,8 @@ use std::fmt;
 use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
 
+use shakedown_results::visible;
+
 static UNWRITTEN: OnceLock<String> = OnceLock::new();
 
 /// The first error from writing to standard output. Output was lost, so the command must fail.
@@ -32,6 +34,11 @@ pub(super) fn inert(text: &str) -> Cow<'_, str> {
 /// is an error.
 pub(super) fn print(line: impl fmt::Display) {
     print_command(inert(&line.to_string()));
+}
+
+/// Prints one line on standard error. It may contain any text from files.
+pub(super) fn warn(line: impl fmt::Display) {
+    anstream::eprintln!("{}", inert(&visible(&line.to_string())));
 }
 
 /// Prints a line without escaping, so that a CI system can interpret it as a command.

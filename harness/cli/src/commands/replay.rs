@@ -40,15 +40,19 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
         Some(folder) => (recorded_verdict(folder)?, compare(folder, &judged)?),
         None => (None, None),
     };
-    let folder = own.map_or_else(|| arguments.out.join(&judged.record.run), Path::to_owned);
-    judged.settle(&folder, campaign::replay(&folder));
     // The plan alone does not say whether the failure needs all of its faults.
     judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
     judged.explain();
-    if own.is_none() {
-        let _root = directory::prepare(&arguments.out)?;
-        judged.write(&arguments.out)?;
-    }
+    let folder = match own {
+        Some(folder) => {
+            judged.settle(folder, campaign::replay(folder));
+            folder.to_owned()
+        }
+        None => {
+            let _root = directory::prepare(&arguments.out)?;
+            judged.save(&arguments.out, &campaign::replay)?
+        }
+    };
 
     let status = match judged.record.verdict {
         _ if differs.is_some() => Status::Differs,

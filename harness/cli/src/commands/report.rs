@@ -13,7 +13,7 @@ use crate::turning::turning_point;
 
 use super::replay::find;
 use super::run::found;
-use super::{CliError, Status, print};
+use super::{CliError, Status, print, warn};
 
 #[derive(Args)]
 pub(super) struct ReportArguments {
@@ -101,7 +101,7 @@ fn export_failures(folder: &Path, form: Form) -> Result<PathBuf, CliError> {
         Form::Gitlab => ("gl-code-quality-report.json", export::code_quality(&runs)),
         _ => ("shakedown.sarif", export::sarif(&runs)),
     };
-    Ok(directory::write_file(folder, name, &text)?)
+    Ok(directory::write_beside(folder, name, &text)?)
 }
 
 /// Reruns the plan with other message timings, and stores the turning point with the run.
@@ -115,5 +115,8 @@ fn look_for_turning_point(folder: &Path) -> Result<(), CliError> {
     };
     let mut record = directory::read_record(folder)?;
     record.turning_point = Some(turning);
+    if let Some(old) = directory::release_record(folder)? {
+        warn(format_args!("note: the results that an earlier release wrote are now {}", old.display()));
+    }
     Ok(directory::amend(folder, &record)?)
 }

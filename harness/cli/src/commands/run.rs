@@ -1,6 +1,7 @@
 //! `shakedown run`: runs a campaign, judges it, and shrinks the failures.
 
 mod arguments;
+mod destination;
 mod reporter;
 
 use std::collections::{BTreeMap, HashSet};
@@ -18,11 +19,9 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::shrink::{Effort, shrink_and_report};
-use shakedown_results::directory::{Root, WriteError};
+use shakedown_results::directory::WriteError;
 use shakedown_results::index::Again;
-use shakedown_results::journal::{
-    CAMPAIGN_SCHEMA, CampaignRecord, Journal, Lock, Subject, Writer, keep_earlier, set_aside, write_whole,
-};
+use shakedown_results::journal::{CAMPAIGN_SCHEMA, CampaignRecord, Subject, write_whole};
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
 use shakedown_workloads::OpenLoad;
 use xxhash_rust::xxh3::Xxh3;
@@ -36,6 +35,8 @@ use super::progress::{Activity, Progress};
 use super::selection::{Wanted, wanted};
 use super::{CliError, Status, command, print, program, suite};
 pub(super) use arguments::{Keep, RunArguments};
+use destination::Destination;
+pub(super) use destination::{found, take_over};
 use reporter::Reporter;
 
 /// Set by Ctrl-C, SIGTERM and the end of a terminal session.
@@ -188,7 +189,7 @@ fn run_missing(
         interrupted: &INTERRUPTED,
     };
     let progress = Progress::new(jobs.len(), json);
-    let mut reporter = Reporter::new(progress, destination.journal.take(), json, arguments.verbose);
+    let mut reporter = Reporter::new(progress, destination.journal.as_mut(), json, arguments.verbose);
     let end = request.limit.map(|limit| begun + limit);
     let wanted = known.len() + jobs.len();
     // Usually the new runs follow the known ones. If they fill gaps, all are sorted before they are counted.
@@ -225,40 +226,6 @@ fn note_longer_runs(wanted: &[Wanted<'_>]) {
     if let Some((pairing, _)) = wanted.iter().find(is_longer) {
         let (name, least) = (&pairing.system().name, OpenLoad::MIN_MS / 1_000);
         anstream::eprintln!("note: {name} runs for {least}s, since the load must go on after a fault");
-    }
-}
-
-/// The directory of a campaign, and what it already holds.
-struct Destination<'a> {
-    /// The directory; `None` if no files are kept.
-    out: Option<&'a Path>,
-    /// True if the campaign repeats a few runs of a larger one, whose pages must not be overwritten.
-    is_closer_look: bool,
-    /// The finished runs of an interrupted campaign that `--resume` continues.
-    known: Vec<RunRecord>,
-    journal: Option<Writer>,
-    _root: Option<Root>,
-}
-
-impl Destination<'_> {
-    fn open<'a>(arguments: &'a RunArguments, of: &CampaignRecord) -> Result<Destination<'a>, CliError> {
-        let out = (arguments.keep != Keep::None).then_some(arguments.out.as_path());
-        if arguments.resume && out.is_none() {
-            return Err(CliError("--resume needs the files of earlier runs: expected no --keep none".to_owned()));
-        }
-        let root = out.map(directory::prepare).transpose()?;
-        let known = match out.filter(|_| arguments.resume).map(Journal::read).transpose()?.flatten() {
-            Some(journal) => found(journal.resumed(of)?, of, &arguments.out),
-            None => Vec::new(),
-        };
-        let is_closer_look = !arguments.resume && out.is_some_and(|out| is_within(of, out));
-        let lock = out.filter(|_| !is_closer_look).map(Lock::take).transpose()?;
-        if let (Some(out), Some(_), false) = (out, &lock, arguments.resume) {
-            keep_earlier(out)?;
-            keep_interrupted(out)?;
-        }
-        let journal = lock.map(|lock| Writer::begin_locked(lock, of, &known)).transpose()?;
-        Ok(Destination { out, is_closer_look, known, journal, _root: root })
     }
 }
 
@@ -340,18 +307,6 @@ fn handle_interrupts() {
     });
 }
 
-/// Moves the journal of an interrupted campaign aside, so that a new campaign does not replace it.
-fn keep_interrupted(out: &Path) -> Result<(), CliError> {
-    if let Some((runs, aside)) = set_aside(out)? {
-        let (runs, aside) = (counted(runs, "run"), aside.display());
-        anstream::eprintln!(
-            "a campaign was interrupted here after {runs}. Its journal is now {aside}: to continue it, rename that file to runs.jsonl \
-             and repeat its command with --resume"
-        );
-    }
-    Ok(())
-}
-
 /// Identifies the running binary. Hashing all of it takes as long as a run, so only the first block is hashed if it
 /// contains the linker's build ID.
 fn hash_of_program() -> io::Result<u64> {
@@ -387,33 +342,6 @@ fn record_of(wanted: &[Wanted<'_>], seeds: Range<u64>) -> Result<CampaignRecord,
         subjects: wanted.iter().map(subject).collect(),
         part: None,
     })
-}
-
-/// True if `out` holds a larger campaign of the same build that includes all runs of `of`.
-fn is_within(of: &CampaignRecord, out: &Path) -> bool {
-    let Some(there) = Journal::campaign_of(out) else { return false };
-    let count = |of: &CampaignRecord| (of.seeds[1] - of.seeds[0]) * of.subjects.len() as u64;
-    let is_known = |subject: &Subject| there.subjects.iter().any(|known| known.runs == subject.runs);
-    there.build == of.build
-        && count(&there) > count(of)
-        && there.seeds[0] <= of.seeds[0]
-        && of.seeds[1] <= there.seeds[1]
-        && of.subjects.iter().all(is_known)
-}
-
-/// Adds to each run of a journal the directory of its files and the command that repeats it.
-pub(super) fn found(mut records: Vec<RunRecord>, of: &CampaignRecord, out: &Path) -> Vec<RunRecord> {
-    for record in &mut records {
-        let folder = out.join(&record.run);
-        // The directory may hold a run of the same name from another campaign.
-        if directory::read_record(&folder).is_ok_and(|kept| kept.events_hash == record.events_hash) {
-            record.replay = campaign::replay(&folder);
-            record.directory = Some(folder.display().to_string());
-        } else if let Some(subject) = of.subjects.iter().find(|subject| subject.run(record.seed) == record.run) {
-            record.replay = subject.command.replace("{seed}", &record.seed.to_string());
-        }
-    }
-    records
 }
 
 /// The position that a run would have in an uninterrupted, unsharded campaign.
@@ -454,9 +382,9 @@ fn shrink_failures(
             continue;
         }
         causes.push(cause);
-        let done = out.join(format!("{}-shrunk", record.run));
-        if let Some(known) = arguments.resume.then(|| directory::read_record(&done).ok()).flatten() {
-            smaller.push(RunRecord { directory: Some(done.display().to_string()), ..known });
+        let name = format!("{}-shrunk", record.run);
+        if let Some(known) = arguments.resume.then(|| directory::find(out, &name, |_| true)).flatten() {
+            smaller.push(known);
             continue;
         }
         // The files may have been removed since the run.
@@ -470,11 +398,8 @@ fn shrink_failures(
             shrunk.record.turning_point = quick_turning_point(pairing, &shrunk, threads);
         }
         drop(activity);
-        let folder = out.join(&shrunk.record.run);
-        shrunk.settle(&folder, campaign::replay(&folder));
-        if let Err(error) = shrunk.write(out) {
+        if let Err(error) = shrunk.save(out, &campaign::replay) {
             anstream::eprintln!("error: {} was not saved: {error}", shrunk.record.run);
-            shrunk.record.directory = None;
         }
         if arguments.verbose {
             print("minimal reproduction:");

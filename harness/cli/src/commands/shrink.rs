@@ -50,10 +50,8 @@ pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
         return Ok(if verdict == VerdictWord::Valid { Status::Held } else { Status::Undecided });
     };
     shrunk.record.turning_point = quick_turning_point(pairing, &shrunk, threads);
-    let folder = arguments.out.join(&shrunk.record.run);
-    shrunk.settle(&folder, campaign::replay(&folder));
     let _root = directory::prepare(&arguments.out)?;
-    shrunk.write(&arguments.out)?;
+    let folder = shrunk.save(&arguments.out, &campaign::replay)?;
     if json {
         print(json!({"schema": "shakedown/shrink/1", "run": serde_json::to_value(&shrunk.record)?}));
     } else {

@@ -3,13 +3,14 @@
 //! The file has the format of `trace.jsonl`. It is deleted when the run is dropped, but remains if the process ends
 //! early.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Seek, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use shakedown_results::TraceLine;
 use shakedown_results::directory::GROWING_TRACE;
+use shakedown_results::owned::{Folder, GrowingFile};
 
 use super::TraceEvent;
 use super::trace_line::Line;
@@ -20,43 +21,43 @@ pub(super) const BATCH: usize = 1 << 16;
 /// The beginning of a trace.
 #[derive(Debug)]
 pub struct TraceFile {
-    /// `None` if the file has no name.
-    path: Option<PathBuf>,
     /// The file is read through this handle, so deleting its path does no harm.
-    file: Mutex<File>,
+    file: Mutex<Storage>,
     /// The number of events in the file. After a write error, a partial batch may follow them.
     events: usize,
     /// Copies of the `role` and `installed` events in the file, so that judging need not read the file.
     pub(super) landmarks: Vec<TraceEvent>,
 }
 
+#[derive(Debug)]
+enum Storage {
+    Named(GrowingFile),
+    /// Nothing would delete a leftover in the temporary directory, so the file has no name there.
+    Nameless(File),
+}
+
 impl TraceFile {
     /// Creates an empty file for a run. Its name has a number, because a plan may be running twice.
     pub(super) fn create(directory: &Path, run: &str) -> io::Result<TraceFile> {
-        let mut number = 1;
-        loop {
-            let path = directory.join(format!("{run}.{number}{GROWING_TRACE}"));
-            match File::create_new(&path) {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
-                file => {
-                    let file = Mutex::new(file?);
-                    // Nothing would delete a leftover in the temporary directory, so the open file is unlinked at once.
-                    let is_removed = directory == std::env::temp_dir() && fs::remove_file(&path).is_ok();
-                    return Ok(TraceFile {
-                        file,
-                        path: (!is_removed).then_some(path),
-                        events: 0,
-                        landmarks: Vec::new(),
-                    });
-                }
-            }
-        }
+        let storage = if directory == std::env::temp_dir() {
+            Storage::Nameless(tempfile::tempfile()?)
+        } else {
+            let mut folder = Folder::lock(directory).map_err(io::Error::other)?;
+            let mut names = (1_u64..).map(|number| format!("{run}.{number}{GROWING_TRACE}"));
+            let name =
+                names.find(|name| directory.join(name).symlink_metadata().is_err()).expect("the numbers do not end");
+            Storage::Named(GrowingFile::create(&mut folder, &name, &[]).map_err(io::Error::other)?)
+        };
+        Ok(TraceFile { file: Mutex::new(storage), events: 0, landmarks: Vec::new() })
     }
 
     /// Moves events to the file. After an error, the events remain in `events`, and the caller must not append again.
     pub(super) fn append(&mut self, events: &mut Vec<TraceEvent>, nodes: &[String]) -> io::Result<()> {
-        let file = self.file.get_mut().unwrap_or_else(PoisonError::into_inner);
-        let mut out = BufWriter::with_capacity(64 << 10, file);
+        let file: &mut dyn Write = match self.file.get_mut().unwrap_or_else(PoisonError::into_inner) {
+            Storage::Named(file) => file,
+            Storage::Nameless(file) => file,
+        };
+        let mut out = BufWriter::with_capacity(256 << 10, file);
         for event in events.iter() {
             serde_json::to_writer(&mut out, &Line { event, nodes })?;
             out.write_all(b"\n")?;
@@ -73,9 +74,13 @@ impl TraceFile {
     /// If the disk fails, or somebody has changed the file.
     pub fn lines(&self) -> io::Result<Vec<TraceLine>> {
         let read = || {
-            let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
+            let storage = self.file.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut file = match &*storage {
+                Storage::Named(file) => file.file(),
+                Storage::Nameless(file) => file,
+            };
             file.rewind()?;
-            let mut lines = BufReader::new(&*file).lines();
+            let mut lines = BufReader::new(file).lines();
             let mut next = || Ok(serde_json::from_str(&lines.next().ok_or(ErrorKind::UnexpectedEof)??)?);
             (0..self.events).map(|_| next()).collect::<io::Result<_>>()
         };
@@ -85,14 +90,18 @@ impl TraceFile {
     }
 }
 
-impl Drop for TraceFile {
+impl Drop for Storage {
     fn drop(&mut self) {
-        _ = self.path.as_ref().map(fs::remove_file);
+        if let Storage::Named(file) = self {
+            _ = file.remove();
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use shakedown_results::owned::LIST;
+
     use super::*;
     use crate::simulation::host_context::FieldValue;
 
@@ -124,7 +133,7 @@ mod tests {
         );
         assert_eq!(file.landmarks, [both[0].clone(), both[3].clone()]);
         drop((file, twin));
-        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
+        assert!(std::fs::read_dir(directory.path()).unwrap().all(|file| file.unwrap().file_name() == LIST));
     }
 
     #[test]
@@ -132,7 +141,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut file = TraceFile::create(directory.path(), "run").unwrap();
         file.append(&mut events(), &[]).unwrap();
-        file.file = Mutex::new(File::open(file.path.as_ref().unwrap()).unwrap());
+        let read_only = File::open(directory.path().join("run.1.trace.part")).unwrap();
+        file.file = Mutex::new(Storage::Nameless(read_only));
         let mut batch = events();
         assert!(file.append(&mut batch, &[]).is_err());
         assert_eq!((batch, file.lines().unwrap().len()), (events(), 3));

@@ -166,9 +166,7 @@ impl ErasedTest<'_> {
     }
 
     fn keep(&self, judged: &mut JudgedRun, out: &Path) -> Result<(), TestFailure> {
-        let folder = out.join(&judged.record.run);
-        judged.settle(&folder, self.again(&folder));
-        judged.write(out).map(|_| ()).map_err(test_failure)
+        judged.save(out, &|folder| self.again(folder)).map(drop).map_err(test_failure)
     }
 
     pub fn diagnose(&self, seed: u64) -> Result<(), TestFailure> {

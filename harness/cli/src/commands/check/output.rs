@@ -1,12 +1,12 @@
 //! Additional output of `shakedown check`: the operations that prove a violation, and histories in another format.
 
-use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use shakedown_checkers::history::{write_edn, write_json_lines};
 use shakedown_checkers::{Answer, History};
+use shakedown_results::owned::write_named;
 
 use super::reduction;
 use crate::commands::CliError;
@@ -49,6 +49,17 @@ impl OutputArguments {
         self.format.unwrap_or(by_name)
     }
 
+    /// Fails if `--reduce` names one of the files to check.
+    pub fn spare(&self, inputs: &[PathBuf]) -> Result<(), CliError> {
+        let Some(out) = self.reduce.as_ref().and_then(|out| out.canonicalize().ok()) else { return Ok(()) };
+        match inputs.iter().find(|input| input.canonicalize().is_ok_and(|input| input == out)) {
+            Some(input) => {
+                Err(CliError(format!("--reduce {}: this file is being checked; name another", input.display())))
+            }
+            None => Ok(()),
+        }
+    }
+
     /// Converts the whole history, if requested.
     pub fn converted(&self, history: &History) -> Result<Option<String>, CliError> {
         let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
@@ -71,9 +82,9 @@ impl OutputArguments {
             return Ok(Some("there is no violation: --reduce wrote no history".to_owned()));
         };
         let part = reduction::proving(history, anomaly, anomalies_of);
-        let trouble = |error: io::Error| CliError(format!("--reduce {}: {error}", out.display()));
-        let mut file = BufWriter::new(File::create(out).map_err(trouble)?);
-        write(&part, self.format_of(out), &mut file).map_err(trouble)?;
+        let mut text = Vec::new();
+        write(&part, self.format_of(out), &mut text)?;
+        write_named(out, &text).map_err(|error| CliError(format!("--reduce {error}")))?;
         Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))
     }
 }

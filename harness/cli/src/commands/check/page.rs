@@ -23,8 +23,7 @@ pub(super) fn write(result: &FileResult, out: &Path) -> Result<PathBuf, CliError
     // File names often repeat in different folders, so the name includes the folder.
     let place = result.file.trim_start_matches(['.', '/', '-']);
     let file = format!("{}.html", place.replace(['/', '\\'], "-"));
-    directory::write_file(out, &file, &page)?;
-    Ok(out.join(file))
+    Ok(directory::write_beside(out, &file, &page)?)
 }
 
 fn record(result: &FileResult, name: &str) -> RunRecord {

@@ -17,9 +17,9 @@ use super::FOUND;
 /// Number of failing runs to print for each cause.
 const SHOWN_PER_CAUSE: usize = 1;
 
-pub(super) struct Reporter {
+pub(super) struct Reporter<'a> {
     pub progress: Progress,
-    pub journal: Option<Writer>,
+    pub journal: Option<&'a mut Writer>,
     json: bool,
     /// Print each failure at once, before it is shrunk.
     verbose: bool,
@@ -31,8 +31,8 @@ pub(super) struct Reporter {
     pub unwritten: usize,
 }
 
-impl Reporter {
-    pub fn new(progress: Progress, journal: Option<Writer>, json: bool, verbose: bool) -> Reporter {
+impl<'a> Reporter<'a> {
+    pub fn new(progress: Progress, journal: Option<&'a mut Writer>, json: bool, verbose: bool) -> Reporter<'a> {
         let (shown, findings) = (BTreeMap::new(), BTreeMap::new());
         Reporter { progress, journal, json, verbose, shown, findings, unwritten: 0 }
     }
