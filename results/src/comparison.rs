@@ -234,7 +234,7 @@ impl ModeRecord {
     fn broke(&self) -> String {
         let is_broken = |guarantee: &&GuaranteeRecord| guarantee.claimed && guarantee.broken > 0;
         let broken = self.guarantees.iter().find(is_broken).map_or("a promise", |broken| &broken.name);
-        format!("{} broke {} in {} of {} runs", self.name(), visible(broken), self.failed, self.runs)
+        format!("{} broke {} in {} of {}", self.name(), visible(broken), self.failed, counted(self.runs as u64, "run"))
     }
 
     /// Describes the mode's behaviour in a partition.
@@ -259,7 +259,7 @@ impl ModeRecord {
                 } else {
                     format!(" ({})", anomaly_words(&example.anomaly))
                 };
-                format!("and {} of {runs} runs broke {name}{anomaly}", broken.broken)
+                format!("and {} of {} broke {name}{anomaly}", broken.broken, counted(runs as u64, "run"))
             }
         };
         // The CAP theorem is about replicas: a system without copies has no choice.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value as Json, json};
 
-use crate::page::text::counted;
+use crate::page::text::{counted, plural};
 use crate::record::{ONLY_MODE, Place, RunRecord, VerdictWord};
 use crate::tally::{Group, Tally};
 use crate::terminal;
@@ -82,7 +82,8 @@ pub fn markdown(records: &[RunRecord]) -> String {
 /// Like [`markdown`], for a campaign of any length.
 pub fn markdown_of(tally: &Tally) -> String {
     let (failed, undecided) = (tally.with_verdict(VerdictWord::Invalid), tally.with_verdict(VerdictWord::Unknown));
-    let mut text = format!("### Shakedown: {} runs, {failed} failed, {undecided} undecided\n\n", tally.totals().runs);
+    let runs = plural(tally.totals().runs, "run");
+    let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided\n\n");
     let mut causes: BTreeMap<(String, String), Group<'_>> = BTreeMap::new();
     for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict != VerdictWord::Valid) {
         causes.entry((subject(record), cause(record).0)).or_default().0.push((record, runs));
@@ -130,7 +131,9 @@ pub fn annotations(records: &[RunRecord]) -> Vec<String> {
     }
     let more = lines.len().saturating_sub(ANNOTATIONS);
     lines.truncate(ANNOTATIONS);
-    lines.extend((more > 0).then(|| format!("::error::and {more} more causes; the summary lists all")));
+    lines.extend(
+        (more > 0).then(|| format!("::error::and {}; the summary lists all", counted(more as u64, "more cause"))),
+    );
     lines
 }
 

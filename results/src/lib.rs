@@ -48,7 +48,9 @@ pub mod trace;
 mod transactions;
 mod versions;
 
-pub use page::text::{counted, visible};
+#[doc(hidden)]
+pub use page::text::plural;
+pub use page::text::visible;
 pub use page::witness::letter;
 pub use record::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, OrderRecord, Outcomes,

@@ -9,6 +9,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use serde::Serialize;
 
+use crate::page::text::counted;
 use crate::record::RunRecord;
 
 /// The estimated potential of further runs.
@@ -33,8 +34,9 @@ impl Saturation {
     /// Returns the estimate as a sentence.
     pub fn sentence(&self) -> String {
         let Saturation { states, new_in_last_tenth, chance_of_another } = self;
+        let states = counted(*states as u64, "different combination");
         format!(
-            "The runs reached {states} different combinations of states, {new_in_last_tenth} of them only in the last tenth of the seeds. The next run reaches a new one with a probability of about {:.0} %.",
+            "The runs reached {states} of states, {new_in_last_tenth} of them only in the last tenth of the seeds. The next run reaches a new one with a probability of about {:.0} %.",
             chance_of_another * 100.0
         )
     }

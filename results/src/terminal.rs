@@ -18,6 +18,7 @@ use terminal_size::terminal_size_of;
 use crate::page::witness::letter as letter_of;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord, VerdictWord};
 use crate::trace::TraceLine;
+use crate::{plural, visible};
 
 #[cfg(feature = "exports")]
 pub(crate) use finding::what_failed;
@@ -45,9 +46,11 @@ pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, pr
     let defect = record.defect.as_ref().map(|defect| format!(" with {defect}")).unwrap_or_default();
     let RunRecord { system, mode, workload, seed, .. } = record;
     let mode = if mode == ONLY_MODE { String::new() } else { format!("/{mode}") };
-    let mut lines = vec![format!("{BAD}{word}{BAD:#} {system}{mode} {workload}{defect} seed {seed}: {what}")];
+    let heading = visible(&format!("{system}{mode} {workload}{defect} seed {seed}: {what}"));
+    let mut lines = vec![format!("{BAD}{word}{BAD:#} {heading}")];
     if let Some(anomaly) = record.anomalies.iter().find(|anomaly| anomaly.claimed) {
-        lines.push(wrapped(&anomaly.sentence));
+        // The message of a panic may have several lines.
+        lines.extend(anomaly.sentence.lines().map(wrapped));
         let mut described = vec![anomaly];
         // A violated invariant comes first, followed by its effect on clients.
         if anomaly.operations.is_empty()
@@ -64,7 +67,7 @@ pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, pr
         let why = record.cause.as_ref().map(|_| finding::reason(record, anomaly, !anomaly.operations.is_empty()));
         let is_known = |why: &str| !why.starts_with("No fault is needed") && !why.ends_with("the cause is not known");
         let is_new = |why: &&str| !anomaly.sentence.contains(why) && is_known(why);
-        lines.extend(why.filter(is_new).map(|why| label("why", &crate::visible(why))));
+        lines.extend(why.filter(is_new).map(|why| label("why", why)));
         lines.extend(record.mixed_versions.as_ref().map(|mixed| label("versions", &mixed.describe())));
         let is_other = |a: &&AnomalyRecord| a.claimed && described.iter().all(|described| described.name != a.name);
         let others = record.anomalies.iter().filter(is_other).map(|a| a.name.as_str());
@@ -87,7 +90,7 @@ pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, pr
     }
     lines.push(label("replay", &record.replay.replacen("shakedown", program, 1)));
     if let Some(directory) = &record.directory {
-        lines.push(label("report", &crate::visible(&format!("{directory}/report.html"))));
+        lines.push(label("report", &format!("{directory}/report.html")));
     }
     lines.push(String::new());
     lines.join("\n")
@@ -114,7 +117,7 @@ pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
             .map(|id| operation(&letter(id), history.operation(*id), None, !anomaly.proof.contains(id))),
     );
     if shown.len() > OPERATIONS {
-        lines.push(format!("    and {} more operations; --format json lists all", shown.len() - OPERATIONS));
+        lines.push(format!("    and {}; --format json lists all", more(shown.len() - OPERATIONS, "operation")));
     }
     for zone in anomaly.zones.iter().flatten() {
         lines.push(format!("    {}", clipped(&zone.sentence, 160)));
@@ -142,9 +145,14 @@ pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
         lines.push("    the search for a smaller proof ran out of time, so fewer operations may be enough".to_owned());
     }
     if anomaly.orders.len() > ORDERS {
-        lines.push(format!("    and {} more orders; --format json lists all", anomaly.orders.len() - ORDERS));
+        lines.push(format!("    and {}; --format json lists all", more(anomaly.orders.len() - ORDERS, "order")));
     }
     lines.join("\n")
+}
+
+/// Example: `1 more operation`.
+fn more(number: usize, one: &str) -> String {
+    plural(number, &format!("more {one}"))
 }
 
 /// Limits that keep the description of an anomaly on one screen.
@@ -162,7 +170,7 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
         lines.push(operation(&letter_of(at), shown, answered, anomaly.sources.contains(&shown.index())));
     }
     if wanted.len() > OPERATIONS {
-        lines.push(format!("    and {} more operations; the report shows all", wanted.len() - OPERATIONS));
+        lines.push(format!("    and {}; the report shows all", more(wanted.len() - OPERATIONS, "operation")));
     }
     lines
 }
@@ -192,13 +200,13 @@ fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine
     let note = if source { "  (wrote the value)" } else { "" };
     let (index, process) = (format!("#{}", operation.index()), client(operation));
     let line = format!("    {letter} {index:<6} {process:<4} {what:<18} {when:<18} {outcome:<4}");
-    beside(line, &format!("{}{note}", by.unwrap_or_default()), columns())
+    beside(line, &visible(&format!("{}{note}", by.unwrap_or_default())), columns())
 }
 
 /// The name of a client, or `p3`.
 fn client(operation: Operation<'_>) -> String {
     match operation.history().client_name(operation.process()) {
-        Some(_) => operation.client().to_string(),
+        Some(_) => visible(&operation.client().to_string()),
         None => format!("p{}", operation.process()),
     }
 }
@@ -260,7 +268,7 @@ fn tally(names: &[&str]) -> String {
 fn label(name: &str, text: &str) -> String {
     let begins = format!("  {DIM}{name:<8}{DIM:#}");
     // Commands and paths stay on one line, so that they can be copied.
-    if matches!(name, "replay" | "report") { format!("{begins} {text}") } else { listed(&begins, 11, text) }
+    if matches!(name, "replay" | "report") { format!("{begins} {}", visible(text)) } else { listed(&begins, 11, text) }
 }
 
 /// Returns a labelled text. `indent` is the width of the label. On a terminal, the text is wrapped; elsewhere it stays
@@ -269,7 +277,7 @@ pub fn listed(name: &str, indent: usize, text: &str) -> String {
     match columns() {
         Some(columns) if 2 * indent > columns => format!("{}\n{}", name.trim_end(), filled(text, "     ", 6, columns)),
         Some(columns) => filled(text, name, indent, columns),
-        None => format!("{name} {text}"),
+        None => format!("{name} {}", visible(text)),
     }
 }
 
@@ -279,11 +287,12 @@ fn columns() -> Option<usize> {
     *COLUMNS.get_or_init(|| terminal_size_of(std::io::stdout()).map(|(width, _)| usize::from(width.0).clamp(40, 120)))
 }
 
-/// Returns at most `most` characters, with an ellipsis if the text is longer.
+/// Returns at most `most` [`visible`] characters, with an ellipsis if the text is longer.
 fn clipped(text: &str, most: usize) -> String {
+    let text = visible(text);
     match text.char_indices().nth(most) {
         Some(_) => text.chars().take(most - 1).chain(['…']).collect(),
-        None => text.to_owned(),
+        None => text,
     }
 }
 

@@ -147,14 +147,14 @@ async function startTimeline() {
     mark(null);
     if (parts.has("w")) {
       const n = Number(parts.get("w")) - 1;
-      if (run.witnesses[n]) { choose(n); toWitness(); say(null, `Witness ${n + 1} of ${run.witnesses.length}, ${run.witnesses[n].length} operations. Press w to step through them.`); } else say(null, `There is no witness ${n + 1} in this run.`);
+      if (run.witnesses[n]) { choose(n); toWitness(); say(null, `Witness ${n + 1} of ${run.witnesses.length}, ${run.witnesses[n].length} operation${run.witnesses[n].length === 1 ? "" : "s"}. Press w to step through them.`); } else say(null, `There is no witness ${n + 1} in this run.`);
       visit();
     }
     if (parts.has("key")) {
       const key = decoded(parts.get("key") ?? "");
       const rows = Array.from(run.index.keys()).filter((row) => run.key(row) === key);
       drawing.key = rows.length ? key : null;
-      say(null, rows.length ? `Key ${key}: ${rows.length} operations. Press Esc to show the other keys again.` : `There is no operation on key ${key} in this run.`);
+      say(null, rows.length ? `Key ${key}: ${rows.length} operation${rows.length === 1 ? "" : "s"}. Press Esc to show the other keys again.` : `There is no operation on key ${key} in this run.`);
       drawing.selected = -1;
       mark(null, key);
       visit();

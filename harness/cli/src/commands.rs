@@ -10,6 +10,7 @@ mod explore;
 mod hunt;
 mod interrupts;
 mod learn;
+mod limits;
 mod list;
 mod merge;
 mod output;
@@ -29,7 +30,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use shakedown_engine::shell::quoted;
 
-use self::output::{inert, print, print_command, warn};
+use self::output::{inert, print, print_command, print_line, warn};
 
 /// The exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,7 +150,7 @@ pub fn main() -> ExitCode {
     match done.and_then(|status| written.map(|()| status)) {
         Ok(status) => ExitCode::from(status as u8),
         Err(CliError(trouble)) => {
-            anstream::eprintln!("error: {}", inert(&trouble));
+            warn(format_args!("error: {trouble}"));
             ExitCode::from(Status::Bad as u8)
         }
     }

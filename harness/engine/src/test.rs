@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_checkers::{Claim, Level};
-use shakedown_results::{Place, RunRecord};
+use shakedown_results::{Place, RunRecord, plural};
 use shakedown_system::{FaultName, System, SystemInfo};
 use shakedown_workloads::{Check, Invoke, OpenLoad, Workload};
 
@@ -241,17 +241,16 @@ impl fmt::Display for Summary {
         let Some(first) = self.runs.first() else { return f.write_str("no runs") };
         let count = |of: fn(&RunRecord) -> usize| self.runs.iter().map(of).sum::<usize>();
         let claims: Vec<&str> = first.claims.iter().map(|claim| claim.claim.as_str()).collect();
-        let runs = if self.runs.len() == 1 { "run" } else { "runs" };
         let claims = if claims.is_empty() { "no claims".to_owned() } else { claims.join(", ") };
         write!(
             f,
-            "{}: {} {runs} passed ({claims}), {} operations ({} ok), {} of {} faults took effect, {:.1} s",
+            "{}: {} passed ({claims}), {} ({} ok), {} of {} took effect, {:.1} s",
             first.system,
-            self.runs.len(),
-            count(|run| run.operations.ok + run.operations.fail + run.operations.info),
+            plural(self.runs.len(), "run"),
+            plural(count(|run| run.operations.ok + run.operations.fail + run.operations.info), "operation"),
             count(|run| run.operations.ok),
             count(|run| run.applied_faults.iter().filter(|fault| fault.was_felt()).count()),
-            count(|run| run.faults),
+            plural(count(|run| run.faults), "fault"),
             self.took.as_secs_f64(),
         )?;
         for mark in first.reach.keys().filter(|mark| self.runs.iter().all(|run| run.reach.get(*mark) == Some(&0))) {

@@ -203,9 +203,9 @@ pub fn breaker_stayed_open(facts: &Facts<'_>) -> Option<Cause> {
     let count = calls().count() as u64;
     (count > 0 && calls().all(is_refused)).then(|| {
         facts.cite([opened]);
-        let (node, at, count) = (&opened.node, seconds(opened.time), grouped(count));
+        let (node, at, count) = (&opened.node, seconds(opened.time), counted(count, "call"));
         facts.cause(format!(
-            "{node} opened its circuit breaker at {at} s. After all faults had ended, it still refused all its {count} calls itself, \
+            "{node} opened its circuit breaker at {at} s. After all faults had ended, it still refused its {count} itself, \
              and sent none"
         ))
     })

@@ -1,7 +1,7 @@
 //! Causes of transactions that are committed in part, or never end.
 
 use super::facts::{Cause, Facts, Seen};
-use crate::page::text::{grouped, listed, seconds};
+use crate::page::text::{counted, grouped, listed, seconds};
 use crate::trace::TraceLine;
 use crate::transactions::{Step, StepKind, Transaction, transactions};
 
@@ -194,16 +194,17 @@ pub fn only_gave_way(facts: &Facts<'_>) -> Option<Cause> {
         let name =
             of.map(|transaction| format!("transaction {}", transaction.name())).unwrap_or("a transaction".to_owned());
         facts.cite([again]);
-        let (node, at, gave_way) = (&again.node, seconds(again.time), grouped(gave_way));
+        let (node, at, gave_way) = (&again.node, seconds(again.time), counted(gave_way, "time"));
         return Some(facts.cause(format!(
             "{node} took locks for {name} at {at} s, although that had already ended: the request came late. Nobody releases these \
-             locks any more, and others that need them gave up {gave_way} times after the faults had ended"
+             locks any more, and others that need them gave up {gave_way} after the faults had ended"
         )));
     }
     is_livelock.then(|| {
+        let were = if decided == 1 { "was" } else { "were" };
         let [gave_way, decided] = [gave_way, decided].map(grouped);
         facts.cause(format!(
-            "After the faults had ended, transactions gave up in favour of each other {gave_way} times, and only {decided} were \
+            "After the faults had ended, transactions gave up in favour of each other {gave_way} times, and only {decided} {were} \
              decided"
         ))
     })

@@ -69,10 +69,10 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("snapshot-installed", "replaced its data by a snapshot up to entry {index}"),
     ("snapshot-taken", "took a snapshot up to entry {index}"),
     ("snapshot-sent", "sent a snapshot to {to}"),
-    ("sessions-expired", "removed {count} old sessions of clients"),
+    ("sessions-expired", "removed {count|old session} of clients"),
     // Answers to clients
     ("answered", "answered operation #{operation}[ as {role}][ of term {term}][ with version {version}]"),
-    ("answer-believed", "believed an answer that {answers} nodes had given; {needed} are needed"),
+    ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
     ("read-begun", "received a read, and asked the others whether it still leads"),
     ("read-confirmed", "answered a read from the state after entry {index}"),
     ("read-locally", "answered a read of key {key} from its own copy: {value}"),
@@ -88,10 +88,10 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("stopped", "stopped[: {message}]"),
     ("paused", "was paused"),
     ("resumed", "was resumed"),
-    ("lost-power", "lost power, and with it {bytes} bytes that were not yet on disk"),
+    ("lost-power", "lost power, and with it {bytes|byte} not yet on disk"),
     ("wiped", "lost its disk"),
     ("recovered-from-disk", "found entries up to {entries} on its disk"),
-    ("recovered-from-disk", "found {records} records on its disk"),
+    ("recovered-from-disk", "found {records|record} on its disk"),
     ("torn-record-found", "found a record on its disk that had only been written in part"),
     ("corruption-found", "found damaged data on its disk"),
     ("installed", "got version {version}, for its next start"),
@@ -121,7 +121,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("attempt-ended", "ended its request: {outcome}"),
     ("work-began", "began to work with token {token}"),
     ("work-began", "began to work on a request"),
-    ("restarted-by-health-check", "was restarted, because it did not answer a health check; {lost} requests were lost"),
+    ("restarted-by-health-check", "was restarted, because it did not answer a health check, and lost {lost|request}"),
     ("breaker-opened", "stopped sending requests for a while (its breaker opened)"),
     // Transactions, orders and payments
     ("collects", "began {transaction} as coordinator"),
@@ -198,7 +198,7 @@ fn period(began: &str, field: &dyn Fn(&str) -> Option<String>) -> Option<String>
 }
 
 /// Puts the fields of an event into a text. Parts in brackets are left out if the event lacks their fields. Returns `None`
-/// if another field is missing.
+/// if another field is missing. `{bytes|byte}` is a number with its noun.
 fn filled(template: &str, field: &dyn Fn(&str) -> Option<String>) -> Option<String> {
     let mut text = String::new();
     let mut rest = template;
@@ -207,7 +207,10 @@ fn filled(template: &str, field: &dyn Fn(&str) -> Option<String>) -> Option<Stri
         let close = if rest[at..].starts_with('{') { '}' } else { ']' };
         let (inner, after) = rest[at + 1..].split_once(close)?;
         match close {
-            '}' => text.push_str(&field(inner)?),
+            '}' => match inner.split_once('|') {
+                Some((name, noun)) => text.push_str(&text::counted(field(name)?.parse().ok()?, noun)),
+                None => text.push_str(&field(inner)?),
+            },
             _ => text.push_str(&filled(inner, field).unwrap_or_default()),
         }
         rest = after;

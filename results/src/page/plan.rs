@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use super::text::{grouped, visible};
+use super::text::{counted, grouped, visible};
 use super::witness::FaultRow;
 use crate::record::RunRecord;
 
@@ -50,12 +50,12 @@ fn shown(plan: &Json) -> (String, Vec<String>) {
         notes.push(format!("the {} operations of the clients", grouped(left_out.operations)));
     }
     if left_out.items > 0 {
-        notes.push(format!("{} items of long lists", grouped(left_out.items)));
+        notes.push(format!("{} of long lists", counted(left_out.items, "item")));
     }
     let total = pretty.chars().count();
     let mut text: String = pretty.chars().take(CHARACTERS).collect();
     if total > CHARACTERS {
-        notes.push(format!("the last {} characters", grouped((total - CHARACTERS) as u64)));
+        notes.push(format!("the last {}", counted((total - CHARACTERS) as u64, "character")));
         text.push('…');
     }
     (text.lines().map(visible).collect::<Vec<_>>().join("\n"), notes)
@@ -76,7 +76,7 @@ fn prune(value: &Json, left_out: &mut LeftOut) -> Json {
             .map(|(name, value)| match value {
                 Json::Array(items) if name == "operations" && !left_out.all => {
                     left_out.operations += items.len() as u64;
-                    (name.clone(), Json::String(format!("{} operations: see plan.json", grouped(items.len() as u64))))
+                    (name.clone(), Json::String(format!("{}: see plan.json", counted(items.len() as u64, "operation"))))
                 }
                 value => (name.clone(), prune(value, left_out)),
             })

@@ -24,7 +24,12 @@ pub fn grouped(number: u64) -> String {
     text
 }
 
-/// Examples: `1 fault`, `2 faults`.
+/// Like `counted`, but without commas, for lines that scripts search: `1 run`, `6000 runs`.
+pub fn plural(number: usize, one: &str) -> String {
+    format!("{number} {one}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Examples: `1 fault`, `2,000 faults`.
 pub fn counted(number: u64, one: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
     format!("{} {one}{plural}", grouped(number))

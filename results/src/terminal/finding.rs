@@ -64,7 +64,7 @@ pub fn finding(record: &RunRecord, history: Option<(&History, &[TraceLine])>, pr
         let needs = needs.split(';').next().unwrap_or_default();
         lines.extend(labelled("Needs", &needs.replacen(" and ", ", ", 1), 1));
     }
-    lines.push(format!("{DIM}Replay{DIM:#}  {}", record.replay.replacen("shakedown", program, 1)));
+    lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&record.replay.replacen("shakedown", program, 1))));
     lines.join("\n")
 }
 

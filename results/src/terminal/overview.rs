@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use super::finding::COLUMNS;
 use super::{DIM, GOOD, clipped, headline};
-use crate::page::text::counted;
+use crate::page::text::{counted, visible};
 use crate::page::verdict::allowed_overload;
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
 use crate::tally::Tally;
@@ -36,8 +36,8 @@ pub struct Overview<'a> {
 impl Overview<'_> {
     /// Returns the text, which has at most [`LINES`] lines of 80 columns.
     pub fn text(&self) -> String {
-        let counts = self.counts();
-        let mut notes = self.notes.to_vec();
+        let counts = visible(&self.counts());
+        let mut notes: Vec<String> = self.notes.iter().map(|note| visible(note)).collect();
         let Some(finding) = self.finding else {
             let mut lines: Vec<String> = still_overloaded(self.runs.listed()).into_iter().collect();
             lines.extend([format!("{GOOD}{counts}{GOOD:#}"), String::new()]);
@@ -57,7 +57,7 @@ impl Overview<'_> {
         for failure in self.failures {
             let other = headline(failure).lines().next().unwrap_or_default().to_owned();
             if !first.starts_with(&other) && others.iter().all(|(known, _)| *known != other) {
-                others.push((other, format!("{DIM}Replay{DIM:#}  {}", failure.replay)));
+                others.push((other, format!("{DIM}Replay{DIM:#}  {}", visible(&failure.replay))));
             }
         }
         // One line for the counts, and one below the other failures.

@@ -5,6 +5,7 @@ use shakedown_checkers::sorting::SharedSort;
 
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
 use crate::tally::{Group, Tally};
+use crate::visible;
 
 /// The width of tables that aren't written to a terminal.
 const WIDTH: u16 = 150;
@@ -53,17 +54,17 @@ fn table_in(tally: &Tally, columns: u16) -> String {
         let between = if is_wide { "/" } else { "/\n" };
         table.add_row(shown([
             if first.mode == ONLY_MODE {
-                first.system.clone()
+                visible(&first.system)
             } else {
-                format!("{}{between}{}", first.system, first.mode)
+                format!("{}{between}{}", visible(&first.system), visible(&first.mode))
             },
-            first.workload.clone(),
-            claims.join(", "),
+            visible(&first.workload),
+            visible(&claims.join(", ")),
             group.runs().to_string(),
             count(VerdictWord::Valid),
             count(VerdictWord::Invalid),
             count(VerdictWord::Unknown),
-            seen(&group),
+            visible(&seen(&group)),
             reach,
         ]));
     }

@@ -20,7 +20,7 @@ use crate::compare::{LosesLeaders, Measured, SamePlans};
 use super::durations::simulated_time;
 use super::progress::Progress;
 use super::selection::{Wanted, rollout_named};
-use super::{CliError, Status, command, print, unknown};
+use super::{CliError, Status, command, limits, print, print_line, unknown, warn};
 
 #[derive(Args)]
 pub(super) struct CompareArguments {
@@ -93,7 +93,7 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
         print(serde_json::to_string(&comparison)?);
     } else {
         print(if arguments.verbose { comparison.text() + "\n" } else { comparison.summary() });
-        print(format_args!("Report  {}", page.display()));
+        print_line(format_args!("Report  {}", page.display()));
     }
     Ok(match comparison.modes.iter().any(|mode| mode.failed > 0) {
         true => Status::Broken,
@@ -153,7 +153,7 @@ fn write_examples(campaign: &Campaign<'_>, examples: &[Job<'_>], json: bool) -> 
         progress.finished(&judged.record);
         if let Some(error) = error {
             unwritten += 1;
-            progress.aside(|| anstream::eprintln!("error: {} was not saved: {error}", judged.record.run));
+            progress.aside(|| warn(format_args!("error: {} was not saved: {error}", judged.record.run)));
         }
     });
     progress.end();
@@ -209,6 +209,8 @@ fn wanted<'a>(arguments: &CompareArguments, pairings: &'a [SamePlans<'a>]) -> Re
         return Err(unknown("mode", missing, &names));
     }
     let stop_ms = simulated_time(&arguments.time)?;
+    let operations = (stop_ms / 12).max(1);
+    limits::check_options(Some(arguments.nodes), arguments.clients, operations)?;
     let mut wanted: Vec<Wanted<'_>> = Vec::new();
     for pairing in pairings {
         let system = pairing.system();
@@ -229,7 +231,7 @@ fn wanted<'a>(arguments: &CompareArguments, pairings: &'a [SamePlans<'a>]) -> Re
                 clients: arguments.clients,
                 stop_ms,
                 // Even the fastest clients are busy until the last fault has ended.
-                operations: (!pairing.has_open_load()).then_some((stop_ms / 12).max(1) as usize),
+                operations: (!pairing.has_open_load()).then_some(operations as usize),
                 ..Scenario::new(&system.name, &mode.name)
             };
             let strategies = strategies(arguments, &system.name, mode)?;

@@ -13,9 +13,9 @@ use shakedown_results::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
 use shakedown_results::owned::Folder;
 use shakedown_results::saturation::Saturation;
 use shakedown_results::terminal::{self, Overview};
-use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal};
+use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal, plural, visible};
 
-use super::{CliError, Status, print, print_command, program};
+use super::{CliError, Status, print, print_command, print_line, program, warn};
 
 pub(super) struct Ending<'a> {
     pub runs: &'a Tally,
@@ -59,11 +59,11 @@ impl Ending<'_> {
         }
         let mut status = summary.status();
         for mark in self.marks.iter().filter(|mark| summary.reach.get(mark.as_str()).is_none_or(|times| *times == 0)) {
-            anstream::eprintln!("error: no run reached {mark}, which --require-reach demands");
+            warn(format_args!("error: no run reached {mark}, which --require-reach demands"));
             status = if status == Status::Held { Status::Undecided } else { status };
         }
         if let Some(CliError(error)) = unwritten {
-            anstream::eprintln!("error: {error}");
+            warn(format_args!("error: {error}"));
             status = if status == Status::Held { Status::Bad } else { status };
         }
         Ok(status)
@@ -138,10 +138,6 @@ impl Ending<'_> {
 /// Number of changes since an earlier campaign that are printed without `--verbose`.
 const CHANGES: usize = 4;
 
-pub(super) fn counted(count: usize, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
-}
-
 #[derive(Serialize)]
 struct Summary<'a> {
     schema: &'static str,
@@ -193,7 +189,8 @@ impl<'a> Summary<'a> {
 
     fn interruption(&self, is_saved: bool) -> Option<String> {
         let rest = if is_saved { "; finished runs are saved, and --resume continues with the rest" } else { "" };
-        self.interrupted.then(|| format!("interrupted after {} of {} runs{rest}", self.runs, self.planned))
+        let planned = plural(self.planned, "run");
+        self.interrupted.then(|| format!("interrupted after {} of {planned}{rest}", self.runs))
     }
 
     fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, out: Option<&Path>) {
@@ -204,7 +201,7 @@ impl<'a> Summary<'a> {
             print(terminal::listed("reached ", 9, &reached.join(", ")));
         }
         if let Some((differences, earlier)) = since {
-            let earlier = earlier.display();
+            let earlier = visible(&earlier.display().to_string());
             match differences {
                 [] => print(format_args!("no changes since {earlier}")),
                 differences => print(format_args!("since {earlier}:\n  {}", differences.join("\n  "))),
@@ -215,11 +212,11 @@ impl<'a> Summary<'a> {
         }
         let rate = self.runs as f64 / self.seconds.max(0.001);
         let place = out.map(|out| format!("; {}", out.join(INDEX).display())).unwrap_or_default();
-        print(format_args!(
+        print_line(format_args!(
             "{}, {} failing ({}), {} undecided, {:.1} s, {rate:.1} runs/s{place}",
-            counted(self.runs, "run"),
+            plural(self.runs, "run"),
             self.invalid,
-            counted(self.causes.len(), "cause"),
+            plural(self.causes.len(), "cause"),
             self.undecided,
             self.seconds,
         ));
@@ -250,7 +247,7 @@ impl EarlierCampaign {
                 Ok(Some(EarlierCampaign { path: path.to_owned(), ..earlier }))
             }
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                anstream::eprintln!("{} does not exist yet: there is nothing to compare with", file.display());
+                warn(format_args!("{} does not exist yet: there is nothing to compare with", file.display()));
                 Ok(None)
             }
             Err(error) => Err(trouble(&error)),
@@ -260,13 +257,13 @@ impl EarlierCampaign {
     /// Lists new causes, causes that disappeared, and states that are no longer reached.
     fn differences(&self, now: &Summary<'_>) -> Vec<String> {
         let new = now.causes.iter().filter(|(cause, _)| !self.causes.contains_key(*cause));
-        let new = new.map(|(cause, runs)| format!("new: {cause} ({})", counted(*runs, "run")));
+        let new = new.map(|(cause, runs)| format!("new: {cause} ({})", plural(*runs, "run")));
         let gone = self.causes.keys().filter(|cause| !now.causes.contains_key(*cause));
         let gone = gone.map(|cause| format!("gone: {cause}"));
         let is_lost = |mark: &str| now.reach.get(mark).is_none_or(|times| *times == 0);
         let lost = self.reach.iter().filter(|(mark, times)| **times > 0 && is_lost(mark));
         let lost = lost.map(|(mark, _)| format!("no longer reached: {mark}"));
-        new.chain(gone).chain(lost).collect()
+        new.chain(gone).chain(lost).map(|line| visible(&line)).collect()
     }
 }
 

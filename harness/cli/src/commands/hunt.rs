@@ -18,7 +18,7 @@ use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::scenario::{FaultSchedule, Rollout, Scenario};
 use shakedown_engine::shrink::{Effort, shrink};
-use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_results::{RunRecord, VerdictWord, visible};
 use shakedown_system::DefectInfo;
 
 use super::durations::simulated_time;
@@ -280,7 +280,7 @@ fn table(all: &[Hunted]) -> String {
             (false, None) => format!("– took effect in {bit}, not detected"),
         };
         let by = if testers.len() > 1 { format!("{tester}: ") } else { String::new() };
-        table.add_row([
+        let cells = [
             (*defect).to_owned(),
             (*system).to_owned(),
             first.difficulty.to_string(),
@@ -290,14 +290,15 @@ fn table(all: &[Hunted]) -> String {
             first.anomaly.clone().unwrap_or_default(),
             first.needs.map(|[operations, faults]| format!("{operations} op, {faults} f")).unwrap_or_default(),
             first.shrink_cpu_seconds.map(|seconds| format!("{seconds:.1} CPU s")).unwrap_or_default(),
-        ]);
+        ];
+        table.add_row(cells.map(|cell| visible(&cell)));
     }
     for column in [2, 4, 5, 8] {
         if let Some(column) = table.column_mut(column) {
             column.set_cell_alignment(CellAlignment::Right);
         }
     }
-    let sentences: Vec<String> = testers.iter().map(|(tester, hunted)| sentence(tester, hunted)).collect();
+    let sentences: Vec<String> = testers.iter().map(|(tester, hunted)| visible(&sentence(tester, hunted))).collect();
     format!("{table}\n\n{}", sentences.join("\n"))
 }
 

@@ -36,6 +36,11 @@ pub(super) fn print(line: impl fmt::Display) {
     print_command(inert(&line.to_string()));
 }
 
+/// Prints one line on standard output. It may contain any text from files.
+pub(super) fn print_line(line: impl fmt::Display) {
+    print(visible(&line.to_string()));
+}
+
 /// Prints one line on standard error. It may contain any text from files.
 pub(super) fn warn(line: impl fmt::Display) {
     anstream::eprintln!("{}", inert(&visible(&line.to_string())));

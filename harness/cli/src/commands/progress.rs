@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use shakedown_engine::plan::Plan;
-use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_results::{RunRecord, VerdictWord, plural};
 
 pub(super) struct Progress {
     bar: ProgressBar,
@@ -107,7 +107,7 @@ impl Activity {
     }
 
     fn text(&self, operations: usize) -> String {
-        format!("reducing the failure: {operations} of {} operations left", self.all)
+        format!("reducing the failure: {operations} of {} left", plural(self.all, "operation"))
     }
 
     /// Reports the number of operations that are left.

@@ -13,8 +13,7 @@ use shakedown_results::directory::{self, write_lines};
 use shakedown_results::terminal::still_overloaded;
 use shakedown_results::{RunRecord, VerdictWord};
 
-use super::selection::sized;
-use super::{CliError, Status, print, unknown};
+use super::{CliError, Status, limits, print, print_line, unknown, warn};
 
 #[derive(Args)]
 pub(super) struct ReplayArguments {
@@ -91,10 +90,10 @@ fn print_result(judged: &JudgedRun, folder: &Path) {
             print(overloaded);
         }
         print(format_args!("{}: valid", judged.record.run));
-        print(format_args!("  report   {}/report.html", folder.display()));
+        print_line(format_args!("  report   {}/report.html", folder.display()));
     } else {
         print(judged.finding(super::program()));
-        print(format_args!("Report  {}/report.html", folder.display()));
+        print_line(format_args!("Report  {}/report.html", folder.display()));
     }
 }
 
@@ -105,7 +104,7 @@ fn print_unstarted_faults(judged: &JudgedRun) {
             Some(Moment::At { .. }) => "the clients had finished before, or no node had the role",
             _ => "the event that triggers it did not occur",
         };
-        print(format_args!("fault {} ({} {}) never started: {reason}", fault.id, fault.kind, fault.description));
+        print_line(format_args!("fault {} ({} {}) never started: {reason}", fault.id, fault.kind, fault.description));
     }
 }
 
@@ -149,7 +148,7 @@ fn recorded_verdict(folder: &Path) -> Result<Option<VerdictWord>, CliError> {
     match serde_json::from_slice::<RunRecord>(&bytes) {
         Ok(record) => Ok(Some(record.verdict)),
         Err(error) => {
-            anstream::eprintln!("warning: {} is damaged and was ignored: {error}", path.display());
+            warn(format_args!("warning: {} is damaged and was ignored: {error}", path.display()));
             Ok(None)
         }
     }
@@ -171,7 +170,7 @@ pub(super) fn find<'a>(
     })?;
     let plan = Plan::read(&file)?;
     let place = |CliError(trouble)| CliError(format!("{}: {trouble}", file.display()));
-    sized(plan.clients.len() as u64, plan.operations() as u64).map_err(place)?;
+    limits::check_plan(&plan).map_err(place)?;
     let mut served = pairings.iter().filter(|pairing| pairing.system().name == plan.system).peekable();
     if served.peek().is_none() {
         let mut systems: Vec<&str> = pairings.iter().map(|pairing| pairing.system().name.as_str()).collect();

@@ -13,7 +13,7 @@ use crate::turning::turning_point;
 
 use super::replay::find;
 use super::run::found;
-use super::{CliError, Status, print, warn};
+use super::{CliError, Status, print, print_line, warn};
 
 #[derive(Args)]
 pub(super) struct ReportArguments {
@@ -76,14 +76,14 @@ pub(super) fn report(arguments: &ReportArguments) -> Result<Status, CliError> {
             Form::Otlp => Drawing::Otlp,
             Form::OpenMetrics => Drawing::OpenMetrics,
             Form::Sarif | Form::Gitlab => {
-                print(export_failures(folder, arguments.form)?.display());
+                print_line(export_failures(folder, arguments.form)?.display());
                 continue;
             }
         };
         if arguments.turning_point {
             look_for_turning_point(folder)?;
         }
-        print(directory::draw(folder, drawing)?.display());
+        print_line(directory::draw(folder, drawing)?.display());
     }
     Ok(Status::Held)
 }

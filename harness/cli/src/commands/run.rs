@@ -22,18 +22,18 @@ use shakedown_engine::shrink::{Effort, shrink_and_report};
 use shakedown_results::directory::WriteError;
 use shakedown_results::index::Again;
 use shakedown_results::journal::{CAMPAIGN_SCHEMA, CampaignRecord, Subject, write_whole};
-use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
+use shakedown_results::{RunRecord, Tally, VerdictWord, directory, plural};
 use shakedown_workloads::OpenLoad;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::turning::quick_turning_point;
 
 use super::durations::wall_time;
-use super::ending::{EarlierCampaign, Ending, counted};
+use super::ending::{EarlierCampaign, Ending};
 use super::interrupts::on_interrupt;
 use super::progress::{Activity, Progress};
 use super::selection::{Wanted, wanted};
-use super::{CliError, Status, command, print, program, suite};
+use super::{CliError, Status, command, print, program, suite, warn};
 pub(super) use arguments::{Keep, RunArguments};
 use destination::Destination;
 pub(super) use destination::{found, take_over};
@@ -96,10 +96,10 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let status = ending.report(json)?;
     let status = if unwritten > 0 && status == Status::Held { Status::Bad } else { status };
     if let (Some(defect), Status::Held, false, true) = (&arguments.what.defect, status, json, arguments.verbose) {
-        print(format_args!("the defect {defect} was not found in {}", counted(runs.totals().runs, "run")));
+        print(format_args!("the defect {defect} was not found in {}", plural(runs.totals().runs, "run")));
     }
     if is_cut_short {
-        anstream::eprintln!("interrupted during the reduction: the reproduction may hold parts that are not needed");
+        warn("interrupted during the reduction: the reproduction may hold parts that are not needed");
     }
     Ok((status, is_interrupted || is_cut_short))
 }
@@ -225,7 +225,7 @@ fn note_longer_runs(wanted: &[Wanted<'_>]) {
     let is_longer = |(pairing, scenario): &&Wanted<'_>| pairing.has_open_load() && scenario.stop_ms < OpenLoad::MIN_MS;
     if let Some((pairing, _)) = wanted.iter().find(is_longer) {
         let (name, least) = (&pairing.system().name, OpenLoad::MIN_MS / 1_000);
-        anstream::eprintln!("note: {name} runs for {least}s, since the load must go on after a fault");
+        warn(format_args!("note: {name} runs for {least}s, since the load must go on after a fault"));
     }
 }
 
@@ -273,7 +273,8 @@ fn run_until(
 
 fn print_determinism(runs: &Tally) {
     let differ = runs.count(|run| run.anomalies.first().is_some_and(|anomaly| anomaly.name == "nondeterminism"));
-    print(format_args!("determinism: {} run twice, {differ} differ\n", counted(runs.totals().runs, "plan")));
+    let verb = if differ == 1 { "differs" } else { "differ" };
+    print(format_args!("determinism: {} run twice, {differ} {verb}\n", plural(runs.totals().runs, "plan")));
 }
 
 /// Suggests more seeds after a campaign with the default number of seeds.
@@ -283,7 +284,8 @@ fn advice(arguments: &RunArguments, first: u64, records: &[RunRecord]) -> Option
     let is_defect = arguments.what.defect.is_some();
     (is_default && arguments.at_most.is_none()).then(|| match is_defect {
         true => format!("More: --seeds {seeds}..{}", 10 * seeds),
-        false => format!("{} per mode are a smoke test. More: --seeds 0..100", counted(seeds as usize, "seed")),
+        false if seeds == 1 => "1 seed per mode is a smoke test. More: --seeds 0..100".to_owned(),
+        false => format!("{seeds} seeds per mode are a smoke test. More: --seeds 0..100"),
     })
 }
 
@@ -297,7 +299,7 @@ fn handle_interrupts() {
         std::thread::spawn(|| {
             std::thread::sleep(GRACE_PERIOD);
             if !RUNS_ENDED.load(Ordering::SeqCst) {
-                anstream::eprintln!("interrupted; --resume continues with the remaining runs");
+                warn("interrupted; --resume continues with the remaining runs");
                 for finding in &*FOUND.lock().unwrap_or_else(PoisonError::into_inner) {
                     print(finding);
                 }
@@ -399,7 +401,7 @@ fn shrink_failures(
         }
         drop(activity);
         if let Err(error) = shrunk.save(out, &campaign::replay) {
-            anstream::eprintln!("error: {} was not saved: {error}", shrunk.record.run);
+            warn(format_args!("error: {} was not saved: {error}", shrunk.record.run));
         }
         if arguments.verbose {
             print("minimal reproduction:");

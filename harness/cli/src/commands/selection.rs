@@ -7,10 +7,11 @@ use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::faults::Group;
 use shakedown_engine::plan::{FaultKind, MOST_NODES, refusal};
 use shakedown_engine::scenario::{Rollout, Scenario, is_damaging};
+use shakedown_results::plural;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
 use super::durations::simulated_time;
-use super::{CliError, unknown};
+use super::{CliError, limits, unknown};
 
 // The options that describe a run, except for the seeds.
 #[derive(Args)]
@@ -102,7 +103,9 @@ pub(super) fn wanted<'a>(
 ) -> Result<Vec<Wanted<'a>>, CliError> {
     let of_system = pairings_of(arguments.system.as_deref(), pairings)?;
     let stop_ms = simulated_time(&arguments.time)?;
-    within_limits(arguments, stop_ms)?;
+    let operations = arguments.operations.map(|operations| operations as usize);
+    let each = Scenario { stop_ms, operations, ..Scenario::new("", "") }.operations_per_client();
+    limits::check_options(arguments.nodes, arguments.clients, each as u64)?;
     let rollout = arguments.rollout.as_deref().map(rollout_named).transpose()?;
     let least_nodes = least_nodes(arguments)?;
     let needed = || workload_for_defect(arguments.defect.as_deref()?);
@@ -171,7 +174,8 @@ fn least_nodes(arguments: &ScenarioArguments) -> Result<Option<u32>, CliError> {
     let least = nodes_for_defect(defect);
     match (least, arguments.nodes) {
         (Some(least), Some(nodes)) if nodes < least => Err(CliError(format!(
-            "the defect {defect} has no effect with {nodes} nodes; expected --nodes {least} or more, or no --nodes"
+            "the defect {defect} has no effect with {}; expected --nodes {least} or more, or no --nodes",
+            plural(nodes as usize, "node")
         ))),
         _ => Ok(least),
     }
@@ -291,39 +295,6 @@ fn can_change_versions(kinds: &[&str]) -> Result<(), CliError> {
 pub(super) fn rollout_named(name: &str) -> Result<Rollout, CliError> {
     let known = Rollout::ALL.iter().find(|(known, _)| *known == name);
     known.map(|(_, rollout)| *rollout).ok_or_else(|| unknown("rollout", name, &Rollout::ALL.map(|(known, _)| known)))
-}
-
-/// Maximum number of operations in a plan, over all clients.
-const MOST_OPERATIONS: u64 = 10_000_000;
-/// Maximum number of clients in a plan, and of operations for each of them.
-const MOST_CLIENTS: u64 = 1_000;
-const MOST_EACH: u64 = 1_000_000;
-
-/// Checks the size of a plan. Clap has checked some of these values on the command line, but not those of a suite file.
-fn within_limits(arguments: &ScenarioArguments, stop_ms: u64) -> Result<(), CliError> {
-    let each = arguments.operations.map(u64::from);
-    let numbers = [
-        ("nodes", arguments.nodes.map(u64::from), MOST_NODES as u64),
-        ("clients", Some(u64::from(arguments.clients)), MOST_CLIENTS),
-        ("operations", each, MOST_EACH),
-    ];
-    for (name, number, most) in numbers {
-        if let Some(number) = number.filter(|number| !(1..=most).contains(number)) {
-            return Err(CliError(format!("{name} = {number}: expected 1 to {most}")));
-        }
-    }
-    let each = each.unwrap_or_else(|| Scenario { stop_ms, ..Scenario::new("", "") }.operations_per_client() as u64);
-    sized(u64::from(arguments.clients), u64::from(arguments.clients) * each)
-}
-
-/// Checks the numbers of clients and operations in a plan.
-pub(super) fn sized(clients: u64, operations: u64) -> Result<(), CliError> {
-    if clients > MOST_CLIENTS || operations > MOST_OPERATIONS {
-        return Err(CliError(format!(
-            "{clients} clients with {operations} operations together: expected at most {MOST_CLIENTS} clients and {MOST_OPERATIONS} operations"
-        )));
-    }
-    Ok(())
 }
 
 /// True if the user selected nothing: then the default suite runs, for about half a minute.

@@ -14,7 +14,7 @@ use crate::turning::quick_turning_point;
 
 use super::progress::Activity;
 use super::replay::find;
-use super::{CliError, Status, print};
+use super::{CliError, Status, print, print_line};
 
 #[derive(Args)]
 pub(super) struct ShrinkArguments {
@@ -56,7 +56,7 @@ pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
         print(json!({"schema": "shakedown/shrink/1", "run": serde_json::to_value(&shrunk.record)?}));
     } else {
         print(shrunk.finding(super::program()));
-        print(format_args!("Report  {}/report.html", folder.display()));
+        print_line(format_args!("Report  {}/report.html", folder.display()));
     }
     Ok(Status::Broken)
 }

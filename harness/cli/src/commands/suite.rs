@@ -74,10 +74,14 @@ pub(super) fn read<'a>(
     let text = std::fs::read_to_string(file).map_err(|error| CliError(format!("{name}: {error}")))?;
     // Editors on Windows begin files with a byte order mark.
     let text = text.trim_start_matches('\u{feff}');
-    let suite: Suite = toml::from_str(text).map_err(|error| CliError(format!("{name}: {error}")))?;
+    let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
+    let suite: Suite = toml::from_str(text).map_err(|error| {
+        let line = line_at(error.span().map_or(0, |span| span.start));
+        CliError(format!("{name}:{line}: {}", error.message().trim_end()))
+    })?;
     let (mut all, mut names) = (Vec::new(), HashSet::new());
     for row in suite.run {
-        let line = text[..row.span().start].matches('\n').count() + 1;
+        let line = line_at(row.span().start);
         let trouble = |error: &dyn std::fmt::Display| CliError(format!("{name}:{line}: {error}"));
         let of_row = wanted(&row.into_inner().into(), pairings).map_err(|CliError(error)| trouble(&error))?;
         for (pairing, mut scenario) in of_row {

@@ -1,5 +1,7 @@
 //! Validates a plan, on its own and against its system. Errors name the position and the alternatives.
 
+use std::collections::BTreeSet;
+
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
@@ -34,9 +36,10 @@ impl Plan {
         if self.healed.is_empty() {
             return Err(invalid_at("healed", "expected at least one node".to_owned()));
         }
+        let mut ids = BTreeSet::new();
         for (at, fault) in self.faults.iter().enumerate() {
             self.validate_fault(&format!("faults[{at}]"), fault)?;
-            if self.faults[..at].iter().any(|other| other.id == fault.id) {
+            if !ids.insert(fault.id) {
                 return Err(invalid_at(
                     format!("faults[{at}].id"),
                     format!("{} is already the number of another fault", fault.id),

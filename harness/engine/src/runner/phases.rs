@@ -2,6 +2,7 @@
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_results::Phases;
+use shakedown_results::plural;
 
 use super::{Run, landmarks, unanswered};
 use crate::clients::Phase;
@@ -112,7 +113,10 @@ impl Run {
         }
         if !self.broken && !self.may_block && !self.all_done() {
             let left = self.clients - self.shared.done.get();
-            self.find("no-recovery", format!("{left} of {} clients did not complete their final reads", self.clients));
+            self.find(
+                "no-recovery",
+                format!("{left} of {} did not complete the final reads", plural(self.clients, "client")),
+            );
         }
         quiet
     }
@@ -146,7 +150,7 @@ impl Run {
             .collect();
         let missing = match self.shared.commands.first_pending() {
             Some(command) if waiting == 0 => format!("the operator request `{command}` did not complete"),
-            _ => format!("{waiting} of {} clients completed no request", self.clients),
+            _ => format!("{waiting} of {} completed no request", plural(self.clients, "client")),
         };
         let (seconds, nodes) = (recovery_ms as f64 / 1000.0, nodes.join(", "));
         let since = self.step.saturating_sub(recovery_ms);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use shakedown_checkers::sorting::SharedSort;
+use shakedown_results::plural;
 
 use super::{Passage, host_name};
 
@@ -23,7 +24,7 @@ pub fn describe(passages: &[Passage], since: u64, nodes: &[String]) -> Option<St
     waiting.shared_sort_by_key(|(_, messages)| std::cmp::Reverse(**messages));
     let more = waiting.len().saturating_sub(NAMED);
     let mut pairs: Vec<String> = (waiting.into_iter().take(NAMED))
-        .map(|((from, to), messages)| format!("{from} sent {to} {messages} messages and got none back"))
+        .map(|((from, to), messages)| format!("{from} sent {to} {} and got none back", plural(*messages, "message")))
         .collect();
     pairs.extend((more > 0).then(|| format!("{more} more")));
     (!pairs.is_empty()).then(|| pairs.join(", "))

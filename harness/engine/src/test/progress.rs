@@ -48,7 +48,8 @@ impl Progress<'_> {
         static IS_TOLD: AtomicBool = AtomicBool::new(false);
         let is_slow = env!("SHAKEDOWN_OPT_LEVEL") == "0" && !IS_TOLD.swap(true, Ordering::Relaxed);
         let hint = if is_slow { UNOPTIMISED } else { "" };
-        format!("{system}: {finished} of {all} seeds after {:.0} s{note}{hint}", took.as_secs_f64())
+        let all = shakedown_results::plural(*all as usize, "seed");
+        format!("{system}: {finished} of {all} after {:.0} s{note}{hint}", took.as_secs_f64())
     }
 }
 

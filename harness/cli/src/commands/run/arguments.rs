@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use shakedown_engine::parse_shard;
+use shakedown_results::journal::MOST_SEEDS;
 
 use crate::commands::selection::{ScenarioArguments, Wanted, is_default_suite};
 use crate::commands::{CliError, unknown};
@@ -113,5 +114,3 @@ fn range(text: &str) -> Result<Range<u64>, CliError> {
         }
     }
 }
-
-const MOST_SEEDS: u64 = 1_000_000;

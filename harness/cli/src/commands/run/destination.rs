@@ -5,7 +5,7 @@ use std::path::Path;
 use shakedown_engine::campaign;
 use shakedown_results::directory::{self, Root};
 use shakedown_results::journal::{CampaignRecord, Journal, Lock, Subject, Takeover, Writer};
-use shakedown_results::{RunRecord, counted};
+use shakedown_results::{RunRecord, plural};
 
 use super::{Keep, RunArguments};
 use crate::commands::{CliError, warn};
@@ -51,7 +51,7 @@ pub(in crate::commands) fn take_over(lock: &Lock, continues: bool) -> Result<(),
         warn(format_args!("note: renamed what shakedown cannot prove to be its own: see {}", paths.join(", ")));
     }
     if let Some((runs, aside)) = interrupted {
-        let (runs, aside) = (counted(runs as u64, "run"), aside.display());
+        let (runs, aside) = (plural(runs, "run"), aside.display());
         warn(format_args!(
             "a campaign was interrupted here after {runs}. Its journal is now {aside}: to continue it, rename that file to \
              runs.jsonl and repeat its command with --resume"

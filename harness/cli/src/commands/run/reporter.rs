@@ -10,7 +10,7 @@ use shakedown_results::directory::WriteError;
 use shakedown_results::journal::Writer;
 
 use crate::commands::progress::Progress;
-use crate::commands::{print, program};
+use crate::commands::{print, program, warn};
 
 use super::FOUND;
 
@@ -59,13 +59,13 @@ impl<'a> Reporter<'a> {
         }
         if let Some(error) = error {
             self.unwritten += 1;
-            self.progress.aside(|| anstream::eprintln!("error: {} was not saved: {error}", record.run));
+            self.progress.aside(|| warn(format_args!("error: {} was not saved: {error}", record.run)));
         }
         if let Some(error) = self.journal.as_mut().and_then(|journal| journal.append(record).err()) {
             // Reports a broken journal once. `--resume` repeats the runs that are missing from the journal.
             self.unwritten += 1;
             self.journal = None;
-            self.progress.aside(|| anstream::eprintln!("error: {error}"));
+            self.progress.aside(|| warn(format_args!("error: {error}")));
         }
     }
 }
