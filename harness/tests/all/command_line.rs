@@ -6,7 +6,9 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 mod checks;
+mod own_files;
 mod runs;
+mod untrusted_files;
 
 fn shakedown(folder: &Path, arguments: &[&str]) -> Output {
     // Without this variable of cargo, the printed commands are those of an installed program.

@@ -11,6 +11,7 @@ mod fixtures;
 mod journal;
 mod logs;
 mod mistakes;
+mod owned;
 mod page;
 mod schema;
 mod tally;

@@ -78,17 +78,16 @@ fn options_appear_in_run_names_and_the_index_covers_one_campaign() {
 }
 
 #[test]
-fn a_campaign_reports_a_failure_it_cannot_store_and_continues() {
+fn a_failure_is_stored_beside_a_file_with_its_name() {
     let folder = folder();
     let name = found(text(&shakedown(folder.path(), &[&PLANTED[..], &["--keep", "none"]].concat()).stdout));
-    // A file stands where the run's directory should go, and can't be moved aside.
     let runs = folder.path().join("results/runs");
-    fs::create_dir_all(runs.join("index.html")).unwrap();
+    fs::create_dir_all(&runs).unwrap();
     fs::write(runs.join(&name), "").unwrap();
     let output = shakedown(folder.path(), &PLANTED);
     assert_eq!(output.status.code(), Some(1));
     assert!(text(&output.stdout).contains("FAIL raft-kv/read-index kv"), "{}", text(&output.stdout));
-    assert!(text(&output.stderr).contains("error: "), "{}", text(&output.stderr));
+    assert!(runs.join(&name).is_file() && runs.join(format!("{name}.2/report.html")).is_file());
 }
 
 #[test]
