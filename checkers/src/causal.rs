@@ -21,7 +21,8 @@
 //! - `compile.rs` and `choices.rs`: which write each read returned.
 //! - `conflict.rs` (causal, causal-convergence), `memory.rs` (causal-memory, pram), `guarantees.rs` and `writes_follow_reads.rs`
 //!   (session guarantees).
-//! - `saturation.rs`, `schedule.rs` and `sequential.rs` (sequential).
+//! - `saturation.rs`, `schedule.rs` and `sequential.rs` (sequential); `witness.rs` and `initial_again.rs` if values
+//!   repeat.
 //! - `explain.rs`: reduces a violation to the fewest operations.
 //! - `limits.rs`: the time and memory budget, which every phase checks.
 
@@ -34,6 +35,7 @@ mod conflicts;
 mod execution;
 mod explain;
 mod guarantees;
+mod initial_again;
 mod limits;
 pub(crate) mod lists;
 mod memory;
@@ -45,8 +47,13 @@ mod sequential;
 mod sessions;
 mod stopped;
 mod violation;
+mod witness;
 mod writers;
 mod writes_follow_reads;
+
+use std::sync::OnceLock;
+
+use rustc_hash::FxHashSet;
 
 use crate::History;
 use crate::history::{OperationId, Value};
@@ -65,6 +72,7 @@ use limits::{Exhausted, Limits};
 use memory::Base;
 use sessions::Sessions;
 use violation::Violation;
+use witness::Steps;
 
 /// The levels that this module decides.
 #[doc(hidden)]
@@ -126,6 +134,8 @@ pub struct Case<'h> {
     compiled: Result<Compiled, Undecided>,
     initial: Option<Value>,
     budget: Budget,
+    /// True if a short search found an order of all operations, which proves every level.
+    is_ordered: OnceLock<bool>,
 }
 
 impl<'h> Case<'h> {
@@ -136,33 +146,81 @@ impl<'h> Case<'h> {
     pub fn of(history: &'h History, initial: Option<&Value>, budget: Budget) -> Result<Case<'h>, ModelMismatch> {
         let compiled = compile::compile(history, initial.unwrap_or(&Value::Nil), &Limits::of(&budget))?;
         let compiled = compiled.map_err(|over| Undecided { reason: over.reason() });
-        Ok(Case { history, compiled, initial: initial.cloned(), budget })
+        Ok(Case { history, compiled, initial: initial.cloned(), budget, is_ordered: OnceLock::new() })
     }
 
     /// Decides one level as [`check`] does.
     pub fn check(&self, level: Level) -> Verdict {
         match &self.compiled {
+            Ok(compiled) if DECIDED.contains(&level) && self.is_ordered(compiled) => Verdict::Valid,
             Ok(compiled) if level == Level::Sequential => self.sequential(compiled),
             Ok(compiled) => judge(self.history, compiled, level, &self.budget),
             Err(undecided) => Verdict::Unknown(undecided.clone()),
         }
     }
 
+    fn is_ordered(&self, compiled: &Compiled) -> bool {
+        *self.is_ordered.get_or_init(|| self.has_witness(compiled, &self.budget_for_each(SOME)))
+    }
+
+    /// If values repeat: searches for an order of all operations.
+    fn has_witness(&self, compiled: &Compiled, budget: &Budget) -> bool {
+        let accesses = compiled.reads_from.ambiguous_accesses().filter(|_| compiled.direct.is_empty());
+        let steps = accesses.and_then(|accesses| Steps::of(self.history, accesses, compiled.initial));
+        steps.is_some_and(|steps| witness::exists(&steps, &Limits::of(budget)))
+    }
+
+    /// The budget, with at most this many configurations for each operation.
+    fn budget_for_each(&self, each: u64) -> Budget {
+        let configurations = each.saturating_mul(self.history.len() as u64 + 1).min(self.budget.configurations);
+        Budget { configurations, ..self.budget }
+    }
+
+    /// If values repeat: looks for a violation of sequential consistency that does not depend on the reads of frequent
+    /// values, whose many possible sources would distract a search.
+    fn refuted_by_rare_values(&self, compiled: &Compiled) -> Option<Vec<Anomaly>> {
+        let reads_from = &compiled.reads_from;
+        if let Some(anomaly) = initial_again::find(self.history, reads_from.ambiguous_accesses()?, compiled.initial) {
+            return Some(vec![anomaly]);
+        }
+        let budget = self.budget_for_each(RARE);
+        RARE_WRITERS.into_iter().find_map(|most| {
+            let choices = reads_from.choices().iter().enumerate();
+            let frequent = choices.filter(|(at, _)| reads_from.candidates(*at).nth(most).is_some());
+            let rows: FxHashSet<u32> = frequent.map(|(_, choice)| choice.row).collect();
+            if rows.is_empty() {
+                return None;
+            }
+            let history = self.history.clone().forgetting(|id| rows.contains(&id.0));
+            let compiled = Case::of(&history, self.initial.as_ref(), budget).ok()?.compiled.ok()?;
+            match judge(&history, &compiled, Level::Sequential, &budget) {
+                Verdict::Invalid(anomalies) => Some(anomalies),
+                Verdict::Valid | Verdict::Unknown(_) => None,
+            }
+        })
+    }
+
     /// Decides sequential consistency by several methods in turn, because each is fast where another is slow:
     ///
     /// 1. the session-based method with a small search budget;
-    /// 2. linearizability or strict serializability, which imply sequential consistency and hold if operations took
+    /// 2. if values repeat, the same without the reads of frequent values, and then a long search for a witness;
+    /// 3. linearizability or strict serializability, which imply sequential consistency and hold if operations took
     ///    effect between invocation and completion;
-    /// 3. strong session serializability with each operation as a transaction, which is equivalent;
-    /// 4. the session-based method with the full budget.
+    /// 4. strong session serializability with each operation as a transaction, which is equivalent;
+    /// 5. the session-based method with the full budget.
     fn sequential(&self, compiled: &Compiled) -> Verdict {
         let most = self.budget.configurations;
-        let budget = |each: u64| {
-            let configurations = each.saturating_mul(self.history.len() as u64 + 1).min(most);
-            Budget { configurations, ..self.budget }
-        };
+        let budget = |each: u64| self.budget_for_each(each);
         let by_sessions = |budget: &Budget| judge(self.history, compiled, Level::Sequential, budget);
         let mut verdict = by_sessions(&budget(FEW));
+        if matches!(verdict, Verdict::Unknown(_)) {
+            if let Some(anomalies) = self.refuted_by_rare_values(compiled) {
+                return Verdict::Invalid(anomalies);
+            }
+            if self.has_witness(compiled, &budget(MANY)) {
+                return Verdict::Valid;
+            }
+        }
         for budget in [budget(MANY), self.budget] {
             if !matches!(verdict, Verdict::Unknown(_)) || Limits::of(&budget).is_late() {
                 return verdict;
@@ -204,9 +262,15 @@ impl<'h> Case<'h> {
 }
 
 /// Configurations per operation that one method of deciding sequential consistency may use before the next one is
-/// tried: `FEW` is about what a single sweep needs, `MANY` takes some seconds.
+/// tried: `FEW` is about what a single sweep needs, `SOME` allows a few wrong choices, `MANY` takes some seconds.
 const FEW: u64 = 2;
+const SOME: u64 = 4;
 const MANY: u64 = 1024;
+
+/// The numbers of possible writers up to which a value counts as rare, and the configurations per operation for the
+/// search among them.
+const RARE_WRITERS: [usize; 2] = [1, 4];
+const RARE: u64 = 32;
 
 /// Configurations that each check may use while an explanation is being reduced.
 const SMALL: u64 = 20_000;

@@ -29,6 +29,8 @@ pub(super) struct Compiled {
     pub reads_from: ReadsFrom,
     /// Reads that no order can explain.
     pub direct: Vec<Anomaly>,
+    /// The id of the initial value among the accesses.
+    pub initial: u32,
     /// Key names, indexed by [`Sessions::key_name`](super::sessions::Sessions::key_name).
     pub keys: Vec<Option<Value>>,
 }
@@ -55,7 +57,7 @@ pub(super) fn compile(
     drop(writers);
     let (reads, direct) = read;
     let keys = accesses.keys.clone();
-    Ok(Ok(Compiled { reads_from: ReadsFrom::of(history, accesses, reads), direct, keys }))
+    Ok(Ok(Compiled { reads_from: ReadsFrom::of(history, accesses, reads), direct, initial, keys }))
 }
 
 /// The source of one read.

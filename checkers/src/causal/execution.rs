@@ -132,6 +132,11 @@ impl ReadsFrom {
         &self.reads.choices
     }
 
+    /// The accesses of all rows, if some read has several possible sources.
+    pub fn ambiguous_accesses(&self) -> Option<&Accesses> {
+        self.accesses.as_ref()
+    }
+
     pub fn candidates(&self, choice: usize) -> impl Iterator<Item = u32> {
         self.reads.choices[choice].candidates(&self.reads.lists)
     }
