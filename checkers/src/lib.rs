@@ -49,6 +49,7 @@ pub mod requests;
 pub mod sorting;
 pub mod transactions;
 pub mod verdict;
+mod words;
 
 pub use check::{Answer, Consistency, Question, Subject, check};
 pub use claim::{Claim, Rule};

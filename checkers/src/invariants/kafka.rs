@@ -45,6 +45,7 @@ use rustc_hash::FxHashMap;
 
 use crate::History;
 use crate::history::{Operation, Value};
+use crate::words::counted;
 
 use super::Findings;
 use super::objects::{anomaly, objects, others};
@@ -83,10 +84,7 @@ pub(super) fn judge(history: &History) -> Findings {
 
 /// Explains why it is unknown whether some messages were lost, if there are any.
 fn reason_for_doubt(doubts: Doubts, object: &str) -> Option<String> {
-    let messages = |count: usize| match count {
-        1 => "1 acknowledged message".to_owned(),
-        count => format!("{count} acknowledged messages"),
-    };
+    let messages = |count: usize| counted(count, "acknowledged message");
     match doubts {
         Doubts { perhaps_received: 0, never_reached: 0 } => None,
         Doubts { perhaps_received: 0, never_reached } => Some(format!(

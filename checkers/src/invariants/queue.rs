@@ -26,6 +26,7 @@ use crate::History;
 use crate::history::{Operation, Outcome, Value};
 use crate::sorting::SharedSort;
 use crate::verdict::Anomaly;
+use crate::words::counted;
 
 use super::objects::{Object, anomaly, objects, others};
 use super::{Findings, Options};
@@ -117,9 +118,10 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
     if let (false, Some((element, uses, out, may))) = (options.duplicates, duplicated.first()) {
         let sentence = format!(
             "process {} dequeued {element}{name} {}, and by then it had been dequeued more often than it may have been \
-             enqueued, which was {may} times{}",
+             enqueued, which was {}{}",
             out.client(),
             out.ended(),
+            counted(*may, "time"),
             others(duplicated.len(), "element"),
         );
         let mut duplicate = anomaly("duplicated-element", uses.fewest(element, *out, *may), sentence);
@@ -147,6 +149,7 @@ fn lost_element<'a>(
     let (proof, came_out) = proof_of_loss(uses_by_element, &lost[..=taken]);
     let excuse = match taken {
         0 => String::new(),
+        1 => format!(", and the dequeue with an unknown outcome cannot have taken all {}", lost.len()),
         _ => format!(", and the {taken} dequeues with unknown outcomes cannot have taken all {}", lost.len()),
     };
     let sentence = format!(

@@ -14,6 +14,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::words::counted;
+
 use super::atomic_commitment::Breach;
 use super::staleness::Distribution;
 
@@ -131,7 +133,7 @@ impl Saga {
             SagaEvent::Began(steps) => {
                 let known = *self.steps.get_or_insert(steps);
                 (known != steps).then(|| {
-                    let sentence = format!("it began with {known} steps, and then with {steps}");
+                    let sentence = format!("it began with {}, and then with {steps}", counted(known, "step"));
                     breach("two-beginnings", vec![place], sentence)
                 })
             }
@@ -141,7 +143,11 @@ impl Saga {
                 self.ended = true;
                 let all = self.steps.unwrap_or(self.done.len() + self.compensated.len());
                 (all != self.done.len()).then(|| {
-                    let sentence = format!("it was reported as completed with {} of {all} steps done", self.done.len());
+                    let sentence = format!(
+                        "it was reported as completed with {} of {} done",
+                        self.done.len(),
+                        counted(all, "step")
+                    );
                     breach("half-done", vec![place], sentence)
                 })
             }

@@ -260,7 +260,7 @@ pub(super) fn unexpected_element(
 /// Describes the first of `all` elements that a read lists twice.
 pub(super) fn duplicated_element(element: &Value, read: Operation<'_>, name: &str, all: usize) -> crate::Anomaly {
     let (process, ended) = (read.client(), read.ended());
-    let rest = others(all, "element of a read");
+    let rest = others(all, "element");
     let sentence = format!("process {process} found {element} twice in the set{name} {ended}{rest}");
     anomaly("duplicated-element", [read], sentence)
 }

@@ -3,6 +3,7 @@
 use crate::History;
 use crate::history::{Operation, OperationId, Outcome, Value};
 use crate::verdict::Anomaly;
+use crate::words::counted;
 
 use super::automaton::Effect;
 use super::case::Case;
@@ -180,9 +181,9 @@ impl Words<'_, '_> {
         if all("acquire") || all("release") {
             let (times, other) = (operations.len(), if all("acquire") { "release" } else { "acquire" });
             let message = format!(
-                "{last}, the last of {times} {} operations with fewer than {} {other} operations between them",
+                "{last}, the last of {times} {} operations with fewer than {} between them",
                 operations[0].function(),
-                times - 1,
+                counted(times - 1, &format!("{other} operation")),
             );
             return ("mutual-exclusion", message);
         }

@@ -1,6 +1,7 @@
 //! The semaphore model.
 
 use crate::history::Value;
+use crate::words::counted;
 
 use super::{Call, Model};
 
@@ -45,7 +46,7 @@ impl Model for Semaphore {
     }
 
     fn describe(&self, left: &i64) -> String {
-        format!("{left} of {} permits left", self.initial())
+        format!("{left} of {} left", counted(self.initial(), "permit"))
     }
 
     fn refuses(&self, call: Call<'_>) -> Option<String> {

@@ -21,6 +21,7 @@
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, OperationId};
+use crate::words::counted;
 
 use super::Violation;
 use super::elements::{Element, Elements, Words};
@@ -222,11 +223,11 @@ pub(super) fn violation(
                 .map(|element| history.value(element.value).to_string())
                 .collect();
             let sentence = format!(
-                "{found}, although it cannot have been empty: nobody is known to have {} {}, and only {begun} {} operations \
+                "{found}, although it cannot have been empty: nobody is known to have {} {}, and only {} \
                  of unknown outcome had begun by then",
                 words.taken,
                 list(&stay),
-                words.take,
+                counted(begun, &format!("{} operation", words.take)),
             );
             (elements.elements.iter().collect(), sentence)
         }

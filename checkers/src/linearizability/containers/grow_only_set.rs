@@ -27,6 +27,7 @@ use crate::sorting::SharedSort;
 
 use crate::model::set::truth;
 use crate::model::{Call, Set};
+use crate::words::counted;
 
 use super::phrases::place;
 use super::{Decision, Violation, reduce};
@@ -228,10 +229,10 @@ impl GrowOnlySet<'_> {
             return Violation { units, name: "read-before-added", sentence };
         }
         let sentence = format!(
-            "process {} read {} elements in {place} {}, although process {} had read {} there {}, before that read began {}, and elements are \
+            "process {} read {} in {place} {}, although process {} had read {} there {}, before that read began {}, and elements are \
              never removed",
             later.client(),
-            count(later),
+            counted(count(later), "element"),
             later.ended(),
             read.client(),
             count(read),

@@ -6,6 +6,7 @@ use crate::linearizability::registers::{Access, INITIAL};
 use crate::linearizability::sentence::{LISTED, of_zone};
 use crate::linearizability::zones::Clash;
 use crate::verdict::Anomaly;
+use crate::words::counted;
 
 use super::GrowingString;
 use super::blocks::Violation;
@@ -91,14 +92,16 @@ impl<'a> Words<'a, '_> {
         }
         if let Some((text, bytes)) = self.pieces.cut_off(shown) {
             let message = format!(
-                "{got}, which lost its beginning: it starts in the middle of {}, after {bytes} bytes",
-                quoted(text)
+                "{got}, which lost its beginning: it starts in the middle of {}, after {}",
+                quoted(text),
+                counted(bytes, "byte")
             );
             return ("garbage-read", message, Vec::new());
         }
         let known = self.pieces.known(shown);
         let where_ = match known {
             0 => "from the beginning".to_owned(),
+            1 => "after the first byte".to_owned(),
             known => format!("after the first {known} bytes"),
         };
         let rest = quoted(&shown[known..].chars().take(LONG).collect::<String>());
@@ -122,9 +125,10 @@ impl<'a> Words<'a, '_> {
         let texts = gets.map(|at| self.string.shown[self.string.gets[at as usize].shown as usize]);
         let same = texts[0].bytes().zip(texts[1].bytes()).take_while(|(one, other)| one == other).count();
         let message = format!(
-            "{}, and {}: they differ after {same} bytes, and neither extends the other, although the texts in both were put or appended only once",
+            "{}, and {}: they differ after {}, and neither extends the other, although the texts in both were put or appended only once",
             self.got(one),
             self.got(other),
+            counted(same, "byte"),
         );
         ("incompatible-order", message, Vec::new())
     }
