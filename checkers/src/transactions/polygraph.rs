@@ -29,6 +29,7 @@ pub(super) mod versions;
 use crate::History;
 use crate::history::OperationId;
 use crate::verdict::Anomaly;
+use crate::words::counted;
 
 use super::allowance::Allowance;
 use super::dependencies::Dependency;
@@ -118,7 +119,10 @@ fn solve(saturation: &mut Saturation<'_>, allowance: &Allowance) -> Solution {
         End::Fixpoint => {}
     }
     let Some(reach) = saturation.reach.take() else { return Solution::GaveUp("nothing was inferred".to_owned()) };
-    let mut choices = Choices::of(saturation, &reach);
+    let mut choices = match Choices::of(saturation, &reach, allowance) {
+        Ok(choices) => choices,
+        Err(reason) => return Solution::GaveUp(reason),
+    };
     match choices.decide(allowance) {
         Ending::Found => Solution::Order,
         Ending::None => Solution::NoChoice(choices.blamed()),
@@ -192,7 +196,10 @@ fn is_contradictory(subset: &Subset, shape: Shape, allowance: &Allowance) -> boo
 fn unreduced(rows: Vec<u32>) -> Anomaly {
     Anomaly {
         name: NO_ORDER,
-        sentence: format!("no order of the writes to each key explains what {} transactions read", rows.len()),
+        sentence: format!(
+            "no order of the writes to each key explains what {} read",
+            counted(rows.len(), "transaction")
+        ),
         proof: rows.into_iter().map(OperationId).collect(),
         unreduced: true,
         ..Anomaly::default()

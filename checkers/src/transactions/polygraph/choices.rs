@@ -39,22 +39,38 @@ pub(super) struct Choices<'a, 's> {
 }
 
 impl<'a, 's> Choices<'a, 's> {
-    /// Collects the choices that are open after a saturation with this `reach`.
-    pub fn of(saturation: &'a Saturation<'s>, reach: &'a Reach) -> Choices<'a, 's> {
+    /// Collects the choices that are open after a saturation with this `reach`. Fails with the reason if they exceed
+    /// the allowance: with repeated values, their number is cubic.
+    pub fn of(
+        saturation: &'a Saturation<'s>,
+        reach: &'a Reach,
+        allowance: &Allowance,
+    ) -> Result<Choices<'a, 's>, String> {
         let solver = Solver::new(&sorted(saturation.nodes(), &saturation.edges), &saturation.edges);
         let mut choices =
             Choices { saturation, reach, solver, pairs: FxHashMap::default(), sources: FxHashMap::default() };
         let is_free = saturation.problem.shape.is_free;
-        for &pair in saturation.open.iter().filter(|_| !is_free) {
+        for (step, &pair) in saturation.open.iter().filter(|_| !is_free).enumerate() {
+            choices.fit(allowance, step)?;
             choices.add_pair(pair);
         }
         for at in 0..saturation.ambiguous.len() {
-            choices.add_read(at);
+            choices.add_read(at, allowance)?;
         }
         if !is_free {
-            choices.add_updates();
+            choices.add_updates(allowance)?;
         }
-        choices
+        Ok(choices)
+    }
+
+    /// Checks the memory, and at some steps the time.
+    fn fit(&self, allowance: &Allowance, step: usize) -> Result<(), String> {
+        if self.solver.bytes() > allowance.bytes() {
+            return Err("the open choices of writers and sources need too much memory; allow more".to_owned());
+        }
+        allowance
+            .check_time(step)
+            .map_err(|Late| "time ran out while listing the open choices; allow more time".to_owned())
     }
 
     /// Searches for an order of all transactions.
@@ -124,7 +140,7 @@ impl<'a, 's> Choices<'a, 's> {
             .earlier(key, one, other)
     }
 
-    fn add_read(&mut self, at: usize) {
+    fn add_read(&mut self, at: usize, allowance: &Allowance) -> Result<(), String> {
         let (saturation, shape) = (self.saturation, self.saturation.problem.shape);
         let (ambiguous, versions) = (&saturation.ambiguous[at], saturation.problem.versions);
         let read = versions.reads()[ambiguous.read as usize];
@@ -137,11 +153,13 @@ impl<'a, 's> Choices<'a, 's> {
             (0..ambiguous.candidates.len() as u32).map(|at| Literal::of(first + at, true)).collect();
         self.solver.clause(&literals);
         for (at, &one) in literals.iter().enumerate() {
+            self.fit(allowance, at)?;
             for &other in &literals[at + 1..] {
                 self.solver.clause(&[!one, !other]);
             }
         }
         for (&literal, &source) in literals.iter().zip(&ambiguous.candidates) {
+            self.fit(allowance, 0)?;
             if source != INITIAL {
                 shape.read(source, read.row).for_each(|(from, to)| self.solver.edge(literal, from, to));
             }
@@ -167,11 +185,12 @@ impl<'a, 's> Choices<'a, 's> {
                 }
             }
         }
+        Ok(())
     }
 
     /// Adds the rule against lost updates: if a writer came before an update that did not see it, the writer also came
     /// before the version that the update read.
-    fn add_updates(&mut self) {
+    fn add_updates(&mut self, allowance: &Allowance) -> Result<(), String> {
         let saturation = self.saturation;
         let versions = saturation.problem.versions;
         for (at, read) in (0..).zip(versions.reads()) {
@@ -187,6 +206,7 @@ impl<'a, 's> Choices<'a, 's> {
                 }
             };
             for (shows, source) in sources {
+                self.fit(allowance, 0)?;
                 let shows: Vec<Literal> = shows.map(|literal| !literal).into_iter().collect();
                 for &unseen in unseen.iter().filter(|unseen| **unseen != source) {
                     match self.earlier(read.key, unseen, read.row) {
@@ -202,6 +222,7 @@ impl<'a, 's> Choices<'a, 's> {
                 }
             }
         }
+        Ok(())
     }
 
     /// Returns the possible sources of an ambiguous read, each with its literal.

@@ -61,6 +61,7 @@ pub(super) struct Solver {
     graph: AcyclicGraph,
     /// The edges of each literal.
     edges: Vec<Vec<(u32, u32)>>,
+    edge_count: u64,
     clauses: Vec<Vec<Literal>>,
     watching: Vec<Vec<ClauseId>>,
     /// The value of each variable.
@@ -117,6 +118,7 @@ impl Solver {
         Solver {
             graph: AcyclicGraph::new(order, edges),
             edges: Vec::new(),
+            edge_count: 0,
             clauses: Vec::new(),
             watching: Vec::new(),
             value: Vec::new(),
@@ -158,9 +160,15 @@ impl Solver {
         self.value.len() as u32
     }
 
+    /// Approximate memory in bytes of the variables, the clauses with their watches, and the edges.
+    pub fn bytes(&self) -> u64 {
+        200 * self.value.len() as u64 + 64 * self.clauses.len() as u64 + 4 * self.learnt + 12 * self.edge_count
+    }
+
     /// Adds an edge that exists if a literal is true.
     pub fn edge(&mut self, literal: Literal, from: u32, to: u32) {
         self.edges[literal.0 as usize].push((from, to));
+        self.edge_count += 1;
     }
 
     pub fn edges_of(&self, literal: Literal) -> &[(u32, u32)] {
