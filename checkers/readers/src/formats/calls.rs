@@ -15,6 +15,7 @@
 pub(crate) mod flattened;
 mod record;
 mod times;
+mod versions;
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;

@@ -8,6 +8,7 @@ use super::super::outcome::{is_error, is_plain_failure, outcome_of, outcome_of_f
 use super::super::table::{is_function, quoted};
 use super::flattened::flattened;
 use super::times::{Field, Moment, Span, Unit, hybrid_moment};
+use super::versions::with_versions;
 use crate::renaming::Renaming;
 
 /// An operation with its start and end.
@@ -292,6 +293,11 @@ impl Record {
         };
         let output_value = if has_result(&function) { output_value.unwrap_or_default() } else { argument.clone() };
         let (key, written, without_unit) = (of(input, &["key"]).or(first), None, None);
+        let versioned = with_versions(&function, input, output, error.as_deref());
+        let (argument, output_value, outcome) = match versioned {
+            Some((argument, result, is_answer)) => (argument, result, if is_answer { "ok" } else { outcome }),
+            None => (argument, output_value, outcome),
+        };
         Record { client, span, function, key, argument, output_value, outcome, written, without_unit }
     }
 
@@ -354,7 +360,7 @@ fn pair_of(object: &Map<String, Value>) -> Option<Value> {
     Some(json!([old, new]))
 }
 
-fn field<'a>(object: &'a Map<String, Value>, names: &[&str]) -> Option<&'a Value> {
+pub(super) fn field<'a>(object: &'a Map<String, Value>, names: &[&str]) -> Option<&'a Value> {
     names
         .iter()
         .find_map(|name| object.iter().find(|(field, _)| field.eq_ignore_ascii_case(name)))
