@@ -20,27 +20,35 @@
 //! cycles; registers also get the session levels, as objects do. *Cost:* the sum over the levels that had to be
 //! decided.
 
+mod admission;
 mod first;
+mod initial_by_key;
 mod last_reads;
 mod lists;
 mod refused;
+mod stale_reads;
 mod subject;
 mod subset;
+mod unconfirmed;
 
 use thiserror::Error;
 
 use crate::history::{EventPosition, Value};
 use crate::invariants;
 use crate::levels::Level;
-use crate::model::{self, ModelName};
+use crate::model::{self, ModelName, VersionedRegister};
 use crate::transactions::{self, Workload};
 use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
 use crate::{Fingerprint, History, causal, convergence, linearizability};
 
 pub use crate::linearizability::settled;
+#[doc(hidden)]
+pub use admission::values_exceed;
 pub use first::{AllWrong, Wrong, all_wrong};
+pub use initial_by_key::InitialByKey;
 pub use last_reads::with_last_reads_only;
 pub use subject::{Consistency, Subject, Unclear};
+pub use unconfirmed::Unconfirmed;
 
 /// A guarantee to check, and the options for checking it.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,7 +57,8 @@ pub struct Question {
     pub subject: Subject,
     /// The guarantee to check.
     pub consistency: Consistency,
-    /// The initial value of registers and counters, by default nil and 0.
+    /// The initial value of registers and counters, by default nil and 0. A map may give each key its own: see
+    /// [`InitialByKey`].
     pub initial: Option<Value>,
     /// Assumptions about the version order of transactions.
     pub transactions: transactions::Options,
@@ -98,12 +107,22 @@ pub enum DoesNotFit {
 /// If the history does not match the subject, or the guarantee cannot be checked for it.
 pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<Answer, DoesNotFit> {
     question.check()?;
+    if let Some(reason) = admission::refusal(history, question, budget) {
+        return Ok(Answer::undecided(reason));
+    }
+    if let Some((history, question)) = initial_by_key::translated(history, question) {
+        return check(&history, &question, budget);
+    }
     let initial = question.initial.as_ref();
     let mut known = Fingerprint::default();
     let verdict = match (question.subject, question.consistency) {
         (Subject::Invariant(invariant), _) => {
             let report = invariants::judge(history, invariant, &question.invariants)?;
             return Ok(Answer { figures: report.figures, undecided: report.undecided, ..Answer::of(report.verdict) });
+        }
+        (Subject::Objects(model), consistency) if question.has_versions(history) => {
+            known.add_versioned(history, model, question, budget)?;
+            if let Consistency::Level(level) = consistency { known.judged(level) } else { known.overall() }
         }
         (subject, Consistency::Level(level)) => {
             known.add_level(history, subject, level, question, budget)?;
@@ -132,6 +151,9 @@ pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<
 /// If the history does not match the subject, or the question does not name a transactional level.
 pub fn check_by_commits(history: &History, question: &Question) -> Result<Answer, DoesNotFit> {
     question.check()?;
+    if let Some((history, question)) = initial_by_key::translated(history, question) {
+        return check_by_commits(&history, &question);
+    }
     let (Subject::Transactions(workload), Consistency::Level(level)) = (question.subject, question.consistency) else {
         return Err(DoesNotFit::NotDecided(question.subject, question.consistency));
     };
@@ -201,6 +223,23 @@ impl Fingerprint {
         }
         if let Some(quiet) = question.quiet {
             self.add(Level::Eventual, convergence::check(history, initial, quiet));
+        }
+        Ok(())
+    }
+
+    /// Registers with versions are checked for linearizability only. If that fails, a weaker level stays undecided.
+    fn add_versioned(
+        &mut self,
+        history: &History,
+        model: ModelName,
+        question: &Question,
+        budget: &Budget,
+    ) -> Result<(), DoesNotFit> {
+        self.add(Level::Linearizable, linearizability::check(history, model, question.initial.as_ref(), *budget)?);
+        let asked = if let Consistency::Level(level) = question.consistency { level } else { Level::Sequential };
+        if asked != Level::Linearizable && !self.holds(asked) {
+            let reason = "registers with versions can only be checked for linearizability".to_owned();
+            self.add(asked, Verdict::Unknown(Undecided { reason }));
         }
         Ok(())
     }
@@ -281,6 +320,12 @@ impl Question {
             invariants: invariants::Options::default(),
             quiet: None,
         }
+    }
+
+    /// True if the history is judged as one of registers with versions, which its operations show.
+    pub fn has_versions(&self, history: &History) -> bool {
+        matches!(self.subject, Subject::Objects(model) if model.is_register())
+            && VersionedRegister::of(history, None).is_some()
     }
 
     /// Analyses transactions for one level, or for all if there is none.

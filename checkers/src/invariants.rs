@@ -31,6 +31,7 @@ pub mod saga;
 mod set;
 pub mod set_full;
 pub mod staleness;
+mod stream;
 mod unique_ids;
 
 use thiserror::Error;
@@ -52,7 +53,7 @@ pub enum Invariant {
     SetFull,
     /// Each read lies between the sum of the increments that must have happened and the sum of those that may have.
     Counter,
-    /// Every enqueued element is dequeued exactly once.
+    /// Every enqueued element is dequeued exactly once. With `publish` and `fetch`: at least once.
     Queue,
     /// No two reads see two writes in opposite orders.
     LongFork,
@@ -147,16 +148,17 @@ pub fn judge(history: &History, invariant: Invariant, options: &Options) -> Resu
         return Ok(Report { verdict, figures: Vec::new(), undecided: Some(reason.to_owned()) });
     }
     let findings = match invariant {
-        Invariant::Bank => bank::judge(history, options),
+        Invariant::Bank => bank::judge(history, options, Findings::default()),
         Invariant::Set => set::judge(history, options),
         Invariant::SetFull => set_full::judge(history, options),
-        Invariant::Counter => counter::judge(history, options),
+        Invariant::Counter => counter::judge(history, options, Findings::default()),
+        Invariant::Queue if stream::shows_in(history) => stream::judge(history),
         Invariant::Queue => queue::judge(history, options),
         Invariant::LongFork => long_fork::judge(history),
         Invariant::UniqueIds => unique_ids::judge(history),
         Invariant::Monotonic => monotonic::judge(history, options),
         Invariant::Comments => comments::judge(history),
-        Invariant::Staleness => staleness::judge(history, options),
+        Invariant::Staleness => staleness::judge(history, options, Findings::default()),
         Invariant::Kafka => kafka::judge(history),
     };
     let asked = |operation: Operation<'_>| invariant.judges().contains(&operation.function());
@@ -174,6 +176,19 @@ pub fn judge(history: &History, invariant: Invariant, options: &Options) -> Resu
     Ok(Report { verdict, figures: findings.figures, undecided })
 }
 
+/// Returns an anomaly for each read of a bank, a counter or a register that is wrong by itself, with that read as its
+/// only proof. The history must fit the invariant.
+pub(crate) fn wrong_reads(history: &History, invariant: Invariant, options: &Options) -> Vec<Anomaly> {
+    let findings = Findings { wrong_reads: Some(Vec::new()), ..Findings::default() };
+    let findings = match invariant {
+        Invariant::Bank => bank::judge(history, options, findings),
+        Invariant::Counter => counter::judge(history, options, findings),
+        Invariant::Staleness => staleness::judge(history, options, findings),
+        _ => findings,
+    };
+    findings.wrong_reads.unwrap_or_default()
+}
+
 /// The result of a single checker.
 #[derive(Default)]
 struct Findings {
@@ -183,9 +198,18 @@ struct Findings {
     /// The number of results that were checked. If it is 0, the verdict is not `valid`, because nothing was tested.
     judged: usize,
     figures: Vec<(&'static str, u64)>,
+    /// Every wrong read, if they are wanted. `anomalies` has only one of each kind.
+    wrong_reads: Option<Vec<Anomaly>>,
 }
 
 impl Findings {
+    /// Lists wrong reads with their sentences. The iterator runs only if they are wanted.
+    fn list(&mut self, name: &'static str, reads: &mut dyn Iterator<Item = (Operation<'_>, String)>) {
+        if let Some(all) = &mut self.wrong_reads {
+            all.extend(reads.map(|(read, sentence)| objects::anomaly(name, [read], sentence)));
+        }
+    }
+
     fn count(&mut self, name: &'static str, more: usize) {
         match self.figures.iter_mut().find(|(known, _)| *known == name) {
             Some((_, count)) => *count += more as u64,
@@ -250,7 +274,9 @@ impl Invariant {
             Invariant::Set => "the last read contains every added element that was not removed: add, remove, read",
             Invariant::SetFull => "every added element stays visible: add, read",
             Invariant::Counter => "each read lies within the range of possible sums: add, increment, decrement, read",
-            Invariant::Queue => "every enqueued element is dequeued once, in any order: enqueue, dequeue, drain",
+            Invariant::Queue => {
+                "every enqueued element is dequeued once, in any order: enqueue, dequeue, drain; or publish, fetch"
+            }
             Invariant::LongFork => {
                 "no two reads see two writes in opposite orders: write [[w k v]], read [[r k v] ...]"
             }
@@ -391,7 +417,7 @@ impl Invariant {
             Invariant::Bank => bank::mismatch(operation),
             Invariant::Set | Invariant::SetFull => set::mismatch(operation),
             Invariant::Counter => counter::mismatch(operation),
-            Invariant::Queue => queue::mismatch(operation),
+            Invariant::Queue => queue::mismatch(operation).or_else(|| stream::mismatch(operation)),
             Invariant::LongFork => long_fork::mismatch(operation),
             Invariant::Monotonic => monotonic::mismatch(operation),
             Invariant::Comments => comments::mismatch(operation),
@@ -409,8 +435,9 @@ fn first_mismatch(history: &History, invariant: Invariant) -> Option<InvariantMi
         function: operation.function().to_owned(),
         problem,
     };
+    let is_stream = invariant == Invariant::Queue && stream::shows_in(history);
+    let functions = if is_stream { stream::FUNCTIONS } else { invariant.functions() };
     for operation in history.operations() {
-        let functions = invariant.functions();
         if !functions.contains(&operation.function()) {
             return Some(mismatch(operation, format!("expected {}", functions.join(", "))));
         }

@@ -49,6 +49,7 @@ mod slots;
 mod sources;
 mod strings;
 mod timeline;
+mod versions;
 mod visited;
 mod zones;
 
@@ -56,7 +57,7 @@ use crate::History;
 use crate::history::{EventPosition, Value};
 use crate::model::{
     Counter, Etcd, FifoQueue, Model, ModelMismatch, ModelName, MultiRegister, NumberedSet, OwnedMutex, PriorityQueue,
-    Semaphore, Stack, StartingAt, UnorderedQueue, without_unrecorded,
+    Semaphore, Stack, StartingAt, UnorderedQueue, VersionedRegister, without_unrecorded,
 };
 use crate::parallel;
 use crate::sorting::SharedSort;
@@ -89,6 +90,9 @@ pub fn check(
     initial: Option<&Value>,
     budget: Budget,
 ) -> Result<Verdict, ModelMismatch> {
+    if let Some(versioned) = VersionedRegister::of(history, initial).filter(|_| model.is_register()) {
+        return check_versions(versioned.with_keys(history).as_ref().unwrap_or(history), &versioned, budget);
+    }
     match model {
         ModelName::Register | ModelName::CasRegister | ModelName::Kv | ModelName::Mutex => {
             let registers = Registers::compile(history, model, initial)?;
@@ -125,7 +129,8 @@ pub fn check(
 /// registers had an initial value and nothing wrote nil.
 #[doc(hidden)]
 pub fn unrecorded_reads(history: &History, model: ModelName, initial: Option<&Value>) -> usize {
-    if !model.is_register() || initial.is_none_or(|initial| *initial == Value::Nil) {
+    let is_plain = model.is_register() && VersionedRegister::of(history, None).is_none();
+    if !is_plain || initial.is_none_or(|initial| *initial == Value::Nil) {
         return 0;
     }
     Registers::compile(history, model, initial).map_or(0, |registers| registers.unrecorded_reads())
@@ -162,6 +167,15 @@ fn check_containers<M: Model + Sync>(
 ) -> Result<Verdict, ModelMismatch> {
     let modelled = Modelled::compile(history, model)?;
     Ok(check_objects(history, Object::by_key(history), &Containers { name, calls: &modelled }, &budget))
+}
+
+/// Like [`check_keys_with`], for registers with versions: most violations show without a search.
+fn check_versions(history: &History, model: &VersionedRegister, budget: Budget) -> Result<Verdict, ModelMismatch> {
+    let modelled = Modelled::compile(history, model)?;
+    Ok(match versions::contradiction(history, model) {
+        Some(anomaly) => Verdict::Invalid(vec![anomaly]),
+        None => check_objects(history, Object::by_key(history), &(&modelled as &dyn Calls), &budget),
+    })
 }
 
 /// The result for one object.

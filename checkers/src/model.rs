@@ -22,6 +22,7 @@ pub(crate) mod set;
 mod stack;
 mod string_kv;
 mod unordered_queue;
+mod versioned_register;
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -48,6 +49,7 @@ pub use set::Set;
 pub use stack::{Pile, Stack};
 pub use string_kv::StringKv;
 pub use unordered_queue::UnorderedQueue;
+pub(crate) use versioned_register::{Observed, VersionedRegister};
 
 /// One operation, as a model sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -177,7 +177,9 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
 
 fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine>, source: bool) -> String {
     let what = match operation.outcome() {
-        Outcome::Ok if operation.function() == "txn" || *operation.argument() == Value::Nil => operation.result(),
+        Outcome::Ok if matches!(operation.function(), "txn" | "read") || *operation.argument() == Value::Nil => {
+            operation.result()
+        }
         _ => operation.argument(),
     };
     let what = match operation.key() {

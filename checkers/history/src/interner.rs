@@ -167,6 +167,27 @@ impl Interner {
             + self.others.capacity() * (size_of::<Other>() + 1)
     }
 
+    /// The memory that all lists and maps take once [`Interner::get`] has built them. *Cost:* linear in their items.
+    #[doc(hidden)]
+    pub fn unpacked_bytes(&self) -> usize {
+        fn of(item: Item<'_>) -> usize {
+            size_of::<Value>()
+                + match item {
+                    Item::Nil | Item::Bool(_) | Item::Int(_) => 0,
+                    Item::Decimal(text) | Item::Text(text) => text.len().next_multiple_of(8),
+                    Item::List(items) | Item::Map(items) => items.iter().map(of).sum(),
+                }
+        }
+        let items = (0..self.len() as u32).map(|id| self.item(ValueId(id)));
+        items.filter(|item| matches!(item, Item::List(_) | Item::Map(_))).map(of).sum()
+    }
+
+    /// An upper bound of [`Interner::unpacked_bytes`] that costs nothing: each item takes at least one packed byte.
+    #[doc(hidden)]
+    pub fn most_unpacked_bytes(&self) -> usize {
+        self.packed.len() * (size_of::<Value>() + 8)
+    }
+
     /// True if a number belongs in the dense table. Limits the table to a few empty slots per value.
     #[inline]
     fn is_dense(&self, number: i64) -> bool {

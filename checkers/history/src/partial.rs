@@ -1,6 +1,6 @@
-//! Views of a history with less information: the prefix before an event, or unknown outcomes.
+//! Views of a history: the prefix before an event, unknown outcomes, or other keys and values.
 
-use super::{EventPosition, History, NEVER, NO_TIME, OperationId, Outcome, ValueId};
+use super::{EventPosition, History, NEVER, NO_KEY, NO_TIME, Operation, OperationId, Outcome, Value, ValueId};
 
 impl History {
     /// The history as it was known before an event: later operations are omitted, and those that had not completed are
@@ -10,6 +10,20 @@ impl History {
         let begun = self.invoked.partition_point(|&invoked| invoked < event);
         let history = self.restricted_to(|id| id.row() < begun);
         history.forgetting(|id| self.completed[id.row()] >= event)
+    }
+
+    /// The same operations, each with the key, argument and result that `change` returns for it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rewritten(&self, mut change: impl FnMut(Operation<'_>) -> (Option<Value>, [Value; 2])) -> History {
+        let mut history = self.clone();
+        for (row, operation) in self.operations().enumerate() {
+            let (key, [argument, result]) = change(operation);
+            history.key[row] = key.map_or(NO_KEY, |key| history.values.intern(key));
+            history.argument[row] = history.values.intern(argument);
+            history.result[row] = history.values.intern(result);
+        }
+        history
     }
 
     /// Treats the outcome of some operations as unknown.

@@ -8,13 +8,14 @@
 //! *Method:* every prefix of a linearizable history is linearizable, and the same is true of transactions and sessions.
 //! So a binary search over prefixes finds the first violation. To find all violations, the operation that completed the
 //! first one is then treated as having an unknown outcome, and the search repeats. Registers and queues are searched
-//! one object at a time. *Cost:* one more check for a single violation, a few for each further one.
+//! one object at a time. *Cost:* one more check for a single violation, a few for each further one. Stale reads of
+//! registers, and reads that break the rule of a workload, are all found in one pass before.
 
 use rustc_hash::FxHashSet;
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, Operation, OperationId, Outcome, ValueId};
-use crate::invariants::Invariant;
+use crate::invariants::{self, Invariant};
 use crate::levels::Level;
 use crate::linearizability;
 use crate::model::ModelName;
@@ -22,7 +23,7 @@ use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Verdict};
 
 use super::subset::Subset;
-use super::{Answer, Consistency, Question, Subject};
+use super::{Answer, Consistency, Question, Subject, initial_by_key, stale_reads};
 
 /// An operation that no legal order explains.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +48,8 @@ impl Answer {
     #[must_use]
     pub fn from_the_first(mut self, history: &History, question: &Question, budget: &Budget) -> Answer {
         let Verdict::Invalid(anomalies) = &mut self.verdict else { return self };
+        let translated = initial_by_key::translated(history, question);
+        let (history, question) = translated.as_ref().map_or((history, question), |both| (&both.0, &both.1));
         if let Some(search) = PrefixSearch::of(question, history) {
             *anomalies = search.first(history, std::mem::take(anomalies), budget);
         }
@@ -63,15 +66,25 @@ impl Answer {
 /// anomaly of the answer instead.
 pub fn all_wrong(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> AllWrong {
     let found = answer.verdict.anomalies();
+    let translated = initial_by_key::translated(history, question);
+    let (history, question) = translated.as_ref().map_or((history, question), |both| (&both.0, &both.1));
     let search = PrefixSearch { question };
     let mut all = match question.subject {
         _ if found.is_empty() => AllWrong { operations: Vec::new(), is_complete: true },
         Subject::Objects(model)
             if (model.is_register() || is_queue(model)) && search.are_linearizable() && history.has_real_time() =>
         {
-            search.all_of_objects(history, budget)
+            let is_plain = model.is_register() && !question.has_versions(history);
+            let is_long = history.len() > LONGEST_SEARCHED_FOR_ALL;
+            let stale =
+                if is_plain && is_long { stale_reads::find(history, question.initial.as_ref()) } else { vec![] };
+            beside(stale, history, &|rest| search.all_of_objects(rest, budget))
         }
-        Subject::Invariant(Invariant::Bank | Invariant::Counter | Invariant::Staleness) => search.all(history, budget),
+        Subject::Invariant(invariant @ (Invariant::Bank | Invariant::Counter | Invariant::Staleness)) => {
+            let wrong = invariants::wrong_reads(history, invariant, &question.invariants).into_iter();
+            let wrong = wrong.map(|anomaly| Wrong { operation: anomaly.proof[0], anomaly }).collect();
+            beside(wrong, history, &|rest| search.all(rest, budget))
+        }
         Subject::Objects(_) | Subject::Transactions(_) if matches!(question.consistency, Consistency::Level(level) if level != Level::Eventual) => {
             search.all(history, budget)
         }
@@ -83,6 +96,18 @@ pub fn all_wrong(history: &History, question: &Question, answer: &Answer, budget
         }
     };
     all.operations.shared_sort_by_key(|wrong| end(history, &wrong.anomaly));
+    all
+}
+
+/// The longest history in which each stale read gets a search of its own, and so a full explanation.
+const LONGEST_SEARCHED_FOR_ALL: usize = 1_000;
+
+/// Adds to known wrong operations those that a search finds if the outcomes of the known ones are unknown.
+fn beside(mut known: Vec<Wrong>, history: &History, search: &dyn Fn(&History) -> AllWrong) -> AllWrong {
+    let mut forgotten = FxHashSet::default();
+    known.retain(|wrong| forgotten.insert(wrong.operation));
+    let mut all = search(&history.clone().forgetting(|id| forgotten.contains(&id)));
+    all.operations.extend(known);
     all
 }
 
@@ -281,13 +306,13 @@ impl PrefixSearch<'_> {
             };
             found.retain(|anomaly| !anomaly.proof.is_empty());
             found.shared_sort_by_key(|anomaly| end(&remaining, anomaly));
-            let mut forgotten: Vec<OperationId> = Vec::new();
+            let mut forgotten: FxHashSet<OperationId> = FxHashSet::default();
             for anomaly in found {
                 let operation = blamed_operation(&remaining, &anomaly);
                 // An operation found in this round may also cause this anomaly.
                 let is_explained = anomaly.operations().iter().any(|id| forgotten.contains(id));
                 if !is_explained && remaining.operation(operation).outcome() == Outcome::Ok {
-                    forgotten.push(operation);
+                    forgotten.insert(operation);
                     all.operations.push(Wrong { operation, anomaly });
                 }
             }

@@ -6,7 +6,7 @@
 use crate::History;
 use crate::history::{Operation, Outcome, Value};
 use crate::linearizability;
-use crate::model::{Call, Model, ModelMismatch, ModelName};
+use crate::model::{Call, Model, ModelMismatch, ModelName, VersionedRegister};
 use crate::verdict::{Budget, Verdict};
 
 use super::subset::Subset;
@@ -32,7 +32,10 @@ pub(super) fn linearizable(
     initial: Option<&Value>,
     budget: &Budget,
 ) -> Result<Verdict, ModelMismatch> {
-    let Some(subset) = without(history) else { return linearizability::check(history, model, initial, *budget) };
+    // The model of registers with versions knows refusals.
+    let Some(subset) = without(history).filter(|_| VersionedRegister::of(history, None).is_none()) else {
+        return linearizability::check(history, model, initial, *budget);
+    };
     let verdict = subset.translate(linearizability::check(&subset.history, model, initial, *budget)?);
     let has_refused_cas = model.is_register() && history.operations().any(|o| o.function() == "cas" && is_refused(o));
     if verdict != Verdict::Valid || !has_refused_cas {

@@ -31,8 +31,7 @@ use crate::history::{Operation, Outcome, Value};
 use super::objects::{Object, anomaly, objects, others};
 use super::{Findings, Options};
 
-pub(super) fn judge(history: &History, options: &Options) -> Findings {
-    let mut findings = Findings::default();
+pub(super) fn judge(history: &History, options: &Options, mut findings: Findings) -> Findings {
     for object in objects(history) {
         let before = findings.anomalies.len();
         judge_object(&object, options, &mut findings);
@@ -163,16 +162,23 @@ fn judge_object(object: &Object<'_>, options: &Options, findings: &mut Findings)
     findings.judged += snapshots.all.len();
     findings.count("reads", snapshots.all.len());
     findings.count("nil-balances", snapshots.nil.len());
-    if let Some((read, account)) = snapshots.nil.first() {
-        let rest = others(snapshots.nil.len(), "read");
-        let sentence = format!("{}, and account {account} had no balance{rest}", said(*read));
-        findings.anomalies.push(anomaly("nil-balance", [*read], sentence));
+    let nil = snapshots.nil.iter();
+    let mut nil = nil.map(|(read, account)| (*read, format!("{}, and account {account} had no balance", said(*read))));
+    findings.list("nil-balance", &mut nil.clone());
+    if let Some((read, sentence)) = nil.next() {
+        findings.anomalies.push(anomaly("nil-balance", [read], sentence + &others(snapshots.nil.len(), "read")));
     }
     findings.count("negative-balances", snapshots.negative.len());
-    if let (Some((read, account, balance)), false) = (snapshots.negative.first(), options.negative_balances) {
-        let rest = others(snapshots.negative.len(), "read");
-        let sentence = format!("{}, and account {account} held {balance}{rest}", said(*read));
-        findings.anomalies.push(anomaly("negative-value", [*read], sentence));
+    let negative = snapshots.negative.iter().filter(|_| !options.negative_balances);
+    let mut negative = negative
+        .map(|(read, account, balance)| (*read, format!("{}, and account {account} held {balance}", said(*read))));
+    findings.list("negative-value", &mut negative.clone());
+    if let Some((read, sentence)) = negative.next() {
+        findings.anomalies.push(anomaly(
+            "negative-value",
+            [read],
+            sentence + &others(snapshots.negative.len(), "read"),
+        ));
     }
     judge_accounts(&snapshots, options, &said, findings);
     judge_totals(&snapshots, options, &said, findings);
@@ -251,6 +257,8 @@ fn judge_totals<'a>(
         Some(other) => format!("than process {} found {}", other.client(), other.ended()),
         None => format!("than the expected {expected}"),
     };
+    let describe = |read: &Snapshot<'a>| format!("{}, and they held {} {against}", said(read.read), by(read));
+    findings.list("wrong-total", &mut wrong.iter().map(|read| (read.read, describe(read))));
     let rest = match wrong.len() {
         1 => String::new(),
         all => {
@@ -262,7 +270,7 @@ fn judge_totals<'a>(
             )
         }
     };
-    let sentence = format!("{}, and they held {} {against}{rest}", said(first.read), by(first));
+    let sentence = describe(first) + &rest;
     findings.anomalies.push(anomaly("wrong-total", [first.read].into_iter().chain(witness), sentence));
 }
 

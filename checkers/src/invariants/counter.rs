@@ -22,8 +22,7 @@ use crate::sorting::SharedSort;
 use super::objects::{Object, anomaly, objects, others};
 use super::{Findings, Options};
 
-pub(super) fn judge(history: &History, options: &Options) -> Findings {
-    let mut findings = Findings::default();
+pub(super) fn judge(history: &History, options: &Options, mut findings: Findings) -> Findings {
     let initial = i128::from(options.initial.unwrap_or(0));
     for object in objects(history) {
         judge_object(&object, initial, &mut findings);
@@ -56,19 +55,19 @@ fn judge_object(object: &Object<'_>, initial: i128, findings: &mut Findings) {
         }
     }
     for (name, wrong, sign) in [("counter-too-low", low, 1), ("counter-too-high", high, -1)] {
-        let Some(&(read, least, greatest)) = wrong.first() else { continue };
-        let (Value::Int(value), object) = (read.result(), object.name()) else { continue };
-        let short = if sign > 0 {
-            format!("the changes acknowledged before it began require at least {least}")
-        } else {
-            format!("all possible changes before it ended allow at most {greatest}")
+        let describe = |&(read, least, greatest): &(Operation<'_>, i128, i128)| {
+            let short = if sign > 0 {
+                format!("the changes acknowledged before it began require at least {least}")
+            } else {
+                format!("all possible changes before it ended allow at most {greatest}")
+            };
+            let (process, value, object) = (read.client(), read.result(), object.name());
+            format!("process {process} read {value} from the counter{object} {}, but {short}", read.began())
         };
-        let sentence = format!(
-            "process {} read {value} from the counter{object} {}, but {short}{}",
-            read.client(),
-            read.began(),
-            others(wrong.len(), "read"),
-        );
+        findings.list(name, &mut wrong.iter().map(|one| (one.0, describe(one))));
+        let Some(first @ &(read, ..)) = wrong.first() else { continue };
+        let Value::Int(value) = read.result() else { continue };
+        let sentence = describe(first) + &others(wrong.len(), "read");
         // Assume that all other possible changes pulled the counter the opposite way.
         let back = possible.before(read.completed());
         let pulled = if sign > 0 { back.taken } else { back.added };

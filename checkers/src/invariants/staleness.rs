@@ -20,6 +20,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, Operation, Outcome, Value, ValueId};
+use crate::words::counted;
 
 use super::objects::{Object, anomaly, objects};
 use super::{Findings, Invariant, InvariantMismatch, Options};
@@ -75,8 +76,7 @@ pub fn measure(history: &History) -> Result<Staleness, InvariantMismatch> {
     }
 }
 
-pub(super) fn judge(history: &History, options: &Options) -> Findings {
-    let mut findings = Findings::default();
+pub(super) fn judge(history: &History, options: &Options, mut findings: Findings) -> Findings {
     let initial = options.initial.and_then(|initial| history.id_of(&Value::Int(initial)));
     let mut all = Measures { initial, ..Measures::default() };
     for object in objects(history) {
@@ -87,6 +87,11 @@ pub(super) fn judge(history: &History, options: &Options) -> Findings {
             let over = |read: &&Measured<'_>| bound.is_some_and(|bound| of(read) > bound);
             mine.iter().rev().filter(over).max_by_key(|read| of(read))
         };
+        let is_over = |read: &&Measured<'_>| {
+            options.max_versions.is_some_and(|most| read.versions > most)
+                || options.max_nanoseconds.is_some_and(|most| read.nanoseconds > Some(most))
+        };
+        findings.list("stale-read", &mut mine.iter().filter(is_over).map(|one| (one.read, one.describe(&object))));
         let by_versions = most(|read| read.versions, options.max_versions);
         let by_time = most(|read| read.nanoseconds.unwrap_or(0), options.max_nanoseconds);
         if let (Some(worst), Some(bound)) = (by_versions, options.max_versions) {
@@ -103,9 +108,9 @@ pub(super) fn judge(history: &History, options: &Options) -> Findings {
     let untimed = all.reads.iter().filter(is_untimed).count();
     if untimed > 0 && options.max_nanoseconds.is_some() {
         findings.undecided = Some(format!(
-            "{untimed} of {} reads returned an old value, but the history does not tell for how long it had been old: \
+            "{untimed} of {} returned an old value, but the history does not tell for how long it had been old: \
              expected times with a date, or in nanoseconds",
-            all.reads.len()
+            counted(all.reads.len(), "read")
         ));
     }
     let staleness = all.staleness();
@@ -141,6 +146,13 @@ struct Measured<'a> {
 }
 
 impl Measured<'_> {
+    fn describe(&self, object: &Object<'_>) -> String {
+        let (read, versions) = (self.read, counted(self.versions, "version"));
+        let time = self.nanoseconds.map_or_else(String::new, |time| format!(" and {:.3} s", time as f64 / 1e9));
+        let (process, value) = (read.client(), read.result());
+        format!("process {process} read {value}{} {}, {versions}{time} behind", object.name(), read.began())
+    }
+
     /// Returns true if a write is newer than the returned one and completed before the read began.
     fn is_behind(&self, write: Operation<'_>) -> bool {
         is_certain(write)
@@ -224,15 +236,9 @@ fn report(object: &Object<'_>, worst: &Measured<'_>, versions: u64, findings: &m
     newer.truncate(usize::try_from(versions).unwrap_or(usize::MAX).saturating_add(1));
     let Some(first) = newer.first().copied() else { return };
     let read = worst.read;
-    let plural = if worst.versions == 1 { "" } else { "s" };
-    let time = worst.nanoseconds.map_or_else(String::new, |time| format!(" and {:.3} s", time as f64 / 1e9));
     let sentence = format!(
-        "process {} read {}{} {}, {} version{plural}{time} behind: process {} had completed the first newer write, of {}, {}",
-        read.client(),
-        read.result(),
-        object.name(),
-        read.began(),
-        worst.versions,
+        "{}: process {} had completed the first newer write, of {}, {}",
+        worst.describe(object),
         first.client(),
         first.argument(),
         first.ended(),

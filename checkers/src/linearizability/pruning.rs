@@ -24,7 +24,7 @@
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, Operation, Outcome, Value, ValueId};
-use crate::model::{ModelMismatch, ModelName};
+use crate::model::{ModelMismatch, ModelName, VersionedRegister};
 
 use super::automaton::{Effect, State};
 use super::object::Object;
@@ -38,7 +38,9 @@ use super::registers::{INITIAL, Registers};
 /// If an operation does not fit the model.
 pub fn settled(history: &History, model: ModelName, initial: Option<&Value>) -> Result<Vec<bool>, ModelMismatch> {
     let mut settled = vec![false; history.len()];
-    if !model.is_register() {
+    // A version counts all earlier changes, and a map may give each key its own initial value.
+    if !model.is_register() || VersionedRegister::of(history, None).is_some() || matches!(initial, Some(Value::Map(_)))
+    {
         return Ok(settled);
     }
     let registers = Registers::compile(history, model, initial)?;

@@ -21,5 +21,6 @@ mod saga;
 mod sets;
 mod sound;
 mod staleness;
+mod stream;
 mod unique_ids;
 mod workloads;
