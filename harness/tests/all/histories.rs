@@ -40,6 +40,24 @@ fn functions_can_be_renamed() {
     assert!(text(&known.stdout).contains("fifo-violation"), "{}{}", text(&known.stdout), text(&known.stderr));
 }
 
+#[test]
+fn the_output_says_how_an_initial_object_was_understood_and_what_nobody_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let events = [("invoke", "read", "null"), ("ok", "read", "10"), ("invoke", "write", "11"), ("ok", "write", "11")];
+    let line =
+        |(kind, f, value)| format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":1,\"value\":{value}}}\n");
+    std::fs::write(folder.path().join("h.jsonl"), events.map(line).concat()).unwrap();
+    let checked = |initial: &str| {
+        let checked = output(folder.path(), &["check", "--format", "json", "--initial", initial, "h.jsonl"]);
+        serde_json::from_slice::<serde_json::Value>(&checked.stdout).unwrap()
+    };
+    let by_key = checked(r#"{"1":10}"#);
+    assert_eq!((&by_key["verdict"], &by_key["unread_writes"]), (&"valid".into(), &1.into()));
+    assert!(by_key["hints"].to_string().contains("key 1 begins as 10"), "{by_key}");
+    let whole = checked(r#"{"2":10}"#);
+    assert!(whole["verdict"] == "invalid" && whole["hints"].to_string().contains("taken as one value"), "{whole}");
+}
+
 /// A file whose writer was killed, and the directory of a run.
 #[test]
 fn partial_files_and_run_directories_can_be_checked() {

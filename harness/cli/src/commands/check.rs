@@ -7,6 +7,7 @@ mod clients;
 mod file_result;
 mod follow;
 mod hints;
+mod initial;
 mod locks;
 mod memory;
 mod micro_operations;
@@ -27,8 +28,10 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde_json::json;
+use shakedown_checkers::check::{Unconfirmed, values_exceed};
 use shakedown_checkers::history::{ReadError, ReadOptions};
 use shakedown_checkers::requests::log::is_request_log;
+use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Answer, Budget, History, Value, parallel};
 
 use super::{CliError, Status, inert, print};
@@ -51,7 +54,8 @@ pub(super) struct CheckArguments {
     /// hold; `invariant` for the rule of a workload [default: linearizable; for transactions strict-serializable]
     #[arg(long)]
     pub(super) consistency: Option<String>,
-    /// The initial value of registers or counters, as JSON (0, true, "a") or plain text [default: nil; 0]
+    /// The initial value of registers or counters, as JSON (0, true, "a") or plain text; an object such as
+    /// {"x":10,"y":20} gives each key its own [default: nil; 0]
     #[arg(long, value_name = "V", allow_hyphen_values = true)]
     pub(super) initial: Option<String>,
     /// For transactions: assume that each key on its own is linearizable, which orders its versions
@@ -234,26 +238,32 @@ fn judged(
     begun: Instant,
     before: &OperationCounts,
 ) -> Result<FileResult, CliError> {
-    match read {
+    let exceeded = match read {
         Ok(history) => {
             let budget = limits.budget(&history, begun);
-            request.answer(file, history, before, budget)
+            // Guessing the model already unpacks values.
+            match values_exceed(&history, &budget).filter(|_| Workload::guess(&history).is_none()) {
+                None => return request.answer(file, history, before, budget),
+                Some(exceeded) => exceeded,
+            }
         }
-        Err(over @ ReadError::OverBudget { .. }) => Ok(FileResult {
-            file: file.display().to_string(),
-            history: History::default(),
-            model: request.model(),
-            consistency: request.consistency(),
-            guessed: request.guessed(),
-            answer: Answer::undecided(over.to_string()),
-            counts: OperationCounts::default(),
-            hints: Vec::new(),
-            all_wrong: None,
-            converted: None,
-            seconds: 0.0,
-        }),
-        Err(error) => Err(error.into()),
-    }
+        Err(over @ ReadError::OverBudget { .. }) => over.to_string(),
+        Err(error) => return Err(error.into()),
+    };
+    Ok(FileResult {
+        file: file.display().to_string(),
+        history: History::default(),
+        model: request.model(),
+        consistency: request.consistency(),
+        guessed: request.guessed(),
+        answer: Answer::undecided(exceeded),
+        counts: OperationCounts::default(),
+        unconfirmed: Unconfirmed::default(),
+        hints: Vec::new(),
+        all_wrong: None,
+        converted: None,
+        seconds: 0.0,
+    })
 }
 
 /// Memory that the program needs apart from histories, in bytes.

@@ -1,7 +1,7 @@
 //! The result of `shakedown check` for one file, as text and as JSON.
 
 use serde::Serialize;
-use shakedown_checkers::check::{AllWrong, Wrong};
+use shakedown_checkers::check::{AllWrong, Unconfirmed, Wrong};
 use shakedown_checkers::{Anomaly, Answer, Consistency, History, Level, Undecided, Verdict};
 use shakedown_engine::judge;
 use shakedown_results::{ExplanationRecord, RuledOut, terminal, visible};
@@ -22,6 +22,7 @@ pub(super) struct FileResult {
     pub guessed: Option<&'static str>,
     pub answer: Answer,
     pub counts: OperationCounts,
+    pub unconfirmed: Unconfirmed,
     /// Possible causes other than a bug in the system, and the location of requested files.
     pub hints: Vec<String>,
     /// All wrong operations, with `--all`.
@@ -69,6 +70,8 @@ impl FileResult {
                 _ => None,
             },
             unrecorded_reads: self.answer.unrecorded_reads(),
+            unread_writes: self.unconfirmed.unread,
+            lost_writes: self.unconfirmed.lost,
             guessed: self.guessed.is_some(),
             functions: &self.counts,
             notes: self.history.notes(),
@@ -200,6 +203,8 @@ struct Line<'a> {
     strongest: Vec<&'static str>,
     undecided: Option<&'a str>,
     unrecorded_reads: usize,
+    unread_writes: usize,
+    lost_writes: usize,
     guessed: bool,
     functions: &'a OperationCounts,
     /// Notes about the way the file was read.

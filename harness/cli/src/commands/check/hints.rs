@@ -7,7 +7,8 @@ use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Answer, Budget, History, ModelName, Operation, Outcome, Subject, Value, Verdict};
 use shakedown_engine::shell::quoted;
 
-use super::typed_value::typed;
+use super::initial;
+use super::typed_value::{typed, value};
 
 /// Number of operations up to which checking a second time is cheap.
 const SHORT: usize = 200_000;
@@ -15,8 +16,15 @@ const SHORT: usize = 200_000;
 /// Number of possible initial values to try.
 const TRIED: usize = 3;
 
-/// Returns a sentence for each possible cause.
+/// Says how the question was understood where that is not obvious, and names each possible cause.
 pub(super) fn hints(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
+    let versions = "the registers have versions: each change must raise the version of its key by one";
+    let versions = question.has_versions(history).then(|| versions.to_owned());
+    let understood = versions.into_iter().chain(initial::understood(history, question));
+    understood.chain(causes(history, question, answer, budget)).collect()
+}
+
+fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
     let anomalies = answer.verdict().anomalies();
     let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
     let mut hints = Vec::new();
@@ -32,7 +40,10 @@ pub(super) fn hints(history: &History, question: &Question, answer: &Answer, bud
     });
     if doubtful.is_none() && history.len() <= SHORT && question.initial.is_none() {
         let starting_at = |initial: &Value| Question { initial: Some(initial.clone()), ..question.clone() };
-        let found = beginnings(history, question).into_iter().find(|initial| is_valid(history, &starting_at(initial)));
+        // The option is tried as it will be understood when it is typed.
+        let works =
+            |initial: &Value| is_valid(history, &starting_at(&initial::spelled(&value(&typed(initial)), history)));
+        let found = beginnings(history, question).into_iter().find(works);
         // If an arbitrary initial value also makes the history valid, the real cause is that reads returned nil because
         // their results were not recorded.
         let is_nil_the_cause = |_: &Value| is_valid(history, &starting_at(&Value::text("a value that nobody read")));

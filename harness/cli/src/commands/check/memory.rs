@@ -6,12 +6,22 @@ use std::path::Path;
 use bytesize::ByteSize;
 
 /// Half of the memory that this process may use. Respects the limits of control groups, as set by Slurm, systemd and
-/// containers. Returns 2 GiB if the size is unknown.
+/// containers, and those of `ulimit`. Returns 2 GiB if the size is unknown.
 pub(super) fn usual() -> ByteSize {
     let Some(installed) = installed() else { return ByteSize::gib(2) };
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let group = least_limit(&groups, Path::new("/sys/fs/cgroup")).unwrap_or(u64::MAX);
-    ByteSize(installed.min(group) / 2)
+    let own = least_own_limit(&fs::read_to_string("/proc/self/limits").unwrap_or_default()).unwrap_or(u64::MAX);
+    ByteSize(installed.min(group).min(own) / 2)
+}
+
+/// The lower of the limits of `ulimit -v` and `ulimit -d`. `limits` is the content of `/proc/self/limits`.
+fn least_own_limit(limits: &str) -> Option<u64> {
+    let soft = |line: &str| {
+        let values = line.strip_prefix("Max address space").or_else(|| line.strip_prefix("Max data size"))?;
+        values.split_whitespace().next()?.parse::<u64>().ok()
+    };
+    limits.lines().filter_map(soft).min()
 }
 
 /// The memory of the machine in bytes. sysinfo would also read the statistics of all processors.
@@ -62,6 +72,13 @@ mod tests {
     #[test]
     fn the_memory_of_this_machine_is_known() {
         assert!(installed().is_some_and(|bytes| (1 << 28..1 << 46).contains(&bytes)), "{:?}", installed());
+    }
+
+    #[test]
+    fn a_limit_of_the_address_space_applies() {
+        let limits = "Max data size   unlimited  unlimited  bytes\nMax stack size  8192  unlimited  bytes\n";
+        assert_eq!(least_own_limit(limits), None);
+        assert_eq!(least_own_limit(&format!("{limits}Max address space  65536  unlimited  bytes\n")), Some(65536));
     }
 
     #[test]

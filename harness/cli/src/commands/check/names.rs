@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_checkers::history::Item;
 use shakedown_checkers::invariants::Invariant;
 use shakedown_checkers::transactions::Workload;
-use shakedown_checkers::{Consistency, History, ModelName, Operation, Outcome, Subject, Value};
-use shakedown_engine::shell::quoted;
+use shakedown_checkers::{Consistency, History, ModelName, Operation, Subject, Value};
 
 /// Pairs of a synonym and the name that the models use.
 const SYNONYMS: [(&str, &str); 25] = [
@@ -144,31 +143,17 @@ pub(super) fn with_truths(history: History) -> History {
     history.with_values(|value| answers.get(value).unwrap_or(value).clone())
 }
 
-/// The initial value with the type that the history uses. A shell removes the quotes of `--initial "0"`, so the number
-/// 0 may stand for the string.
-pub(super) fn spelled(initial: &Value, history: &History) -> Value {
-    let is_read = |value: &Value| {
-        let id = history.id_of(value);
-        id.is_some() && history.operations().any(|one| one.function() == "read" && Some(one.result_id()) == id)
-    };
-    let other = match initial {
-        Value::Int(number) => Value::text(&number.to_string()),
-        Value::Text(text) => text.parse().map_or(Value::Nil, Value::Int),
-        _ => return initial.clone(),
-    };
-    if other != Value::Nil && !is_read(initial) && is_read(&other) { other } else { initial.clone() }
-}
-
 /// Suggests how to make a history with unknown functions checkable: rename the functions, or record transactions.
+/// It never says what a function means, because a wrong guess turns a valid history into a false alarm.
 pub(super) fn way_on(history: &History) -> String {
     if grows_lists(history) {
         let example = r#""f":"txn","value":[["append",KEY,VALUE]]"#;
         return format!("lists are judged as transactions: {example}, and [[\"r\",KEY,LIST]] for reads");
     }
-    match renaming(history) {
-        Some(renaming) => format!("if these read and write: {renaming}"),
-        None => "--rename OLD=NEW maps a function to a name that a model knows".to_owned(),
-    }
+    let known = "read, write, cas, add, enqueue, dequeue, push, pop, acquire, release, txn";
+    format!(
+        "--rename OLD=NEW maps a function to one that means the same, such as {known}; `shakedown list models` has all"
+    )
 }
 
 /// True if some read returns a list of appended values.
@@ -178,38 +163,6 @@ fn grows_lists(history: &History) -> bool {
     let is_list =
         |value: &Value| matches!(value, Value::List(items) if items.iter().any(|item| appended.contains(item)));
     !appended.is_empty() && history.operations().any(|one| is_list(one.result()))
-}
-
-/// Suggests a `--rename` option that makes a history fit a known model. Functions without an argument become `read`. If
-/// that is not enough, functions with an argument become `write`.
-fn renaming(history: &History) -> Option<String> {
-    const MOST: usize = 4;
-    let mut found: BTreeMap<&str, &str> = BTreeMap::new();
-    for operation in history.operations().filter(|one| one.outcome() == Outcome::Ok) {
-        let usual = match (operation.argument(), operation.result()) {
-            (Value::Nil, _) => "read",
-            _ => "write",
-        };
-        let function = operation.function();
-        if !ModelName::CasRegister.functions().contains(&function) {
-            let known = found.entry(function).or_insert(usual);
-            if usual == "write" {
-                *known = usual;
-            }
-        }
-        if found.len() > MOST {
-            return None;
-        }
-    }
-    let all: Vec<_> = found.iter().map(|(old, new)| ((*old).to_owned(), (*new).to_owned())).collect();
-    let reads: Vec<_> = all.iter().filter(|(_, new)| new == "read").cloned().collect();
-    let fits = |names: &Vec<(String, String)>| {
-        let is_plain = names.iter().all(|(old, _)| !old.is_empty() && !old.contains([',', '=']));
-        is_plain && !names.is_empty() && Subject::guess(&history.clone().renamed(names), None).is_ok()
-    };
-    let names = [reads, all].into_iter().find(fits)?;
-    let pairs: Vec<String> = names.iter().map(|(old, new)| format!("{old}={new}")).collect();
-    Some(format!("--rename {}", quoted(&pairs.join(","))))
 }
 
 /// Renames functions such as `GET` and `Read` to lower case, if the models know the lower-case names.
@@ -284,28 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn an_initial_number_may_stand_for_text() {
-        let event = |kind: &str, value: &str| {
-            format!("{{\"process\":1,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{value}}}\n")
-        };
-        let text = [event("invoke", "null"), event("ok", "\"0\"")].concat();
-        let history = read("h", text.as_bytes()).expect("the history is well-formed");
-        assert_eq!(spelled(&Value::Int(0), &history), Value::text("0"));
-        assert_eq!(spelled(&Value::Int(1), &history), Value::Int(1));
-    }
-
-    #[test]
-    fn a_renaming_is_suggested_that_makes_registers() {
-        let event = |kind: &str, function: &str, value: &str| {
-            format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"value\":{value}}}\n")
-        };
-        let text = [event("invoke", "save", "1"), event("ok", "save", "1"), event("invoke", "fetch", "null")].concat();
-        let history = read("h", (text + &event("ok", "fetch", "1")).as_bytes()).expect("the history is well-formed");
-        assert_eq!(renaming(&history).as_deref(), Some("--rename fetch=read,save=write"));
-    }
-
-    #[test]
-    fn sets_and_lists_are_not_taken_for_registers() {
+    fn the_meaning_of_an_unknown_function_is_not_guessed() {
         let way_on = |events: &[(&str, &str)]| {
             let line = |(function, value): &(&str, &str)| {
                 let asked = if value.starts_with('[') { "null" } else { value };
@@ -316,7 +248,8 @@ mod tests {
             let text: String = events.iter().flat_map(line).collect();
             way_on(&read("h", text.as_bytes()).expect("the history is well-formed"))
         };
-        assert_eq!(way_on(&[("add", "1"), ("members", "[1]")]), "if these read and write: --rename members=read");
+        let advice = way_on(&[("save", "1"), ("members", "[1]")]);
+        assert!(advice.starts_with("--rename OLD=NEW") && !advice.contains("members"), "{advice}");
         assert!(way_on(&[("append", "1"), ("read", "[1]")]).starts_with("lists are judged as transactions"));
     }
 

@@ -78,10 +78,12 @@ impl OperationCounts {
         match unanswered {
             _ if all == 0 => Some("the history has no operations: nothing was checked".to_owned()),
             _ if failed == all && named => None,
+            _ if ok == 0 && all == 1 => Some("the only operation did not succeed: nothing was checked".to_owned()),
             _ if ok == 0 => Some(format!("none of {all} operations succeeded: nothing was checked")),
             _ if at_least == 0 => None,
             _ if ok < at_least => {
-                Some(format!("only {ok} of {all} operations succeeded, and --at-least requires {at_least}"))
+                let operations = if all == 1 { "operation" } else { "operations" };
+                Some(format!("only {ok} of {all} {operations} succeeded, and --at-least requires {at_least}"))
             }
             Some((name, _)) if !was_answered => {
                 Some(format!("no {name} succeeded with a recorded answer: nothing was observed that could be wrong"))

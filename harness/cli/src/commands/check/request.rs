@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use shakedown_checkers::check::{DoesNotFit, Unclear, all_wrong, with_last_reads_only};
+use shakedown_checkers::check::{DoesNotFit, Unclear, Unconfirmed, all_wrong, with_last_reads_only};
 use shakedown_checkers::history::Renaming;
 use shakedown_checkers::invariants::{self, Invariant};
 use shakedown_checkers::transactions::{self, Workload};
@@ -16,7 +16,7 @@ use super::operation_counts::{OperationCounts, without_written_values};
 use super::output::{Order, OutputArguments};
 use super::stricter;
 use super::typed_value::value;
-use super::{micro_operations, names};
+use super::{initial, micro_operations, names};
 use crate::commands::check::CheckArguments;
 use crate::commands::{CliError, unknown};
 
@@ -175,6 +175,9 @@ impl CheckRequest {
             // For transactions, `--initial` has its own error message.
             Subject::Transactions(_) => true,
         };
+        if matches!(self.initial, Some(Value::Map(_))) && holds_something && !initial::may_be_object(subject) {
+            return Err(CliError(format!("--initial: expected a number for {}, found an object", subject.name())));
+        }
         let options = [
             (
                 "--initial",
@@ -277,10 +280,14 @@ impl CheckRequest {
         let all = history.len();
         let history = if converges { with_last_reads_only(&history) } else { history };
         let mut question = self.about(subject, history.has_real_time());
-        question.initial = question.initial.map(|initial| names::spelled(&initial, &history));
+        question.initial = question.initial.map(|value| initial::spelled(&value, &history));
         let counts = OperationCounts::of(&history, subject, |_| true).and(before);
         let answer = self.decide(&history, &question, &counts, &budget).map_err(|error| trouble(misfit(&error)))?;
         let mut hints = hints(&history, &question, &answer, &budget);
+        // With `--follow`, the reads of a write may have been dropped.
+        let unconfirmed = (before.operations() == 0).then(|| Unconfirmed::of(&history, &question, &answer));
+        let unconfirmed = unconfirmed.unwrap_or_default();
+        hints.extend(unconfirmed.sentences());
         if history.len() < all {
             let earlier = match all - history.len() {
                 1 => "1 read was".to_owned(),
@@ -298,6 +305,7 @@ impl CheckRequest {
         let all_wrong = self.output.all.then(|| all_wrong(&history, &question, &answer, &budget));
         Ok(FileResult {
             counts,
+            unconfirmed,
             hints,
             all_wrong,
             converted: self.output.converted(&history)?,

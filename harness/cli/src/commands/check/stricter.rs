@@ -15,12 +15,12 @@ pub(super) fn doubt(history: &History, guessed: Subject, budget: &Budget) -> Opt
         Subject::Invariant(Invariant::Comments) => (
             &[["write", "add"]],
             Question::new(Subject::Invariant(Invariant::SetFull), Consistency::Invariant),
-            "--model comments accepts that, --rename write=add judges a set",
+            "--model comments accepts that; for a set, --rename OLD=NEW maps the function that adds an element to `add`",
         ),
         Subject::Invariant(Invariant::LongFork) => (
             &[["write", "txn"], ["read", "txn"]],
             Question::new(Subject::Transactions(Workload::RwRegister), Consistency::Level(Level::StrictSerializable)),
-            "--model long-fork accepts that, --rename write=txn,read=txn judges transactions",
+            "--model long-fork accepts that; for transactions, --rename OLD=NEW maps their functions to `txn`",
         ),
         _ => return None,
     };
@@ -56,6 +56,6 @@ mod tests {
             doubt(&history, Subject::Invariant(Invariant::Comments), &Budget::default())
         };
         assert_eq!(doubted("[1,2]"), None);
-        assert!(doubted("[1]").is_some_and(|doubt| doubt.contains("--rename write=add")));
+        assert!(doubted("[1]").is_some_and(|doubt| doubt.contains("--model comments accepts that")));
     }
 }

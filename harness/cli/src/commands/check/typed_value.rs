@@ -15,7 +15,15 @@ pub(super) fn value(text: &str) -> Value {
             },
             serde_json::Value::String(text) => Value::text(&text),
             serde_json::Value::Array(items) => Value::List(items.into_iter().map(of).collect::<Option<_>>()?),
-            serde_json::Value::Object(_) => return None,
+            serde_json::Value::Object(fields) => {
+                // Readers take a name that spells a number as that number.
+                let key = |name: String| match name.parse::<i64>() {
+                    Ok(number) if number.to_string() == name => Value::Int(number),
+                    _ => Value::text(&name),
+                };
+                let entries = fields.into_iter().map(|(name, value)| Some((key(name), of(value)?)));
+                Value::map(entries.collect::<Option<_>>()?).ok()?
+            }
         })
     }
     if text == "nil" {
@@ -38,7 +46,12 @@ fn json(value: &Value) -> Option<serde_json::Value> {
         Value::Int(number) => (*number).into(),
         Value::Text(text) => (&**text).into(),
         Value::List(items) => serde_json::Value::Array(items.iter().map(json).collect::<Option<_>>()?),
-        _ => return None,
+        Value::Map(entries) => {
+            let name = |key: &Value| if let Value::Text(name) = key { name.to_string() } else { key.to_string() };
+            let fields = entries.iter().map(|(key, value)| Some((name(key), json(value)?)));
+            serde_json::Value::Object(fields.collect::<Option<_>>()?)
+        }
+        Value::Decimal(_) => return None,
     })
 }
 
@@ -49,8 +62,9 @@ mod tests {
     #[test]
     fn typed_values_are_parsed_as_the_same_value() {
         let list = Value::List([Value::Int(1), Value::text("a b"), Value::Nil].into());
+        let map = Value::map(vec![(Value::Int(1), list.clone()), (Value::text("a"), Value::Nil)]).expect("keys differ");
         for initial in
-            [Value::Int(-1), Value::text("0"), Value::text("it's"), Value::text(":a"), Value::Bool(true), list]
+            [map, Value::Int(-1), Value::text("0"), Value::text("it's"), Value::text(":a"), Value::Bool(true), list]
         {
             assert_eq!(value(&typed(&initial)), initial, "{}", typed(&initial));
         }

@@ -1,0 +1,81 @@
+//! The meaning of `--initial` for one history: which value it stands for, and for which keys.
+
+use shakedown_checkers::check::{InitialByKey, Question};
+use shakedown_checkers::history::{Item, ValueId};
+use shakedown_checkers::{History, ModelName, Subject, Value};
+
+use super::typed_value::value;
+
+/// The initial value with the type that the history uses. A shell removes the quotes of `--initial "0"`, so the number
+/// may stand for text. An object may stand for the text that encodes it.
+pub(super) fn spelled(initial: &Value, history: &History) -> Value {
+    let is_read = |value: &Value| {
+        let id = history.id_of(value);
+        id.is_some() && history.operations().any(|one| one.function() == "read" && Some(one.result_id()) == id)
+    };
+    let other = match initial {
+        Value::Int(number) => Value::text(&number.to_string()),
+        Value::Text(text) => text.parse().map_or(Value::Nil, Value::Int),
+        Value::Map(_) => {
+            let mut all = (0..history.values().len() as u32).map(|id| history.item(ValueId(id)));
+            return all.find_map(|item| encoding(initial, item)).unwrap_or_else(|| initial.clone());
+        }
+        _ => return initial.clone(),
+    };
+    if other != Value::Nil && !is_read(initial) && is_read(&other) { other } else { initial.clone() }
+}
+
+/// Finds text in a value that is the JSON of an object.
+fn encoding(object: &Value, item: Item<'_>) -> Option<Value> {
+    match item {
+        Item::Text(text) if text.starts_with('{') && value(text) == *object => Some(Value::text(text)),
+        Item::List(items) => items.iter().find_map(|item| encoding(object, item)),
+        _ => None,
+    }
+}
+
+/// False for models whose initial value is a number.
+pub(super) fn may_be_object(subject: Subject) -> bool {
+    !matches!(subject, Subject::Objects(ModelName::Counter | ModelName::Semaphore) | Subject::Invariant(_))
+}
+
+/// Says how an object was understood, because it may be one value or a value for each key.
+pub(super) fn understood(history: &History, question: &Question) -> Option<String> {
+    const SHOWN: usize = 3;
+    let whole @ Value::Map(entries) = question.initial.as_ref()? else { return None };
+    if InitialByKey::of(history, question).is_none() {
+        return Some(format!("--initial is taken as one value, {whole}, and not as a value for each key"));
+    }
+    let name = |key: &Value| if let Value::Text(key) = key { value(key) } else { key.clone() };
+    let mut shown: Vec<String> =
+        entries.iter().take(SHOWN).map(|(key, value)| format!("key {} begins as {value}", name(key))).collect();
+    shown.extend((entries.len() > SHOWN).then(|| format!("and so on for {} keys", entries.len())));
+    Some(format!("--initial is taken as a value for each key: {}; all others as nil", shown.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_checkers::history::read;
+
+    fn reading(answer: &str) -> History {
+        let event = |kind: &str, value: &str| {
+            format!("{{\"process\":1,\"type\":\"{kind}\",\"f\":\"read\",\"value\":{value}}}\n")
+        };
+        read("h", [event("invoke", "null"), event("ok", answer)].concat().as_bytes()).expect("it is well-formed")
+    }
+
+    #[test]
+    fn an_initial_number_may_stand_for_text() {
+        let history = reading("\"0\"");
+        assert_eq!(spelled(&Value::Int(0), &history), Value::text("0"));
+        assert_eq!(spelled(&Value::Int(1), &history), Value::Int(1));
+    }
+
+    #[test]
+    fn an_initial_object_may_stand_for_text() {
+        let object = value(r#"{"a":1}"#);
+        assert_eq!(spelled(&object, &reading(r#""{\"a\":1}""#)), Value::text(r#"{"a":1}"#));
+        assert_eq!(spelled(&object, &reading(r#"{"a":1}"#)), object);
+    }
+}
