@@ -19,6 +19,6 @@ pub use shakedown_history::{
 #[cfg(feature = "read")]
 #[doc(inline)]
 pub use shakedown_readers::{
-    Format, Look, Next, ReadOptions, Renaming, SoFar, follow_file, read, read_file, read_file_with, read_growing,
-    read_joined, read_with,
+    Account, EventOrder, Format, Look, Next, Pattern, ReadOptions, Reader, Renaming, SoFar, Suspect, follow_file, read,
+    read_file, read_file_with, read_growing, read_joined, read_with,
 };

@@ -44,7 +44,11 @@ pub const ONE_SIDE_LIVES: Rule = Rule {
     summary: "only a holder is cut off, so that two processes never cut each other off",
 };
 
-/// The rules that a recorded log can be judged by.
+/// Without tokens, only the lock protects the resource. Only a recorded log can be judged by this rule.
+pub const WRITES_UNDER_LOCK: Rule =
+    Rule { name: "writes-under-lock", summary: "a process writes without a token only while it alone holds the lock" };
+
+/// The rules that a recorded log can be judged by, besides [`WRITES_UNDER_LOCK`].
 pub const RULES: [Rule; 5] = [FENCED, TOKENS_GROW, ONE_HOLDER, SUCCESSOR_WAITS, ONE_SIDE_LIVES];
 
 /// Decides [`FENCED`], and returns the first violation.
@@ -92,20 +96,27 @@ pub fn tokens_grow(log: &[LockEntry]) -> Option<Breach> {
 pub fn successor_waits(log: &[LockEntry]) -> Option<Breach> {
     // The process with the greatest token, that token, and the index of the entry.
     let mut newest: Option<(&str, u64, usize)> = None;
-    // Processes that were cut off from the resource, so their work does no harm.
-    let mut fenced: BTreeSet<&str> = BTreeSet::new();
+    // Processes that were cut off from the resource, so their work does no harm, with the time of that.
+    let mut fenced: BTreeMap<&str, u64> = BTreeMap::new();
     for (index, entry) in log.iter().enumerate() {
         match (&entry.event, newest) {
             // The answer to an older request, which arrived late.
             (LockEvent::Acquired { token, asked, .. }, Some((_, seen, since)))
                 if *token < seen && *asked <= log[since].at => {}
-            (LockEvent::Acquired { holder, token, .. }, _) => {
+            (LockEvent::Acquired { holder, token, asked }, _) => {
+                // A process that reads a grant from before it was cut off stays cut off.
+                let is_old = newest.is_some_and(|(_, seen, _)| (1..=seen).contains(token));
+                match fenced.get(&**holder) {
+                    Some(_) if is_old => continue,
+                    Some(since) if asked < since => {}
+                    _ => _ = fenced.remove(&**holder),
+                }
                 newest = Some((holder, *token, index));
-                fenced.remove(&**holder);
             }
-            (LockEvent::Fenced { holder }, _) => _ = fenced.insert(holder),
+            (LockEvent::Granted { holder }, _) => _ = fenced.remove(&**holder),
+            (LockEvent::Fenced { holder }, _) => _ = fenced.insert(holder, entry.at),
             (LockEvent::Began { holder, .. }, Some((successor, _, since)))
-                if **holder != *successor && !fenced.contains(&**holder) && entry.at > log[since].at =>
+                if **holder != *successor && !fenced.contains_key(&**holder) && entry.at > log[since].at =>
             {
                 let late = entry.at.saturating_sub(log[since].at) / 1_000_000;
                 let sentence = format!("{holder} began to work {late} ms after {successor} had got the lock");
@@ -120,26 +131,33 @@ pub fn successor_waits(log: &[LockEntry]) -> Option<Breach> {
 /// Decides [`ONE_HOLDER`], and returns the first violation. Holders whose lease never ends are not judged, since they may
 /// have crashed.
 pub fn one_holder(log: &[LockEntry]) -> Option<Breach> {
-    // Each acquisition, by the index of its entry.
-    let mut acquired: Vec<(&str, usize)> = Vec::new();
-    // The position of the latest acquisition of each process.
+    two_holders(log, &|_| false)
+}
+
+/// Like [`one_holder`], but the acquisitions at the indices for which `is_shared` holds may overlap each other.
+fn two_holders(log: &[LockEntry], is_shared: &dyn Fn(usize) -> bool) -> Option<Breach> {
+    // All acquisitions and the exclusive ones, by the index of their entry.
+    let mut acquired: [Vec<(&str, usize)>; 2] = Default::default();
+    // The latest acquisition of each process.
     let mut held: BTreeMap<&str, usize> = BTreeMap::new();
     for (index, entry) in log.iter().enumerate() {
         match &entry.event {
             LockEvent::Acquired { holder, .. } => {
-                held.insert(holder, acquired.len());
-                acquired.push((holder, index));
+                held.insert(holder, index);
+                acquired[0].push((holder, index));
+                acquired[1].extend((!is_shared(index)).then_some((&**holder, index)));
             }
             LockEvent::Lost { holder } => {
                 let Some(since) = held.remove(&**holder) else { continue };
-                let Some((other, before)) = acquired[since..].iter().find(|(other, _)| **other != **holder) else {
+                let rivals = &acquired[usize::from(is_shared(since))];
+                let Some((other, before)) = rivals.get(rivals.partition_point(|(_, at)| *at <= since)) else {
                     continue;
                 };
                 let early = entry.at.saturating_sub(log[*before].at);
                 if early > 0 {
                     let early = early.div_ceil(1_000_000);
                     let sentence = format!("{other} got the lock {early} ms before {holder} had given it up");
-                    let entries = vec![acquired[since].1, *before, index];
+                    let entries = vec![since, *before, index];
                     return Some(Breach { rule: "two-holders", entries, sentence });
                 }
             }

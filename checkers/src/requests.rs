@@ -21,6 +21,7 @@
 mod breaker_opens;
 mod deadline_kept;
 mod isolated;
+mod latency;
 mod recovers;
 mod retries_bounded;
 #[cfg(test)]
@@ -35,6 +36,7 @@ use crate::{Anomaly, Rule, Undecided, Verdict};
 pub use breaker_opens::{BreakerOptions, breaker_opens};
 pub use deadline_kept::deadline_kept;
 pub use isolated::{IsolationOptions, isolated};
+pub use latency::{lasting_latency, time_out};
 pub use recovers::{RecoveryOptions, outage, recovers};
 pub use retries_bounded::{RetryOptions, retries_bounded};
 #[doc(inline)]
@@ -80,7 +82,7 @@ impl Judgement {
         Judgement { verdict: Verdict::Valid, sentence, figures: Vec::new() }
     }
 
-    fn unknown(reason: impl Into<String>) -> Judgement {
+    pub(crate) fn unknown(reason: impl Into<String>) -> Judgement {
         let reason = reason.into();
         let verdict = Verdict::Unknown(Undecided { reason: reason.clone() });
         Judgement { verdict, sentence: reason, figures: Vec::new() }

@@ -20,7 +20,9 @@ mod open_operations;
 mod operation;
 mod packed;
 mod partial;
+mod reorder;
 pub mod requests;
+mod shell;
 mod text;
 mod times;
 mod value;
@@ -50,6 +52,7 @@ pub mod internal {
     pub use crate::interner::hash_of_packed;
     pub use crate::json::{AValue, write_value};
     pub use crate::packed::{OpenList, pack, pack_int, pack_item, pack_text};
+    pub use crate::shell::quoted;
     pub use crate::text::printable;
     pub use crate::times::{CALENDAR, TimeNotation};
     pub use crate::value::{KEY_NESTING, NESTING};
@@ -278,23 +281,28 @@ impl History {
     /// only their events. Value ids stay valid.
     pub fn restricted_to(&self, mut keep: impl FnMut(OperationId) -> bool) -> History {
         let rows: Vec<usize> = (0..self.len()).filter(|&row| keep(OperationId(row as u32))).collect();
+        History { finals: self.finals_among(&rows), ..self.with_rows(&rows) }
+    }
+
+    /// A history of these rows, without errors, marks and nemesis events.
+    fn with_rows(&self, rows: &[usize]) -> History {
         fn pick<T: Copy>(column: &[T], rows: &[usize]) -> Vec<T> {
             rows.iter().map(|&row| column[row]).collect()
         }
         History {
-            process: pick(&self.process, &rows),
-            function: pick(&self.function, &rows),
-            key: pick(&self.key, &rows),
-            argument: pick(&self.argument, &rows),
-            result: pick(&self.result, &rows),
-            outcome: pick(&self.outcome, &rows),
-            invoked: pick(&self.invoked, &rows),
-            completed: pick(&self.completed, &rows),
-            invoked_at: pick(&self.invoked_at, &rows),
-            completed_at: pick(&self.completed_at, &rows),
-            index: pick(&self.index, &rows),
+            process: pick(&self.process, rows),
+            function: pick(&self.function, rows),
+            key: pick(&self.key, rows),
+            argument: pick(&self.argument, rows),
+            result: pick(&self.result, rows),
+            outcome: pick(&self.outcome, rows),
+            invoked: pick(&self.invoked, rows),
+            completed: pick(&self.completed, rows),
+            invoked_at: pick(&self.invoked_at, rows),
+            completed_at: pick(&self.completed_at, rows),
+            index: pick(&self.index, rows),
             errors: Vec::new(),
-            finals: self.finals_among(&rows),
+            finals: BTreeSet::new(),
             nemesis: Vec::new(),
             events: self.events,
             forgotten: self.forgotten,

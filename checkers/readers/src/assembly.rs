@@ -13,12 +13,13 @@
 //!
 //! # Order
 //! Events are in the order of their lines, unless all of them have an index that gives another order: see
-//! [`reorder`](reorder).
+//! [`reorder`](reorder). If lines without an index contradict their times, the account says so.
 
 mod arguments;
 mod clients;
 mod clock;
 mod collected;
+mod gaps;
 mod held_back;
 mod independent;
 mod indices;
@@ -27,17 +28,25 @@ mod reorder;
 mod zeros;
 
 use rustc_hash::FxHashSet;
-use shakedown_history::internal::ClientEvent;
-use shakedown_history::{BrokenRule, EventType, History, HistoryBuilder, Item, NemesisEvent, Place, ValueId};
+use shakedown_history::internal::{CALENDAR, ClientEvent};
+use shakedown_history::{
+    BrokenRule, EventType, History, HistoryBuilder, Item, NemesisEvent, Place, ReadError, ValueId,
+};
 
+use super::account::Account;
 use super::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess};
+use super::formats::calls::Converted;
 use super::formats::debug_output::notation_of;
+use super::formats::events::DAY;
 use super::formats::layout::EXPECTED;
-use super::formats::moment;
 use super::formats::names::{Name, Names};
+use super::origin::{Origin, START};
+use super::records::unit_name;
 use super::renaming::Renaming;
+use super::settings::EventOrder;
 use super::spelling;
 use super::times::with_times_like;
+use crate::records::moment;
 use clients::Clients;
 use clock::Clock;
 use collected::{CollectedEvent, ParsedEvent};
@@ -68,10 +77,14 @@ pub(crate) struct Assembly {
     has_commit_order: bool,
     /// The first event that repeats an index: its position, its place and the index.
     duplicate: Option<(u32, Place, u64)>,
-    /// The number of lines without an event, and the first of them with its place.
-    other_lines: (u64, Option<(Place, Box<str>, String)>),
-    /// The number of incomplete last lines that were left out, at most one for each file.
-    pub incomplete_lines: usize,
+    pub account: Account,
+    /// True once a line was not understood, so that events may be missing.
+    has_gaps: bool,
+    /// True if the first event has an index, and nothing has shown that indices give no order.
+    has_indices: Option<bool>,
+    /// True if some value was text without a type, as in a table.
+    has_bare_values: bool,
+    has_times_of_day: bool,
     /// The interned functions of the current batch.
     functions: Vec<Option<ValueId>>,
     order: Order,
@@ -86,6 +99,9 @@ const NO_PROCESS: &str = "found no process: expected an event with process, type
 
 const RENUMBERED: &str =
     "some operations have the same index, so events are numbered from 0 instead, in the order of their lines";
+
+const LATE_INVOCATIONS: &str =
+    "some invocations were written only when their operation had ended, so events are in the order of their times";
 
 /// Special rules of a format.
 #[derive(Clone, Copy, PartialEq)]
@@ -117,8 +133,11 @@ impl Assembly {
             clock: Clock::default(),
             has_commit_order: false,
             duplicate: None,
-            other_lines: (0, None),
-            incomplete_lines: 0,
+            account: Account::default(),
+            has_gaps: false,
+            has_times_of_day: false,
+            has_indices: None,
+            has_bare_values: false,
             functions: Vec::new(),
             // The index of an access is the number of its transaction.
             order: if rules == FormatRules::KeysStartAtZero { Order::Lines } else { Order::Positions },
@@ -138,14 +157,15 @@ impl Assembly {
         Assembly { order: Order::Joined(Joined::default()), ..self }
     }
 
-    /// Declares that transactions committed in the order of their completions.
-    pub fn in_order_of_commits(self) -> Assembly {
-        Assembly { has_commit_order: true, ..self }
-    }
-
-    /// Shows times in the notation of `written`, one of the first times of the source.
-    pub fn with_times_like(self, written: Option<Box<str>>) -> Assembly {
-        Assembly { written_time: self.written_time.or(written), ..self }
+    /// Takes over what the conversion of operations found out, and its account in place of that of the events.
+    pub fn converted(self, converted: Converted, account: Account) -> Assembly {
+        Assembly {
+            written_time: self.written_time.or(converted.time),
+            has_commit_order: converted.has_commit_order,
+            has_bare_values: self.has_bare_values || converted.has_bare_values,
+            account,
+            ..self
+        }
     }
 
     /// Marks the start of the next file.
@@ -155,19 +175,27 @@ impl Assembly {
         }
     }
 
-    /// Builds the history from the events of several files.
-    pub fn finish_joined(mut self) -> Result<History, WrongInFile> {
+    /// Adds the events of several files in their common order.
+    pub fn join(&mut self) -> Result<(), WrongInFile> {
         if let Order::Joined(joined) = std::mem::replace(&mut self.order, Order::Lines) {
-            for (file, CollectedEvent { place, event, .. }) in joined.into_order()? {
+            let (events, has_indices) = joined.into_order()?;
+            self.has_indices = Some(has_indices);
+            let moments = events.first().zip(events.last()).filter(|_| self.has_times_of_day && !has_indices);
+            if let Some((_, (file, last))) =
+                moments.filter(|((_, first), (_, last))| last.index.saturating_sub(first.index) > DAY / 2)
+            {
+                return Err((*file, last.place, moment::PAST_MIDNIGHT.to_owned()));
+            }
+            for (file, CollectedEvent { place, event, .. }) in events {
                 self.admit(event, || place).map_err(|(place, problem)| (file, place, problem))?;
             }
         }
-        self.finish().map_err(|(place, problem)| (usize::MAX, place, problem))
+        Ok(())
     }
 
     /// The history so far, as if no more events followed.
     pub fn so_far(&self) -> History {
-        self.completed(self.history.so_far().clone())
+        self.completed(self.history.so_far().clone()).0
     }
 
     /// Removes completed operations, given by row, and all nemesis events.
@@ -185,40 +213,95 @@ impl Assembly {
         }
     }
 
+    /// The first event whose time contradicts the order of the lines, unless indices give the order.
+    pub fn late_event(&self) -> Option<Place> {
+        self.clock.late.filter(|_| self.has_indices != Some(true))
+    }
+
     /// The memory used so far, in bytes.
     pub fn bytes(&self) -> usize {
         self.history.bytes() + self.order.bytes()
     }
 
     /// Adds the events of a batch and clears it. `place` converts their offsets to places.
-    pub fn add(&mut self, batch: &mut Batch, place: &dyn Fn(usize) -> Place) -> Result<(), EventError> {
-        let Batch { events, names, lists, other_lines, time, renaming, .. } = batch;
+    pub fn add(
+        &mut self,
+        batch: &mut Batch,
+        origin: Origin<'_>,
+        place: &dyn Fn(usize) -> Place,
+    ) -> Result<(), ReadError> {
+        let Batch { events, names, lists, tally, time, renaming, has_bare_values, has_times_of_day, .. } = batch;
+        self.has_times_of_day |= *has_times_of_day;
         self.written_time = self.written_time.take().or_else(|| time.take());
         self.may_spell_numbers |= lists.may_spell_numbers;
-        self.other_lines.0 += other_lines.count;
-        if let (None, Some((line, problem))) = (&self.other_lines.1, other_lines.first.take()) {
-            self.other_lines.1 = Some((place(problem.at), line, problem.sentence));
-        }
+        self.has_bare_values |= *has_bare_values;
+        self.has_indices = self.has_indices.or(events.first().map(|event| event.index.is_some()));
         self.functions.clear();
         self.functions.resize(names.len(), None);
-        for event in events {
-            let at = event.at as usize;
-            if let Err(error) = self.add_event(event, (names, renaming), lists, || place(at)) {
-                return Err(self.misfit().unwrap_or(error));
-            }
+        tally.used = events.len() as u64;
+        let gap = tally.first_unreadable.as_ref().map(|problem| problem.at);
+        let sound = events.partition_point(|event| gap.is_none_or(|gap| (event.at as usize) < gap));
+        let (before, behind) = events.split_at_mut(sound);
+        self.add_events(before, (names, renaming), lists, place)
+            .map_err(|(place, problem)| origin.malformed(place, problem))?;
+        if gap.is_some() && self.account.unreadable == 0 {
+            self.account.sound_events = self.history.next_position();
         }
+        self.has_gaps |= gap.is_some();
+        self.account.add(std::mem::take(tally), origin, place)?;
+        self.add_events(behind, (names, renaming), lists, place)
+            .map_err(|(place, problem)| origin.malformed(place, problem))?;
         batch.clear();
         Ok(())
     }
 
+    fn add_events(
+        &mut self,
+        events: &mut [BatchedEvent],
+        names: (&Names, &Renaming),
+        lists: &mut Lists,
+        place: &dyn Fn(usize) -> Place,
+    ) -> Result<(), EventError> {
+        for event in events {
+            let at = event.at as usize;
+            if let Err(error) = self.add_event(event, names, lists, || place(at)) {
+                return Err(self.misfit().unwrap_or(error));
+            }
+        }
+        Ok(())
+    }
+
     /// Builds the history from all events.
-    pub fn finish(mut self) -> Result<History, EventError> {
+    pub fn finish(mut self, origin: Origin<'_>) -> Result<(History, Account), ReadError> {
+        let built = self.build().map_err(|(place, problem)| origin.malformed(place, problem));
+        let (mut history, unit) = self.completed(built.map_err(|error| self.account.first_error(error, origin))?);
+        let order = origin.reader.order;
+        let late = self.late_event().filter(|_| order.is_none() && history.has_real_time());
+        let mut account = self.account;
+        account.doubt = account.doubt.or_else(|| gaps::without_key(&history));
+        let shows_late_invocations = late.is_some() && self.clock.shows_late_invocations();
+        if shows_late_invocations {
+            history.columns_mut().notes.push(LATE_INVOCATIONS.to_owned());
+        }
+        if shows_late_invocations || order == Some(EventOrder::Times) {
+            history = history.in_order_of_times();
+        }
+        if late.is_some() || order == Some(EventOrder::Times) {
+            account.sound_events = 0;
+        }
+        account.out_of_order = late.filter(|_| !shows_late_invocations).map(|place| place.line);
+        account.unit = account.unit.or(unit);
+        Ok((history, account))
+    }
+
+    fn build(&mut self) -> Result<History, EventError> {
         if let Order::Collected(collected) = &mut self.order {
+            self.account.sound_events = 0;
             let in_lines = collected.clone();
             collected.sort();
             if self.begin_again().is_err() {
                 // The index does not give a valid order either, so return to the order of the lines.
-                self.order = Order::Collected(in_lines);
+                (self.order, self.has_indices) = (Order::Collected(in_lines), Some(false));
                 self.history = std::mem::take(&mut self.history).without_events();
                 self.begin_again().map_err(|error| self.misfit().unwrap_or(error))?;
             }
@@ -226,26 +309,30 @@ impl Assembly {
         if let Some(misfit) = self.misfit() {
             return Err(misfit);
         }
-        if let (0, (_, Some((place, line, problem)))) = (self.events(), &self.other_lines) {
+        if let (0, Some(ReadError::Malformed { place, problem, .. })) = (self.events(), self.account.error()) {
+            return Err((place, problem));
+        }
+        if self.clock.mixes_units() && self.has_indices != Some(true) {
+            return Err((self.clock.late.unwrap_or(START), moment::MIXED_UNITS.to_owned()));
+        }
+        if let (0, Some((place, line))) = (self.events(), &self.account.first_noise) {
             let expected = notation_of(line).unwrap_or(EXPECTED);
-            let none = format!("no line is an event, and the first is `{line}`: {expected}");
-            // An error of the JSON parser does not help if the text is not JSON.
-            return Err(match line.starts_with('{') && expected == EXPECTED {
-                true => (*place, format!("{problem}; {none}")),
-                false => (Place { column: 1, ..*place }, none),
-            });
+            return Err((
+                Place { column: 1, ..*place },
+                format!("no line is an event, and the first is `{line}`: {expected}"),
+            ));
         }
         let history = std::mem::take(&mut self.history).finish();
         if let Some((position, place, index)) = self.duplicate
-            && (self.clock.is_far_back() || !processes_count_their_events(&history, position))
+            && (self.clock.is_far_back || !processes_count_their_events(&history, position))
         {
             return Err((place, duplicate_index(index)));
         }
-        Ok(self.completed(history))
+        Ok(history)
     }
 
-    /// Applies the rules that need the whole text.
-    fn completed(&self, mut history: History) -> History {
+    /// Applies the rules that need the whole text. Returns the unit of times, too, if they are numbers.
+    fn completed(&self, mut history: History) -> (History, Option<&'static str>) {
         history.sort_errors();
         if let Some(keys) = &self.keys {
             keys.split_pairs(&mut history);
@@ -265,32 +352,32 @@ impl Assembly {
         *columns.has_commit_order = self.has_commit_order;
         columns.notes.extend(self.notes());
         if self.may_spell_numbers {
-            history = spelling::unify(history);
+            history = spelling::unify(history, self.has_bare_values);
         }
         let beginning = self.beginning.or_else(|| history.beginning());
         let unit = beginning.map_or(1, |beginning| clock::unit(beginning, &history));
         let history = history.in_units_of(unit).since(beginning.map(|beginning| beginning.saturating_mul(unit)));
-        match &self.written_time {
-            Some(written) => with_times_like(history, written),
-            None => history,
-        }
+        let is_number =
+            unit > 1 || self.in_seconds || self.written_time.is_none() && beginning.is_some_and(|time| time < CALENDAR);
+        let unit = unit_name(if self.in_seconds { 1_000_000_000 } else { unit }).filter(|_| is_number);
+        (self.written_time.iter().fold(history, |history, written| with_times_like(history, written)), unit)
     }
 
     /// Notes for the user on how the text was read.
     fn notes(&self) -> impl Iterator<Item = String> {
-        let skipped = self.other_lines.1.as_ref().map(|(place, line, _)| {
-            let (count, verb) = match self.other_lines.0 {
+        let skipped = self.account.first_noise.as_ref().map(|(place, line)| {
+            let (count, verb) = match self.account.noise {
                 1 => ("1 line holds".to_owned(), "was"),
                 count => (format!("{count} lines hold"), "were"),
             };
             format!("{count} no event and {verb} skipped; the first is line {}: `{line}`", place.line)
         });
-        let ignored = match self.incomplete_lines {
+        let ignored = match self.account.incomplete_lines {
             0 => None,
             1 => Some("a last line was ignored: it has no line ending and may be incomplete".to_owned()),
             lines => Some(format!("{lines} last lines were ignored: they have no line ending and may be incomplete")),
         };
-        skipped.into_iter().chain(ignored).chain(self.clock.note())
+        skipped.into_iter().chain(ignored)
     }
 
     fn misfit(&self) -> Option<EventError> {
@@ -394,9 +481,13 @@ impl Assembly {
         place: impl Fn() -> Place,
     ) -> Result<(), EventError> {
         let process = names_process.then_some(event.process);
+        if self.has_gaps && (self.invoked || self.history.name_of(event.function) != "txn") {
+            gaps::bridge(&mut self.history, &mut event);
+            self.invoked = true;
+        }
         let alone = !self.invoked && self.is_alone(event.event_type, event.function, process, &place)?;
         if let Some(time) = event.time {
-            self.clock.record(time, &place);
+            self.clock.record(time, event.process, event.event_type, &place);
         }
         // Events without a process: each lone completion gets its own process, all other events share one.
         if alone && !names_process {

@@ -2,29 +2,37 @@
 //! `shakedown_checkers`, which re-exports it under its feature `read`.
 //!
 //! ```text
-//!   source ──► text ──► pieces ──────► batches ─────────► HistoryBuilder
-//!   └────── source/ ──────┘ └─ formats/ ─┘ └─ assembly/ ─┘
-//!                            many threads     in turns          (both driven by reader/)
+//!   bytes ──► text ──► records ──┬─► events, operations ──► assembly ──► History      formats/, reader/
+//!   └─ source/ ─┘    └ records/ ┘├─► attempts                                         requests/
+//!                                └─► events of locks                                  locks/
 //! ```
 //!
-//! [`read`] recognises the [`Format`] of a history. [`requests`] and [`locks`] read logs line by line.
+//! EDN, Jepsen's logs and the formats of other checkers have parsers of their own in `formats/`. A [`Reader`] returns an
+//! [`Account`] of each line with what it read.
 
+mod account;
 mod assembly;
 mod formats;
 pub mod locks;
 mod origin;
+mod problem;
 mod reader;
+mod records;
 mod renaming;
 pub mod requests;
+mod settings;
 mod source;
 mod spelling;
 #[cfg(test)]
 mod tests;
 mod times;
 
+pub use account::{Account, Suspect};
 pub use formats::layout::Format;
 pub use origin::ReadOptions;
 pub use reader::{
     Look, Next, SoFar, follow_file, read, read_file, read_file_with, read_growing, read_joined, read_with,
 };
+pub use records::Pattern;
 pub use renaming::Renaming;
+pub use settings::{EventOrder, Reader};

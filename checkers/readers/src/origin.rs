@@ -1,13 +1,16 @@
 //! The source of a history, and the limits on reading it.
 
 use std::fmt;
-use std::io;
+use std::io::{self, Read};
 use std::sync::OnceLock;
 use std::time::Instant;
 
+use shakedown_history::internal::quoted;
 use shakedown_history::{Limit, Place, ReadError};
 
-use super::renaming::{NO_RENAMING, Renaming};
+use crate::problem::Problem;
+use crate::settings::{Reader, USUAL};
+use crate::source::text::Text;
 
 /// Limits for reading a history. By default, all processors are used, without limits on memory and time.
 #[derive(Clone, Debug)]
@@ -51,28 +54,69 @@ impl Whole<'_> {
         let over = allowed.map(|allowed| Limit::Memory { allowed });
         match over {
             None => Ok(()),
-            Some(what) => Err(self.origin.over_budget(what, 0, bytes as u64, Place { line: 1, column: 1 })),
+            Some(what) => Err(self.origin.over_budget(what, 0, bytes as u64, START)),
         }
     }
 }
 
-/// Events in JSON Lines, converted from a text that was read as a whole.
-pub(super) struct Converted {
-    pub lines: Vec<u8>,
-    /// One of the first times as the source writes it.
-    pub time: Option<Box<str>>,
-}
+/// Reads a text, and returns its first error.
+pub(super) type Trial = fn(Origin<'_>, Text<'_>) -> Result<(), ReadError>;
 
-/// The source of a text, for error messages, and the new names for its columns, fields and functions.
+/// The source of a text, for error messages, and the way to read it.
 #[derive(Clone, Copy)]
 pub(super) struct Origin<'a> {
     pub(super) file: &'a str,
-    pub(super) renaming: &'a Renaming,
+    pub(super) reader: &'a Reader,
+    /// The beginning of the text, and the function that tries advice on it. A trial has no text to try.
+    pub(super) trial: Option<(&'a [u8], Trial)>,
 }
+
+pub(super) const START: Place = Place { line: 1, column: 1 };
 
 impl<'a> Origin<'a> {
     pub(super) fn new(file: &'a str) -> Self {
-        Origin { file, renaming: &NO_RENAMING }
+        Origin { file, reader: &USUAL, trial: None }
+    }
+
+    /// Tries advice on this text with this function, unless this reading is itself a trial.
+    pub(super) fn trying(self, head: &'a [u8], read: Trial) -> Self {
+        Origin { trial: self.trial.or(Some((head, read))), ..self }
+    }
+
+    /// Decompresses and decodes a source.
+    pub(super) fn text(self, source: &mut (dyn Read + Send)) -> Result<Text<'_>, ReadError> {
+        Text::of(source).map_err(|error| match error.kind() {
+            io::ErrorKind::TimedOut => self.over_budget(Limit::Time, 0, 0, START),
+            _ => self.io(error),
+        })
+    }
+
+    /// The sentence of a problem, with each advice after which the beginning of the text no longer has that problem.
+    pub(super) fn with_advice(self, problem: &Problem) -> String {
+        let Some((head, read)) = self.trial.filter(|(head, _)| !head.is_empty()) else {
+            return problem.sentence.clone();
+        };
+        let helps = |names: &&Vec<(String, String)>| {
+            let reader = self.reader.renaming(names);
+            let text = Text { head: head.to_vec(), rest: Box::new(io::empty()) };
+            let result = read(Origin { file: self.file, reader: &reader, trial: Some((&[], read)) }, text);
+            let is_same =
+                matches!(result, Err(ReadError::Malformed { problem: again, .. }) if again == problem.sentence);
+            !is_same && names.iter().all(|(old, _)| !old.contains([',', '=']))
+        };
+        let option = |names: &Vec<(String, String)>| {
+            let names: Vec<String> = names.iter().map(|(old, new)| format!("{old}={new}")).collect();
+            format!("--rename {}", quoted(&names.join(",")))
+        };
+        match problem.advice.iter().filter(helps).map(option).collect::<Vec<_>>().join(" or ") {
+            options if options.is_empty() => problem.sentence.clone(),
+            options => format!("{}; try {options}", problem.sentence),
+        }
+    }
+
+    /// An error about the whole text.
+    pub(super) fn refused(self, problem: &Problem) -> ReadError {
+        self.malformed(START, self.with_advice(problem))
     }
 
     pub(super) fn malformed(self, place: Place, problem: impl fmt::Display) -> ReadError {

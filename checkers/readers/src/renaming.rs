@@ -5,10 +5,8 @@
 //!   0,store,7,…                                  0,write,7,…          who=client, act=op, store=write
 //! ```
 //!
-//! Readers ask for the new name wherever a name has a meaning: in the header of a table, for the fields of an event, and
-//! for its function. Values are never changed.
-
-use serde_json::{Map, Value};
+//! Readers ask for the new name wherever a word has a meaning: for fields, also nested ones such as `request.status`,
+//! and for functions, events and outcomes. Values are never changed.
 
 use super::formats::column::Column;
 
@@ -20,29 +18,35 @@ pub struct Renaming {
     concerns_events: bool,
 }
 
-/// Keeps all names.
-pub(super) static NO_RENAMING: Renaming = Renaming { names: Vec::new(), concerns_events: false };
-
 /// The fields whose names are built into the fast parser.
 const OF_EVENTS: [&str; 7] = ["index", "time", "process", "type", "f", "key", "value"];
 
 impl Renaming {
+    pub(super) const NONE: Renaming = Renaming { names: Vec::new(), concerns_events: false };
+
     /// Creates a renaming from pairs of an old and a new name: `[("who", "client")]`.
     pub fn new(names: &[(String, String)]) -> Renaming {
         let is_usual = |old: &str| OF_EVENTS.iter().any(|name| name.eq_ignore_ascii_case(old));
         Renaming { names: names.to_vec(), concerns_events: names.iter().any(|(old, _)| is_usual(old)) }
     }
 
-    /// The new name, or the same one. A name in another case is renamed, too, if none matches exactly.
-    pub(super) fn of<'a>(&'a self, name: &'a str) -> &'a str {
-        let mut names = self.names.iter();
-        let exact = names.clone().find(|(old, _)| *old == *name);
-        exact.or_else(|| names.find(|(old, _)| old.eq_ignore_ascii_case(name))).map_or(name, |(_, new)| new)
+    pub(super) fn is_empty(&self) -> bool {
+        self.names.is_empty()
     }
 
-    /// The name in the source of something that is now called `name`.
-    pub(super) fn original<'a>(&'a self, name: &'a str) -> &'a str {
-        self.names.iter().find(|(_, new)| *new == *name).map_or(name, |(old, _)| old)
+    pub(super) fn pairs(&self) -> impl DoubleEndedIterator<Item = (&str, &str)> {
+        self.names.iter().map(|(old, new)| (&**old, &**new))
+    }
+
+    /// The last new name that was given. A name in another case is renamed, too, if none matches exactly.
+    pub(super) fn new_name(&self, name: &str) -> Option<&str> {
+        let exact = self.pairs().rfind(|(old, _)| *old == name);
+        exact.or_else(|| self.pairs().rfind(|(old, _)| old.eq_ignore_ascii_case(name))).map(|(_, new)| new)
+    }
+
+    /// The new name, or the same one.
+    pub(super) fn of<'a>(&'a self, name: &'a str) -> &'a str {
+        self.new_name(name).unwrap_or(name)
     }
 
     /// True if a usual field of an event has another meaning.
@@ -54,33 +58,6 @@ impl Renaming {
     pub(super) fn of_field<'a>(&'a self, name: &'a str) -> &'a str {
         let new = self.of(name);
         if new == name { name } else { Column::named(new).map_or(new, |column| column.name()) }
-    }
-
-    /// The meaning of each column, with its unit. A renamed column replaces others with the same meaning.
-    pub(super) fn columns(&self, names: &[&str]) -> Vec<Option<(Column, Option<u64>)>> {
-        let is_renamed = |name: &str| self.of(name) != name;
-        let renamed = names.iter().filter(|name| is_renamed(name)).filter_map(|name| Column::with_unit(self.of(name)));
-        let renamed: Vec<Column> = renamed.map(|(column, _)| column).collect();
-        let column = |name: &&str| {
-            let found = Column::with_unit(self.of(name));
-            found.filter(|(column, _)| is_renamed(name) || !renamed.contains(column))
-        };
-        names.iter().map(column).collect()
-    }
-
-    /// Renames the fields of an object. A renamed field replaces others with the same meaning.
-    pub(super) fn fields(&self, object: Map<String, Value>) -> Map<String, Value> {
-        if self.names.is_empty() {
-            return object;
-        }
-        let names: Vec<&str> = object.keys().map(String::as_str).collect();
-        let is_replaced: Vec<bool> = names
-            .iter()
-            .zip(self.columns(&names))
-            .map(|(name, column)| column.is_none() && Column::with_unit(self.of(name)).is_some())
-            .collect();
-        let fields = object.into_iter().zip(is_replaced).filter(|(_, is_replaced)| !is_replaced);
-        fields.map(|((name, value), _)| (self.of(&name).to_owned(), value)).collect()
     }
 }
 
@@ -185,7 +162,7 @@ mod tests {
         // The second may be nanoseconds of a machine that was started half an hour ago.
         for times in [["0", "10", "20"], ["1764583200000", "1764783200000", "1764983200000"]] {
             let error = read("start", times).unwrap_err().to_string();
-            assert!(error.contains("`--rename timestamp=start_ms`"), "{error}");
+            assert!(error.contains("--rename timestamp=start_ms"), "{error}");
         }
     }
 

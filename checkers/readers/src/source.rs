@@ -5,3 +5,4 @@ pub(crate) mod deadline_reader;
 pub(crate) mod encoding;
 pub(crate) mod literals;
 pub(crate) mod pieces;
+pub(crate) mod text;

@@ -3,7 +3,7 @@
 //! - Both spellings of a key are the same key.
 //! - Both spellings of a value are the same value, unless both were written, in which case they may be meant to differ.
 //!
-//! The user gets a note in either case.
+//! The user gets a note in either case. The second rule also holds for `1.5` and `1.50` in a table.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use shakedown_history::internal::number_in;
@@ -20,7 +20,10 @@ pub(super) fn may_spell_number(value: &Value) -> bool {
 }
 
 /// Unifies the spelling of keys and values, and adds notes.
-pub(super) fn unify(mut history: History) -> History {
+pub(super) fn unify(mut history: History, has_bare_values: bool) -> History {
+    if has_bare_values {
+        unify_decimals(&mut history);
+    }
     let note_on = |what: &str, number: i64, ending: &str| {
         format!("the {what} {number} is a number in some operations and text in others, \"{number}\": {ending}")
     };
@@ -51,6 +54,34 @@ pub(super) fn unify(mut history: History) -> History {
     }
     history.columns_mut().notes.extend(notes);
     history
+}
+
+/// Replaces texts such as `1.50` by their number, unless it was written in two spellings, as versions are.
+fn unify_decimals(history: &mut History) {
+    let number_of = |id: ValueId| match history.item(id) {
+        Item::Text(text) if number_in(text).is_none() && text.len() <= 15 => {
+            serde_json::from_str(text).ok().and_then(Value::decimal)
+        }
+        Item::Int(_) | Item::Decimal(_) => Some(history.item(id).to_value()),
+        _ => None,
+    };
+    let is_text = |id: &ValueId| matches!(history.item(*id), Item::Text(_));
+    let values = history.operations().flat_map(|one| [one.argument_id(), one.result_id()]).filter(is_text);
+    let mut numbers: FxHashMap<ValueId, Value> = values.filter_map(|id| Some((id, number_of(id)?))).collect();
+    let mut written: FxHashMap<Value, FxHashSet<ValueId>> =
+        numbers.values().map(|number| (number.clone(), FxHashSet::default())).collect();
+    for id in history
+        .operations()
+        .filter(|one| !numbers.is_empty() && !matches!(one.function(), "read" | "get"))
+        .map(Operation::argument_id)
+    {
+        number_of(id).and_then(|number| written.get_mut(&number)).map(|spellings| spellings.insert(id));
+    }
+    numbers.retain(|_, number| written[number].len() <= 1);
+    let columns = history.columns_mut();
+    for id in columns.argument.iter_mut().chain(columns.result) {
+        *id = numbers.get(id).map_or(*id, |number| columns.values.intern(number.clone()));
+    }
 }
 
 /// Gives each key a single spelling. Returns a key that had two, if any.

@@ -126,7 +126,7 @@ pub(crate) fn with_times_like(history: History, text: &str) -> History {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::formats::moment;
+    use crate::records::moment;
 
     #[test]
     fn times_are_written_like_those_of_the_source() {

@@ -30,7 +30,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use shakedown_engine::shell::quoted;
 
-use self::output::{inert, print, print_command, print_line, warn};
+use self::output::{print, print_command, print_line, warn};
 
 /// The exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

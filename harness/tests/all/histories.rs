@@ -66,15 +66,21 @@ fn partial_files_and_run_directories_can_be_checked() {
     std::fs::create_dir(folder.path().join("run")).unwrap();
     std::fs::write(folder.path().join("run/history.jsonl"), &whole[..whole.len() - 20]).unwrap();
     let cut = output(folder.path(), &["check", "run"]);
-    assert_eq!(cut.status.code(), Some(2), "{}", text(&cut.stdout));
+    assert!(
+        cut.status.code() == Some(1) && text(&cut.stdout).contains("1 line not understood"),
+        "{}",
+        text(&cut.stdout)
+    );
     let partial = output(folder.path(), &["check", "--partial", "run"]);
     assert_eq!(partial.status.code(), Some(1), "{}", text(&partial.stderr));
     assert!(text(&partial.stdout).contains("note: a last line was ignored"), "{}", text(&partial.stdout));
+    let begun: String = whole.lines().take(4).flat_map(|line| [line, "\n"]).collect();
+    std::fs::write(folder.path().join("begun.jsonl"), &begun[..begun.len() - 20]).unwrap();
     // Without its only line, nothing of this file would be left.
     let array = format!("[{}", whole.trim().replace('\n', ","));
     std::fs::write(folder.path().join("array.json"), &array[..array.len() - 20]).unwrap();
     let advice = |file| text(&output(folder.path(), &["check", file]).stderr).contains("--partial");
-    assert_eq!(["run", "array.json"].map(advice), [true, false]);
+    assert_eq!(["begun.jsonl", "array.json"].map(advice), [true, false]);
     let nothing = output(folder.path(), &["check", "."]);
     assert!(text(&nothing.stderr).contains("this is not the directory of a run, which contains one of history.jsonl"));
 }

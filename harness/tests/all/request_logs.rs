@@ -104,7 +104,7 @@ fn a_question_without_an_answer_is_unknown() {
     let refused = outage(false, line("503", "\"attempt\":1"));
     let breaker = ["--breaker", "5/10s/5s", "--trigger", "6s..10s"];
     let (status, refusals) = check(&refused, &breaker);
-    assert!(status == Some(3) && refusals.contains("--rename 503=failed counts a status as a failure"), "{refusals}");
+    assert!(status == Some(3) && refusals.contains("--rename STATUS=failed counts a refusal"), "{refusals}");
     let (status, failures) = check(&refused, &[&breaker[..], &["--rename", "503=failed"]].concat());
     assert!(status == Some(1) && failures.contains("while its breaker should have been open"), "{failures}");
 }

@@ -1,9 +1,8 @@
-//! Detects timestamps that run backwards. Small steps are normal if several machines write a history; large ones
-//! indicate that files of several clients were concatenated.
+//! Compares the times of events with the order of their lines.
 
-use shakedown_history::{History, Place};
+use shakedown_history::{EventType, History, Place};
 
-use crate::formats::moment;
+use crate::records::moment;
 
 /// Returns the unit of integer timestamps in nanoseconds. Milliseconds and microseconds since 1970, as JavaScript and Go
 /// record them, would otherwise be nanoseconds of a clock that started less than an hour, or some weeks, ago.
@@ -20,10 +19,16 @@ pub(super) fn unit(beginning: u64, history: &History) -> u64 {
 
 #[derive(Default)]
 pub(crate) struct Clock {
-    /// The first and the latest timestamp.
-    range: Option<(u64, u64)>,
-    /// The largest step backwards that counts as far, and the place where it occurred.
-    back: Option<(u64, Place)>,
+    /// The first, the least and the greatest timestamp.
+    range: Option<(u64, u64, u64)>,
+    /// The first event whose time is before that of an earlier line.
+    pub late: Option<Place>,
+    /// True if such a step was too far for a logger's delay, as if files of several clients were concatenated.
+    pub is_far_back: bool,
+    /// The process of the last event, if that is a late invocation.
+    awaited: Option<u32>,
+    /// True if a late event is not an invocation directly before its completion.
+    is_disordered: bool,
 }
 
 impl Clock {
@@ -31,33 +36,30 @@ impl Clock {
     const TOLERANCE: u64 = 1_000_000_000;
 
     /// Records the timestamp of the next event.
-    pub fn record(&mut self, time: u64, place: impl Fn() -> Place) {
-        let (first, latest) = self.range.get_or_insert((time, time));
+    #[inline]
+    pub fn record(&mut self, time: u64, process: u32, event_type: EventType, place: impl Fn() -> Place) {
+        let (first, least, latest) = self.range.get_or_insert((time, time, time));
+        self.is_disordered |= self.awaited.take().is_some_and(|awaited| awaited != process);
         if time >= *latest {
             *latest = time;
             return;
         }
-        let back = *latest - time;
+        self.late.get_or_insert_with(place);
         // A timestamp before the first one indicates a separate recording.
-        let is_far = back > Clock::TOLERANCE || time <= *first;
-        if is_far && self.back.is_none_or(|(farthest, _)| farthest < back) {
-            self.back = Some((back, place()));
-        }
+        self.is_far_back |= *latest - time > Clock::TOLERANCE || time <= *first;
+        *least = time.min(*least);
+        self.is_disordered |= event_type != EventType::Invoke;
+        self.awaited = Some(process);
     }
 
-    /// True if a step backwards exceeded the tolerance.
-    pub fn is_far_back(&self) -> bool {
-        self.back.is_some()
+    /// True if clients wrote both events of an operation when it had ended. Lines and times then agree, but only the
+    /// times show when operations began.
+    pub fn shows_late_invocations(&self) -> bool {
+        self.late.is_some() && !self.is_disordered
     }
 
-    /// A note for the user, if timestamps run far backwards.
-    pub fn note(&self) -> Option<String> {
-        let (back, place) = self.back?;
-        let back = if back < 1_000_000 { format!("{back}") } else { format!("{:.3} s", back as f64 / 1e9) };
-        Some(format!(
-            "times run backwards by {back} at line {}, so events keep the order of their lines (`check --join` merges the files of several clients by time)",
-            place.line
-        ))
+    pub fn mixes_units(&self) -> bool {
+        self.range.is_some_and(|(_, least, greatest)| moment::mixes_units(least, greatest))
     }
 }
 
@@ -80,23 +82,5 @@ mod tests {
         assert_eq!(times(1_764_583_200_123_456, 5), [5_000, 15_000]);
         // Nanoseconds of a machine that was started half an hour ago.
         assert_eq!(times(1_764_583_200_123, 400_000), [1_764_583_600_123, 1_764_584_400_123]);
-    }
-
-    #[test]
-    fn large_backward_steps_are_reported() {
-        let note = |times: &[&str]| {
-            let event = |(process, time): (usize, &&str)| {
-                format!("{{\"process\":{process},\"type\":\"invoke\",\"f\":\"read\",\"time\":{time}}}\n")
-            };
-            let text: String = times.iter().enumerate().map(event).collect();
-            read("h", text.as_bytes()).unwrap().notes().concat()
-        };
-        let far = note(&["1000000000", "5000000000", "2000000000"]);
-        assert!(far.starts_with("times run backwards by 3.000 s at line 3"), "{far}");
-        assert!(note(&["10", "20", "3"]).starts_with("times run backwards by 17 at line 3"));
-        for usual in [&["1000000000", "1500000000", "1400000000"][..], &["0", "0", "0"], &["10", "20", "15"]] {
-            assert_eq!(note(usual), "", "{usual:?}");
-        }
-        assert_eq!(note(&["1", "2.5", "3"]), "");
     }
 }

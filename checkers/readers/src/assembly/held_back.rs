@@ -21,6 +21,9 @@ impl Assembly {
             joined.add(index, event, place());
             return Ok(());
         }
+        if index.is_none() && matches!(event, ParsedEvent::Client(..)) {
+            self.has_indices = Some(false);
+        }
         let (history, invoked, alone) = (&self.history, self.invoked, self.completed_alone.is_some());
         let may_be_deferred =
             || matches!(&event, ParsedEvent::Client(event, _) if breaks_order(history, event, invoked, alone));
@@ -34,7 +37,7 @@ impl Assembly {
                 if !numbers_operations {
                     self.duplicate = Some((history.next_position(), place(), index.unwrap_or_default()));
                 }
-                self.order = Order::Lines;
+                (self.order, self.has_indices) = (Order::Lines, Some(false));
                 return self.admit(event, place);
             }
         }
@@ -55,6 +58,7 @@ impl Assembly {
                 }
             },
         };
+        self.has_indices = Some(false);
         self.begin_again()?;
         self.admit(event, place)
     }

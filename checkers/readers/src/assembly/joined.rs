@@ -5,6 +5,7 @@ use shakedown_history::internal::CALENDAR;
 use shakedown_history::{EventType, Place};
 
 use super::collected::{CollectedEvent, ParsedEvent};
+use crate::records::moment;
 
 /// The events of several files, in the order in which they were read.
 #[derive(Default)]
@@ -48,8 +49,8 @@ impl Joined {
         self.files.iter().map(|events| events.capacity() * size_of::<JoinedEvent>()).sum()
     }
 
-    /// Merges all events into one order, each with the number of its file.
-    pub fn into_order(mut self) -> Result<Vec<(usize, CollectedEvent)>, WrongInFile> {
+    /// Merges all events into one order, each with the number of its file. The flag is true if indices gave the order.
+    pub fn into_order(mut self) -> Result<(Vec<(usize, CollectedEvent)>, bool), WrongInFile> {
         let mut indices = FxHashSet::default();
         let has_index = self.files.iter().flatten().all(|event| event.index.is_some_and(|index| indices.insert(index)));
         if !has_index {
@@ -70,7 +71,7 @@ impl Joined {
                     matches!(&event.parsed, ParsedEvent::Client(event, _) if event.event_type != EventType::Invoke);
                 Some((key(event, *latest), is_completion, file))
             });
-            let Some((moment, _, file)) = next.min() else { return Ok(all) };
+            let Some((moment, _, file)) = next.min() else { return Ok((all, has_index)) };
             let (latest, events) = &mut files[file];
             *latest = if has_index { 0 } else { moment };
             if let Some(JoinedEvent { place, parsed, .. }) = events.next() {
@@ -81,7 +82,7 @@ impl Joined {
 
     /// Checks that every client event has a timestamp, and that all use the same clock.
     fn check_times(&self) -> Result<(), WrongInFile> {
-        let mut is_calendar = None;
+        let (mut is_calendar, mut first) = (None, None);
         for (file, events) in self.files.iter().enumerate() {
             for event in events.iter().filter(|event| matches!(event.parsed, ParsedEvent::Client(..))) {
                 let Some(time) = event.time else {
@@ -89,6 +90,10 @@ impl Joined {
                                    that are unique across all files";
                     return Err((file, event.place, problem.to_owned()));
                 };
+                let first = *first.get_or_insert(time);
+                if moment::mixes_units(first.min(time), first.max(time)) {
+                    return Err((file, event.place, moment::MIXED_UNITS.to_owned()));
+                }
                 if *is_calendar.get_or_insert(time >= CALENDAR) != (time >= CALENDAR) {
                     let problem = "found a time with another origin than in previous files: expected dates in all \
                                    joined files, or in none";

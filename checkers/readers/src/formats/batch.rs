@@ -6,9 +6,10 @@
 use shakedown_history::internal::{hash_of_packed, pack};
 use shakedown_history::{EventType, Item, Value};
 
+use super::events::Field;
 use super::names::{Name, Names};
 use super::predictions::Predictions;
-use crate::formats::problem::Problem;
+use crate::records::{Lexicon, Tally};
 use crate::renaming::Renaming;
 use crate::spelling::may_spell_number;
 
@@ -18,7 +19,14 @@ pub(crate) struct Batch {
     pub events: Vec<BatchedEvent>,
     pub names: Names,
     pub lists: Lists,
-    pub other_lines: OtherLines,
+    pub tally: Tally,
+    pub lexicon: Lexicon<Field>,
+    /// True if dates such as `31/12/2026` begin with the day.
+    pub begins_with_day: bool,
+    /// True if some time has no date.
+    pub has_times_of_day: bool,
+    /// True if some value was text without a type, as in a table.
+    pub has_bare_values: bool,
     /// The first time as the source writes it, if it has a format of its own.
     pub time: Option<Box<str>>,
     /// New names for fields and functions.
@@ -26,24 +34,6 @@ pub(crate) struct Batch {
     pub json_predictions: Predictions,
     pub edn_predictions: Predictions,
 }
-
-/// Lines without an event.
-#[derive(Default)]
-pub(crate) struct OtherLines {
-    pub count: u64,
-    /// The start of the first such line, and the problem with its place.
-    pub first: Option<(Box<str>, Problem)>,
-}
-
-impl OtherLines {
-    pub fn add(&mut self, line: &str, problem: Problem) {
-        self.count += 1;
-        self.first.get_or_insert_with(|| (line.chars().take(SHOWN).collect(), problem));
-    }
-}
-
-/// The number of characters of such a line to show.
-const SHOWN: usize = 60;
 
 /// An event as parsed.
 pub(crate) struct BatchedEvent {
@@ -172,7 +162,7 @@ impl Batch {
         self.lists.bytes.clear();
         self.lists.plain.clear();
         self.lists.may_spell_numbers = false;
-        self.other_lines = OtherLines::default();
+        self.tally = Tally::default();
         self.time = None;
     }
 }

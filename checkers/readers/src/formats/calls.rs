@@ -25,16 +25,78 @@ use std::rc::Rc;
 use serde_json::{Map, Value, json};
 use shakedown_history::ReadError;
 
-use super::column::Column;
-use super::first_object::{SEVERAL_ARRAYS, has_another_array};
-use super::json::json_of;
-use super::lines::value_of;
-use super::moment;
-use super::table::{Cell, Table};
-use crate::origin::{Converted, Whole};
+use super::column::{Column, VOCABULARY, is_function, suspicions};
+use crate::account::Account;
+use crate::origin::Whole;
+use crate::problem::{Problem, quoted};
+use crate::records::{
+    self, Cell, Fields, Lexicon, Meaning, Model, Moment, Rejection, Suspicion, Tally, Times, Vocabulary, json_of,
+};
 use crate::renaming::Renaming;
-use record::{CallEvent, Pairs, Record, plain};
-use times::{Moment, Scale, Span, Unit};
+use crate::source::text::Text;
+use record::{CallEvent, Context, Pairs, Record, plain};
+use times::Span;
+
+static OF_OPERATIONS: Vocabulary = Vocabulary { is_ordered_by_time: true, ..VOCABULARY };
+
+#[derive(Clone, Copy, PartialEq)]
+enum Field {
+    Of(Column),
+    /// A field that holds other parts of an operation, or identifies it.
+    Other,
+}
+
+impl records::Field for Field {
+    const SUSPICIONS: &'static [Suspicion<Field>] = &suspicions(
+        &[Field::Of(Column::Type), Field::Of(Column::Success)],
+        &[Field::Of(Column::Key), Field::Other],
+        ("end", &[Field::Of(Column::End), Field::Of(Column::Duration), Field::Other]),
+    );
+
+    fn named(name: &str) -> Option<Meaning<Field>> {
+        const OTHERS: [&str; 21] = [
+            "id",
+            "kind",
+            "args",
+            "arguments",
+            "params",
+            "ops",
+            "operations",
+            "sts",
+            "cts",
+            "sid",
+            "tid",
+            "old",
+            "new",
+            "from",
+            "to",
+            "expected",
+            "request",
+            "req",
+            "times",
+            "timing",
+            "timings",
+        ];
+        let column = Column::of(name).filter(|column| !matches!(column, Column::Time | Column::Index));
+        let is_other = || OTHERS.iter().any(|other| other.eq_ignore_ascii_case(name));
+        Some(Meaning {
+            field: column.map(Field::Of).or_else(|| is_other().then_some(Field::Other))?,
+            rank: 0,
+            unit: None,
+        })
+    }
+}
+
+/// Events in JSON Lines, converted from operations.
+#[derive(Default)]
+pub(crate) struct Converted {
+    pub lines: Vec<u8>,
+    /// One of the first times as the source writes it.
+    pub time: Option<Box<str>>,
+    /// True if the operations are transactions that end with their commit.
+    pub has_commit_order: bool,
+    pub has_bare_values: bool,
+}
 
 struct Call {
     client: Client,
@@ -73,12 +135,14 @@ impl fmt::Display for Client {
 /// The operations of a text.
 #[derive(Default)]
 struct Calls {
+    renaming: Renaming,
+    lexicon: Lexicon<Field>,
+    times: Times,
+    converted: Converted,
+    /// The numbers of reads, and of those with a value.
+    reads: (usize, usize),
     calls: Vec<Call>,
     names: HashSet<Rc<str>>,
-    /// One of the first times as the source writes it.
-    time: Option<Box<str>>,
-    /// The renaming that would give a unit to the times beside durations.
-    without_unit: Option<String>,
     /// Calls that have not returned, by id.
     open: HashMap<String, (Value, Value, Moment)>,
     /// The number of events so far, which serves as the time for formats without timestamps.
@@ -87,158 +151,117 @@ struct Calls {
     pairs: Pairs,
 }
 
-/// Converts operations in JSON to events in time order, one JSON object per line.
-pub(crate) fn events(text: &[u8], whole: &Whole<'_>) -> Result<Converted, ReadError> {
-    let (mut calls, mut hours) = (Calls::default(), TimesOfDay::default());
-    let renaming = whole.origin.renaming;
-    let mut at = 0;
-    loop {
-        // The objects may be separate values, an array, or an array that is a field of an object.
-        let is_between = |byte: &&u8| byte.is_ascii_whitespace() || matches!(byte, b'[' | b']' | b',');
-        let between = text[at..].iter().take_while(is_between).count();
-        let is_over =
-            text[at..at + between].contains(&b']') && matches!(text.get(at + between), None | Some(b'}' | b'"'));
-        at += between;
-        if is_over {
-            if std::str::from_utf8(&text[at..]).is_ok_and(|rest| has_another_array(rest, renaming)) {
-                return Err(whole.malformed(text, at, SEVERAL_ARRAYS));
-            }
-            break;
-        }
-        let mut objects = serde_json::Deserializer::from_slice(&text[at..]).into_iter::<Map<String, Value>>();
-        let Some(object) = objects.next() else { break };
-        let added = object.map_err(|error| format!("expected an operation with `input` and `call`: {error}"));
-        let add = |object: Map<String, Value>| {
-            let is_time =
-                |name: &str| matches!(Column::with_unit(renaming.of(name)), Some((Column::Start | Column::End, _)));
-            let mut texts = object.iter().filter_map(|(name, text)| Some((name, text.as_str()?)));
-            if texts.any(|(name, text)| text.contains(':') && is_time(name) && hours.pass_midnight(text)) {
-                return Err(PAST_MIDNIGHT.to_owned());
-            }
-            calls.add(&renaming.fields(object), renaming)
-        };
-        added.and_then(add).map_err(|problem| whole.malformed(text, at, problem))?;
-        whole.fits(text.len() + calls.bytes)?;
-        at += objects.byte_offset();
+/// Converts the operations of a text to events in time order.
+pub(crate) fn events(text: Text<'_>, whole: &Whole<'_>, account: &mut Account) -> Result<Converted, ReadError> {
+    let (origin, unreadable) = (whole.origin, account.unreadable);
+    let mut calls = Calls { renaming: origin.reader.renaming.clone(), ..Calls::default() };
+    records::read_all(origin, text, whole.options, &OF_OPERATIONS, &mut calls, account)?;
+    if let Some(error) = account.error().filter(|_| calls.calls.is_empty() && account.unreadable > unreadable) {
+        return Err(error);
     }
-    calls.into_events(text.len(), whole)
+    calls.finish(account).map_err(|problem| origin.refused(&problem))?;
+    whole.fits(2 * calls.bytes + 2 * calls.calls.len() * size_of::<(u64, bool, usize)>())?;
+    Ok(calls.into_events())
 }
 
-/// Converts the rows of a table to events.
-pub(crate) fn events_of_rows(text: &[u8], table: &Table, whole: &Whole<'_>) -> Result<Converted, ReadError> {
-    let rows = std::str::from_utf8(text);
-    let rows =
-        rows.map_err(|error| whole.malformed(text, error.valid_up_to(), "found a byte that is not valid UTF-8"))?;
-    let table = table.clone().above(rows);
-    let (mut calls, mut hours) = (Calls::default(), TimesOfDay::default());
-    let (mut end, mut has_begun) = (0, false);
-    // `reads` counts other operations, then reads. `answers` counts the reads with a value.
-    let (mut reads, mut answers) = ([0_u64; 2], 0);
-    for line in rows.split_inclusive('\n') {
-        let at = end;
-        end += line.len();
-        has_begun |= table.is_header(line);
-        if !has_begun {
-            continue;
-        }
-        let row = table.row(line.trim_end()).map_err(|problem| whole.malformed(text, at, problem.sentence))?;
-        let (mut object, mut known) = (Map::new(), Vec::new());
-        let (mut is_read, mut has_value) = (false, false);
-        for Cell { column, unit, name, text: cell } in row {
-            let cell = cell.trim();
-            // An empty start is kept, because the error names its column.
-            if known.contains(&column) || cell.is_empty() && !matches!(column, Column::Value | Column::Start) {
-                continue;
+impl Model for Calls {
+    fn add(&mut self, record: &records::Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
+        let fields = self.lexicon.fields(record);
+        fields.are_distinct()?;
+        let object = object_of(&fields)?;
+        self.converted.has_bare_values |= record.fields.first().is_some_and(|field| field.cell.is_bare());
+        let context = &mut Context { renaming: &self.renaming, times: &mut self.times, record };
+        let client = record::client(&object);
+        let operation = match CallEvent::of(&object) {
+            Some(CallEvent::Call { id, input }) if self.open.contains_key(&id) => {
+                return Err(Problem::from(format!(
+                    "found a second call of operation {id}, {input}: expected each id once"
+                ))
+                .into());
             }
-            known.push(column);
-            let value = match column {
-                _ if cell.is_empty() => Value::Null,
-                Column::Start | Column::End if hours.pass_midnight(cell) => {
-                    return Err(whole.malformed(text, at, PAST_MIDNIGHT));
-                }
-                Column::Duration if unit.is_some() => cell.parse::<f64>().map_or_else(|_| cell.into(), Value::from),
-                Column::Start | Column::End | Column::Duration => cell.into(),
-                Column::Function | Column::Type | Column::Process => cell.trim_start_matches(':').into(),
-                _ => json_of(&value_of(cell)),
-            };
-            is_read |= column == Column::Function && matches!(value.as_str(), Some("read" | "get" | "READ" | "GET"));
-            has_value |= matches!(column, Column::Value | Column::Result) && !value.is_null();
-            object.insert(name.to_owned(), value);
+            Some(CallEvent::Call { id, input }) => {
+                let moment = self.next_event();
+                self.open.insert(id, (client, input, moment));
+                return Ok(());
+            }
+            Some(CallEvent::Return { id, output }) => {
+                let without_call =
+                    || Problem::from(format!("found the return of operation {id} without a call before it"));
+                let (client, input, called) = self.open.remove(&id).ok_or_else(without_call)?;
+                Record::of_call(client, &input, &output, Span::Between(called, Some(self.next_event())), &self.renaming)
+            }
+            None => Record::of(&object, context).map_err(|problem| rejection(problem, &fields))?,
+        };
+        let status = [Column::Type, Column::Success].map(Field::Of);
+        let is_stated = status.iter().any(|field| fields.get(*field).is_some());
+        let is_answered = !matches!(operation.span, Span::Between(_, None));
+        tally.has_stated |= is_stated && operation.outcome == "ok";
+        if !is_stated && is_answered && operation.outcome == "ok" && status.iter().any(|field| fields.has(*field)) {
+            tally.first_unstated.get_or_insert(record.at);
         }
-        if !object.is_empty() {
-            reads[usize::from(is_read)] += 1;
-            answers += u64::from(is_read && has_value);
-            let record = Record::of_fields(record::client(&object), &object, whole.origin.renaming);
-            let added = record.and_then(|record| calls.push(record));
-            added.map_err(|problem| whole.malformed(text, at, problem))?;
-            whole.fits(text.len() + calls.bytes)?;
+        fields.account(tally);
+        self.push(&operation);
+        Ok(())
+    }
+
+    fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+/// The known fields of a record. Of several names with one meaning, the first counts.
+fn object_of(fields: &Fields<'_, Field>) -> Result<Map<String, Value>, Problem> {
+    let mut object = Map::new();
+    for found in &fields.known {
+        let value = match (found.cell(), found.field) {
+            (Cell::Json(json), _) => {
+                serde_json::from_str(json).map_err(|error| format!("found {error} in `{}`", found.name()))?
+            }
+            // An empty start is kept, because the error names its column.
+            (_, Field::Of(Column::Value | Column::Start)) if found.text.is_empty() => Value::Null,
+            _ if found.text.is_empty() => continue,
+            (_, Field::Of(Column::Value | Column::Result | Column::Key) | Field::Other) => {
+                json_of(&found.cell().value()?)
+            }
+            _ => found.text.trim_start_matches(':').into(),
+        };
+        object.entry(&*found.named.name).or_insert(value);
+    }
+    Ok(object)
+}
+
+/// A record with a function and a time is an operation, even a wrong one. With two other fields, it may be one.
+fn rejection(problem: Problem, fields: &Fields<'_, Field>) -> Rejection {
+    let has = |columns: &[Column]| columns.iter().filter(|column| fields.get(Field::Of(**column)).is_some()).count();
+    let times = has(&[Column::Start, Column::End]);
+    let names_function = fields.all(Field::Of(Column::Function)).any(|found| is_function(&found.text));
+    let telling = times + usize::from(names_function) + has(&[Column::Key, Column::Value]);
+    match telling + has(&[Column::Process, Column::Type, Column::Result]) {
+        _ if names_function && times > 0 => Rejection::Wrong(problem),
+        known
+            if known >= 2 && telling > 0
+                || telling > 0 && fields.is_all_known()
+                || fields.has(Field::Other) && fields.known.len() > 2 =>
+        {
+            Rejection::Partial(problem)
         }
+        _ => Rejection::Noise,
     }
-    if reads.iter().all(|count| *count > 0)
-        && answers == 0
-        && let Some(names) = table.without_result()
-    {
-        let problem =
-            format!("found no read with a value, but the columns {names}: rename the one with the answers to `result`");
-        return Err(whole.malformed(text, 0, problem));
-    }
-    calls.into_events(text.len(), whole)
 }
 
 /// True if each client ends an operation before it begins the next, with integer times read as nanoseconds. If the
 /// integers have another unit, that reading makes operations far longer than the time between them.
-fn are_apart(calls: &[Call]) -> bool {
+fn are_apart(calls: &[Call], times: &Times) -> bool {
     let mut clients: HashMap<&Client, Vec<(u64, Option<u64>)>> = HashMap::new();
     for call in calls {
-        clients.entry(&call.client).or_default().push(call.span.times(Scale::Nanoseconds(1)));
+        clients.entry(&call.client).or_default().push(call.span.times(times));
     }
     clients.values_mut().for_each(|times| times.sort_unstable());
     let mut pairs = clients.values().flat_map(|times| times.windows(2)).peekable();
     pairs.peek().is_some() && pairs.all(|pair| pair[0].1.is_some_and(|end| end <= pair[1].0))
 }
 
-const PAST_MIDNIGHT: &str = "found times of day that pass midnight: expected times with their date";
-
-/// The earliest and the latest time of day in a text without dates.
-#[derive(Default)]
-struct TimesOfDay(Option<(u64, u64)>);
-
-impl TimesOfDay {
-    /// Records a cell. Returns true if the times are so far apart that a day must have ended between them.
-    fn pass_midnight(&mut self, cell: &str) -> bool {
-        const HALF_DAY: u64 = 12 * 3_600_000_000_000;
-        let Some(time) = moment::of_text(cell).filter(|time| *time < 2 * HALF_DAY && cell.contains(':')) else {
-            return false;
-        };
-        let (first, last) = self.0.map_or((time, time), |(first, last)| (first.min(time), last.max(time)));
-        self.0 = Some((first, last));
-        last - first > HALF_DAY
-    }
-}
-
 impl Calls {
-    /// Adds an object, which is either an operation or one of its two events.
-    fn add(&mut self, object: &Map<String, Value>, renaming: &Renaming) -> Result<(), String> {
-        let record = match CallEvent::of(object) {
-            Some(CallEvent::Call { id, input }) => {
-                let moment = self.next_event();
-                let client = record::client(object);
-                if self.open.insert(id.clone(), (client, input, moment)).is_some() {
-                    return Err(format!("found a second call of operation {id}: expected each id once"));
-                }
-                return Ok(());
-            }
-            Some(CallEvent::Return { id, output }) => {
-                let Some((client, input, called)) = self.open.remove(&id) else {
-                    return Err(format!("found the return of operation {id} without a call before it"));
-                };
-                Record::of_call(client, &input, &output, Span::Between(called, Some(self.next_event())), renaming)
-            }
-            None => Record::of(object, renaming)?,
-        };
-        self.push(record)
-    }
-
     fn named(&mut self, name: &str) -> Client {
         if let Some(name) = self.names.get(name) {
             return Client::Name(name.clone());
@@ -250,15 +273,10 @@ impl Calls {
 
     fn next_event(&mut self) -> Moment {
         self.events += 1;
-        Moment { time: self.events - 1, unit: Unit::Unknown }
+        Moment::Exact(self.events - 1)
     }
 
-    fn push(&mut self, record: Record) -> Result<(), String> {
-        if let Span::Between(called, Some(returned)) = record.span
-            && record.span.is_reversed()
-        {
-            return Err(format!("found a return at {} before its call at {}", returned.time, called.time));
-        }
+    fn push(&mut self, record: &Record) {
         let client = match &record.client {
             Value::Null => Client::Number(0),
             client => match plain(client).parse() {
@@ -267,45 +285,72 @@ impl Calls {
                 Err(_) => self.named(&plain(client)),
             },
         };
-        if self.time.is_none() {
-            self.time = record.written.as_deref().filter(|time| time.parse() != Ok(0.0)).map(Box::from);
+        if self.converted.time.is_none() {
+            self.converted.time = record.written.as_deref().filter(|time| time.parse() != Ok(0.0)).map(Box::from);
         }
-        self.pairs.record(&record);
+        self.converted.has_commit_order |= record.ends_with_commit;
+        self.reads.0 += usize::from(record.is_read());
+        self.reads.1 += usize::from(record.is_read() && !record.output_value.is_null());
+        self.pairs.record(record);
         let (invocation, completion) = record.lines();
         self.bytes += size_of::<Call>() + invocation.len() + completion.len();
-        self.without_unit = self.without_unit.take().or(record.without_unit);
         self.calls.push(Call { client, span: record.span, invocation, completion });
-        Ok(())
     }
 
-    fn into_events(mut self, read: usize, whole: &Whole<'_>) -> Result<Converted, ReadError> {
-        for (client, input, called) in std::mem::take(&mut self.open).into_values() {
-            let span = Span::Between(called, None);
-            let record = Record::of_call(client, &input, &Value::Null, span, whole.origin.renaming);
-            self.push(record).map_err(|problem| whole.malformed(&[], 0, problem))?;
+    /// Applies the rules that need all operations, and decides the unit of their times.
+    fn finish(&mut self, account: &mut Account) -> Result<(), Problem> {
+        let mut open: Vec<_> = std::mem::take(&mut self.open).into_values().collect();
+        open.sort_unstable_by_key(|(.., called)| self.times.nanoseconds(*called));
+        for (client, input, called) in open {
+            self.push(&Record::of_call(client, &input, &Value::Null, Span::Between(called, None), &self.renaming));
         }
-        let Calls { calls, events, bytes, pairs, time: written, without_unit, .. } = self;
-        if pairs.contain_keys() {
+        if self.pairs.contain_keys() {
             let problem =
                 "found pairs as values, which may be values or keys with their values: name keys in a field `key`";
-            return Err(whole.malformed(&[], 0, problem));
+            return Err(Problem::new(0, problem));
         }
-        let Some(scale) = Scale::of(calls.iter().map(|call| call.span), || are_apart(&calls)) else {
-            let renaming = without_unit.unwrap_or_default();
-            let problem = format!(
-                "found times that may have several units beside durations: `--rename {renaming}` names one, for example"
-            );
-            return Err(whole.malformed(&[], 0, problem));
-        };
+        if (1..self.calls.len()).contains(&self.reads.0)
+            && self.reads.1 == 0
+            && self.converted.has_bare_values
+            && account.ignored().any(|name| self.renaming.of(name) != "ignored")
+        {
+            let names = quoted(account.ignored());
+            return Err(format!(
+                "found no read with a value, but the columns {names}: rename the one with the answers to `result`"
+            )
+            .into());
+        }
+        self.times.check()?;
+        // The unit of whole numbers does not change their order, so it matters only beside other times.
+        self.times.unit = 1;
+        let needs_unit = self.calls.iter().any(|call| call.span.needs_unit());
+        let is_clear =
+            |unit: &u64| *unit == 1 || self.times.has_fractions || !needs_unit || !are_apart(&self.calls, &self.times);
+        if self.times.has_numbers() && (needs_unit || self.times.has_fractions || self.times.has_units) {
+            let unit =
+                self.times.evident_unit().filter(is_clear).or((!needs_unit && !self.times.has_fractions).then_some(1));
+            self.times.unit = unit.ok_or_else(|| self.times.lacks_unit(", and several are possible", &["ms", "us"]))?;
+            account.unit = self.times.assumed_unit();
+        }
+        let is_reversed = |(start, end): &(u64, Option<u64>)| end.is_some_and(|end| end < *start);
+        match self.calls.iter().map(|call| call.span.times(&self.times)).find(is_reversed) {
+            Some((start, end)) => {
+                Err(format!("found a return at {} before its call at {start}", end.unwrap_or_default()).into())
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn into_events(self) -> Converted {
+        let Calls { calls, events, bytes, times, converted, .. } = self;
         // An operation that is called at the moment another returns overlaps with it.
         let mut moments: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * calls.len());
         for (at, call) in calls.iter().enumerate() {
-            let (called, returned) = call.span.times(scale);
+            let (called, returned) = call.span.times(&times);
             moments.push((called, false, at));
             moments.extend(returned.map(|returned| (returned, true, at)));
         }
         moments.sort_unstable();
-        whole.fits(read + 2 * bytes + moments.len() * size_of::<(u64, bool, usize)>())?;
         let (mut busy, mut split) = (HashSet::new(), 1);
         let mut processes: Vec<Option<Client>> = vec![None; calls.len()];
         let mut lines = Vec::with_capacity(bytes);
@@ -330,6 +375,6 @@ impl Calls {
         if calls.is_empty() {
             lines.extend_from_slice(b"[]");
         }
-        Ok(Converted { lines, time: written.filter(|_| events == 0) })
+        Converted { lines, ..converted }
     }
 }

@@ -1,4 +1,109 @@
-//! The names of table columns and of record fields.
+//! The names and words by which the records of a history are recognised.
+
+use super::event_type;
+use super::first_object::FirstObject;
+use crate::records::outcome::{Answer, truth_of};
+use crate::records::{Moment, Suspicion, Vocabulary};
+
+pub(crate) static VOCABULARY: Vocabulary = Vocabulary {
+    is_field: |name| Column::with_unit(name).is_some(),
+    is_time: |name| Column::of(name).is_some_and(Column::is_time),
+    is_word: |word| is_function(word) || event_type::spelled(word).is_some() && !word.eq_ignore_ascii_case("info"),
+    is_header: |names| has(names, Column::Function) && has(names, Column::Type) || has_operations(names),
+    is_record: |names| {
+        let object = FirstObject { names: names.to_vec(), ..FirstObject::default() };
+        object.is_event() || object.is_operation() || has(names, Column::Function) && has(names, Column::Type)
+    },
+    presets: &[],
+    is_ordered_by_time: false,
+};
+
+pub(crate) fn has(names: &[&str], column: Column) -> bool {
+    names.iter().any(|name| Column::of(name) == Some(column))
+}
+
+/// True for the header of a table in which each row is an operation with two of its start, its end and its duration.
+pub(crate) fn has_operations(names: &[&str]) -> bool {
+    let times = [Column::Start, Column::End, Column::Duration];
+    has(names, Column::Function) && times.into_iter().filter(|column| has(names, *column)).count() >= 2
+}
+
+/// The meanings that an unknown field may have, given the fields that state an outcome, a key and a time.
+pub(crate) const fn suspicions<F>(
+    outcome: &'static [F],
+    key: &'static [F],
+    (time, times): (&'static str, &'static [F]),
+) -> [Suspicion<F>; 5] {
+    const OUTCOME: &[&str] = &["state", "stat", "code", "res", "verdict"];
+    const TRUTH: &[&str] = &["ok", "succe", "commit", "ack", "done", "applied", "accept", "complete"];
+    const KEY: &[&str] = &["key", "item", "path", "row", "doc", "entity", "resource", "object", "slot", "cell", "var"];
+    const TIME: &[&str] = &["time", "stamp", "end", "done", "ack", "finish", "stop", "repl", "resp"];
+    fn is_outcome(text: &str) -> bool {
+        Answer::named(text).is_some()
+    }
+    fn is_word(text: &str) -> bool {
+        is_outcome(text) && truth_of(text).is_none() && text.starts_with(char::is_alphabetic)
+    }
+    fn is_date(text: &str) -> bool {
+        Moment::of(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
+    }
+    [
+        Suspicion { meaning: "status", lacks: outcome, by_name: (OUTCOME, is_outcome), by_content: Some(is_word) },
+        Suspicion {
+            meaning: "success",
+            lacks: outcome,
+            by_name: (TRUTH, |text| truth_of(text).is_some()),
+            by_content: None,
+        },
+        Suspicion {
+            meaning: time,
+            lacks: times,
+            by_name: (TIME, |text| Moment::of(text, None).is_some()),
+            by_content: Some(is_date),
+        },
+        Suspicion { meaning: "key", lacks: key, by_name: (KEY, |_| true), by_content: Some(|_| true) },
+        // A write on condition of a version is no plain write.
+        Suspicion {
+            meaning: "",
+            lacks: &[],
+            by_name: (&["version", "ifmatch"], |text| text.parse::<u64>().is_ok()),
+            by_content: None,
+        },
+    ]
+}
+
+/// True for the name of a common function.
+pub(crate) fn is_function(name: &str) -> bool {
+    const FUNCTIONS: [&str; 16] = [
+        "read", "write", "get", "put", "set", "cas", "add", "append", "txn", "enqueue", "dequeue", "push", "pop",
+        "acquire", "lock", "insert",
+    ];
+    FUNCTIONS.contains(&&*name.trim_start_matches(':').to_ascii_lowercase())
+}
+
+/// True if the operation returns something beyond its argument.
+pub(crate) fn has_result(function: &str) -> bool {
+    const BLIND: [&str; 17] = [
+        "write",
+        "put",
+        "set",
+        "append",
+        "cas",
+        "add",
+        "remove",
+        "delete",
+        "enqueue",
+        "push",
+        "insert",
+        "send",
+        "release",
+        "unlock",
+        "increment",
+        "decrement",
+        "transfer",
+    ];
+    !BLIND.iter().any(|name| name.eq_ignore_ascii_case(function))
+}
 
 /// The meaning of a table column or of a record field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +158,15 @@ impl Column {
         })
     }
 
+    /// Like [`Column::with_unit`], without the unit.
+    pub fn of(name: &str) -> Option<Column> {
+        Column::with_unit(name).map(|(column, _)| column)
+    }
+
+    pub fn is_time(self) -> bool {
+        matches!(self, Column::Time | Column::Start | Column::End | Column::Duration)
+    }
+
     /// The standard name.
     pub fn name(self) -> &'static str {
         match self {
@@ -98,8 +212,6 @@ impl Column {
         });
         // Without a unit in the name, each duration has its own.
         let timed = timed.or_else(|| is_duration(&name).then_some((Column::Duration, None)));
-        let timed =
-            timed.filter(|(column, _)| matches!(column, Column::Time | Column::Start | Column::End | Column::Duration));
-        timed.or_else(|| Some((Column::named(&name)?, None)))
+        timed.filter(|(column, _)| column.is_time()).or_else(|| Some((Column::named(&name)?, None)))
     }
 }

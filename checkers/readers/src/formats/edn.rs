@@ -22,12 +22,19 @@ use value::Depth;
 pub(crate) use sequence::Edn;
 pub(crate) use value::Forms;
 
-/// Reads the event at a byte offset of a text. Returns the offset of its end, too.
-pub(crate) fn event_at(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-    let mut forms = Forms::new(&text[at..]);
-    let (begin, token) = forms.first_token(Depth::TOP).ok()?;
-    let event = forms.event(begin, token, batch).ok()?;
-    Some((event, at + forms.at()))
+/// Reads an event that ends a line of a log, after any prefix.
+pub(crate) fn event_in(line: &str, batch: &mut Batch) -> Option<BatchedEvent> {
+    let begin = line.find("{:")?;
+    let mut forms = Forms::new(&line[begin..]);
+    let (at, token) = forms.first_token(Depth::TOP).ok()?;
+    let known = batch.lists.bytes.len();
+    // The rest of the line may hold another event, which would be lost.
+    let closes = |rest: &str| rest.chars().all(|char| char.is_whitespace() || "}])\"',".contains(char));
+    let event = forms.event(at, token, batch).ok().filter(|_| closes(&line[begin + forms.at()..]));
+    if event.is_none() {
+        batch.lists.bytes.truncate(known);
+    }
+    event
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ use std::ops::Range;
 use serde_json::{Map, Value};
 use shakedown_history::ReadError;
 
-use super::moment;
 use crate::origin::Whole;
+use crate::records::moment;
 
 /// Returns the entries in the order of time, one in each line.
 pub(crate) fn entries(text: &[u8], whole: &Whole<'_>) -> Result<Vec<u8>, ReadError> {

@@ -11,7 +11,6 @@ pub(crate) struct FirstObject<'a> {
     pub arrays: usize,
     pub names: Vec<&'a str>,
     pub is_whole: bool,
-    pub spans_lines: bool,
     /// The rest of the text, starting at the first field whose value is an array of objects.
     pub array: Option<&'a str>,
 }
@@ -34,11 +33,17 @@ impl<'a> FirstObject<'a> {
         Some(object)
     }
 
+    /// The offset of an array of records that is a field of an object, as in `{"test":"a","history":[{"process":0, …`.
+    pub fn records_in_field(text: &str, renaming: &Renaming, is_record: fn(&[&str]) -> bool) -> Option<usize> {
+        let object = FirstObject::of(text.trim_start(), renaming)?;
+        let array = object.array.filter(|_| object.arrays == 0 && !is_record(&object.names))?;
+        is_record(&FirstObject::of(array, renaming)?.names).then(|| text.len() - array.len())
+    }
+
     /// Reads names up to the end of the object, or to invalid JSON.
     fn read_names(&mut self, fields: &'a str) {
         let bytes = fields.as_bytes();
         let (mut depth, mut at, mut is_name) = (0, 0, true);
-        let mut lines = 0;
         while let Some(byte) = bytes.get(at) {
             at += 1;
             match byte {
@@ -66,16 +71,13 @@ impl<'a> FirstObject<'a> {
                 }
                 b'}' if depth == 0 => {
                     self.is_whole = true;
-                    self.spans_lines = lines > 0;
                     return;
                 }
                 b'}' | b']' => depth -= 1,
                 b',' if depth == 0 => is_name = true,
-                b'\n' => lines += 1,
                 _ => {}
             }
         }
-        self.spans_lines = lines > 0;
     }
 
     pub fn has(&self, name: &str) -> bool {
@@ -83,16 +85,22 @@ impl<'a> FirstObject<'a> {
     }
 
     pub fn has_column(&self, column: Column) -> bool {
-        self.names.iter().any(|name| Column::with_unit(name).is_some_and(|(known, _)| known == column))
+        super::column::has(&self.names, column)
     }
 
     pub fn is_event(&self) -> bool {
         self.names.contains(&"type") && (self.names.contains(&"f") || self.names.contains(&"process"))
     }
 
+    /// True for a transaction with its start and commit timestamps.
+    pub fn is_timestamped(&self) -> bool {
+        self.has("sts") && self.has("cts") && self.has("ops")
+    }
+
     /// True if the object is an operation with its times.
     pub fn is_operation(&self) -> bool {
-        let is_call = self.has("input") && self.has("call") || self.has("kind") && self.has("id") && self.has("value");
+        let is_half = self.has("kind") && self.has("id") && self.has("value") && !self.has_column(Column::Function);
+        let is_call = self.has("input") && self.has("call") || is_half || self.is_timestamped();
         let ends = || self.has_column(Column::End) && self.has_column(Column::Duration);
         // The description of a test may have a start and operations, too, but no client.
         let is_transaction =
@@ -108,14 +116,6 @@ impl<'a> FirstObject<'a> {
     }
 }
 
-/// True if another array of events or operations follows, for example one for each client.
-pub(crate) fn has_another_array(text: &str, renaming: &Renaming) -> bool {
-    text.match_indices('[').any(|(at, _)| {
-        let object = FirstObject::of(&text[at..], renaming);
-        object.is_some_and(|object| object.is_event() || object.is_operation())
-    })
-}
-
 /// The error for a text with several such arrays.
 pub(crate) const SEVERAL_ARRAYS: &str =
-    "found a second array of operations in an object: expected all in one array, as `jq '[.[][]]' FILE` prints them";
+    "found a second array of records: expected all in one array, as `jq '[.[][]]' FILE` prints them";

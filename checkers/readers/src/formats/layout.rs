@@ -6,13 +6,14 @@
 //!   a line      a log, which may contain events anywhere
 //! ```
 
-use shakedown_history::ReadError;
-
+use super::column::{VOCABULARY, has_operations};
 use super::first_object::FirstObject;
-use super::table::Table;
-use super::{calls, export, log, sessions, table};
-use crate::origin::{Converted, Whole};
+use super::{log, missing_columns, sessions};
+use crate::problem::Problem;
+use crate::records::{Model, Record, Rejection, Scanner, Tally};
 use crate::renaming::Renaming;
+use crate::settings::Reader;
+use crate::source::text::{HEAD, other_file, valid_start};
 
 /// The second half of the error for a text that is not a history.
 pub(crate) const EXPECTED: &str = "expected a history: JSON Lines (`{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"}`), a JSON \
@@ -45,23 +46,15 @@ pub enum Format {
 }
 
 /// The structure of a text.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Layout {
-    /// Events that are read piece by piece.
-    Events(Format),
-    /// A table with one event per row.
-    EventRows(Table),
-    /// A text that must be converted to events as a whole.
-    Whole(WholeText),
-}
-
-/// A layout that can only be read as a whole.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum WholeText {
-    Calls,
-    /// Transactions with start and commit timestamps.
-    Timestamped,
-    OperationRows(Table),
+    /// Records, each of them an event.
+    Events,
+    /// Records, each of them a whole operation.
+    Operations,
+    /// Events in a notation with a parser of its own.
+    Notation(Format),
+    // These can only be read as a whole.
     Sessions,
     Bincode,
     Cobra,
@@ -69,36 +62,9 @@ pub(crate) enum WholeText {
     LogExport,
 }
 
-impl WholeText {
-    /// Converts the text to events in JSON Lines.
-    pub fn events(&self, text: &[u8], whole: &Whole<'_>) -> Result<Converted, ReadError> {
-        let lines = match self {
-            WholeText::Calls | WholeText::Timestamped => return calls::events(text, whole),
-            WholeText::OperationRows(table) => return calls::events_of_rows(text, table, whole),
-            WholeText::Sessions => sessions::json_events(text, whole),
-            WholeText::Bincode => sessions::bincode_events(text, whole),
-            WholeText::Cobra => sessions::cobra_events(text, whole),
-            WholeText::LogExport => export::entries(text, whole),
-        };
-        Ok(Converted { lines: lines?, time: None })
-    }
-}
-
-/// The offset of an array of events that is a field of an object, as in `{"test":"a","history":[{"process":0, …`.
-pub(crate) fn events_in_field(head: &[u8], renaming: &Renaming) -> Option<usize> {
-    let text = std::str::from_utf8(head).or_else(|error| std::str::from_utf8(&head[..error.valid_up_to()])).ok()?;
-    if text.trim_start().starts_with("{:") {
-        return events_in_map(text);
-    }
-    let object = FirstObject::of(text.trim_start(), renaming)?;
-    let array = object.array.filter(|_| object.arrays == 0 && !object.is_event() && object.whole_text().is_none())?;
-    let first = FirstObject::of(array, renaming)?;
-    (first.is_event() || first.whole_text() == Some(WholeText::Calls)).then(|| text.len() - array.len())
-}
-
 /// The offset of the events in a test that Jepsen printed as a map: `{:name "a", :history [{:process 0, …`.
-fn events_in_map(text: &str) -> Option<usize> {
-    let (before, history) = text.split_once(":history")?;
+pub(crate) fn events_in_map(text: &str) -> Option<usize> {
+    let (before, history) = text.split_once(":history").filter(|_| text.trim_start().starts_with("{:"))?;
     let is_field = before.ends_with(['{', ',', ' ', '\n']);
     let is_event = before.contains(":process ") || before.contains(":type ");
     let events = history.trim_start();
@@ -106,54 +72,100 @@ fn events_in_map(text: &str) -> Option<usize> {
 }
 
 impl Layout {
-    /// Recognises the layout of a text. Returns `None` if it is binary or empty, or a table that lacks a column.
-    pub fn of(head: &[u8], renaming: &Renaming) -> Option<Layout> {
+    /// Recognises the layout of a text. `text` is the part of its `head` for which the scanner was made.
+    pub fn of(head: &[u8], text: &str, scanner: &Scanner<'_>, reader: &Reader) -> Result<Layout, Problem> {
+        let (renaming, start) = (&reader.renaming, text.trim_start());
         if sessions::are_cobra(head) {
-            return Some(Layout::Whole(WholeText::Cobra));
+            return Ok(Layout::Cobra);
         }
         if sessions::are_bincode(head) {
-            return Some(Layout::Whole(WholeText::Bincode));
+            return Ok(Layout::Bincode);
         }
-        // The last character may be incomplete.
-        let text = match std::str::from_utf8(head) {
-            Ok(text) => text,
-            Err(error) => std::str::from_utf8(&head[..error.valid_up_to()]).unwrap_or_default(),
+        let first_line = start.lines().next().unwrap_or_default();
+        if start.is_empty()
+            || first_line.contains('\0') && !start.starts_with(['{', '[', 'I'])
+            || other_file(head).is_some()
+        {
+            return Err(no_text(head));
+        }
+        let object = FirstObject::of(start, renaming);
+        if let Some(layout) = object.as_ref().and_then(FirstObject::layout) {
+            return Ok(layout);
+        }
+        if let Some(table) = &scanner.table {
+            let names: Vec<&str> = table.names.iter().map(|name| renaming.of(name)).collect();
+            let layout = if has_operations(&names) { Layout::Operations } else { Layout::Events };
+            return missing_columns::one_time(table, renaming).map_or(Ok(layout), Err);
+        }
+        let lines = || text.lines().take(LINES);
+        let by_lines = || {
+            lines().find_map(|line| match line.starts_with("{:") {
+                true => Some(Format::Edn),
+                false => log::is_of_jepsen(line).then_some(Format::LogLines),
+            })
         };
-        let (all, text) = (text, text.trim_start());
-        if text.is_empty() || text.contains('\0') && !text.starts_with(['{', '[', 'I']) {
-            return None;
+        if let Some(format) =
+            format_of(start).or_else(by_lines).filter(|_| object.is_none() && reader.pattern.is_none())
+        {
+            return Ok(Layout::Notation(format));
         }
-        if let Some(object) = FirstObject::of(text, renaming) {
-            return Some(object.layout());
-        }
-        if let Some(format) = format_of(text) {
-            return Some(Layout::Events(format));
-        }
-        // The columns of the first line may be aligned with those below.
-        match Table::of(all, renaming) {
-            Some(table) if table.has_events() => Some(Layout::EventRows(table)),
-            Some(table) => Some(Layout::Whole(WholeText::OperationRows(table))),
-            None => line_format(text, renaming).map(Layout::Events),
-        }
+        let mut first = FirstRecord(None);
+        let end = lines().last().map_or(0, |line| line.as_ptr() as usize - text.as_ptr() as usize + line.len());
+        scanner.scan(&text[..end], 0, &mut first, &mut Tally::default()).read(scanner.beginning(), false);
+        let missing =
+            || missing_columns::missing(text, renaming).filter(|_| object.is_none() && reader.pattern.is_none());
+        first.0.map_or_else(|| missing().map_or(Ok(Layout::Events), Err), Ok)
     }
 
     /// True if the first object is incomplete, so that more text may show a different layout.
     pub fn is_undecided(head: &[u8], renaming: &Renaming) -> bool {
-        let text = std::str::from_utf8(head).or_else(|error| std::str::from_utf8(&head[..error.valid_up_to()]));
-        let first = text.ok().and_then(|text| FirstObject::of(text.trim_start(), renaming));
-        first.is_some_and(|object| object.is_undecided(renaming))
+        let text = valid_start(head);
+        let is_open = |object: FirstObject<'_>| !object.is_whole && object.layout().is_none();
+        FirstObject::of(text.trim_start(), renaming).is_some_and(is_open)
+            && FirstObject::records_in_field(text, renaming, VOCABULARY.is_record).is_none()
+    }
+}
+
+/// Finds out whether the first record is an event or an operation.
+struct FirstRecord(Option<Layout>);
+
+impl Model for FirstRecord {
+    fn add(&mut self, record: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
+        let names: Vec<&str> = record.fields.iter().map(|field| &*field.name).collect();
+        if !(VOCABULARY.is_record)(&names) {
+            return Err(Rejection::Noise);
+        }
+        let is_operation = FirstObject { names, ..FirstObject::default() }.is_operation();
+        self.0.get_or_insert(if is_operation { Layout::Operations } else { Layout::Events });
+        Ok(())
+    }
+
+    fn add_usual(&mut self, text: &str, at: usize) -> usize {
+        if self.0.is_some() { text.len() } else { at }
+    }
+}
+
+/// The problem of a source that is empty or binary.
+fn no_text(head: &[u8]) -> Problem {
+    let Some(at) = head.iter().position(|byte| !byte.is_ascii_whitespace()) else {
+        let found = if head.len() < HEAD { "nothing" } else { "nothing but 64 KiB of blank space" };
+        return Problem::new(0, format_args!("found {found}: {EXPECTED}"));
+    };
+    let word = head[at..].split(u8::is_ascii_whitespace).next().unwrap_or_default();
+    match other_file(head) {
+        Some(problem) => Problem::new(0, problem),
+        None => Problem::new(at, format_args!("found `{}`: {EXPECTED}", word[..word.len().min(20)].escape_ascii())),
     }
 }
 
 /// Recognises a format by its first characters, if the text does not start with a JSON object.
-pub(crate) fn format_of(text: &str) -> Option<Format> {
+fn format_of(text: &str) -> Option<Format> {
     let mut significant = text.bytes().filter(|byte| !byte.is_ascii_whitespace());
     let mut next = || significant.next().unwrap_or(b' ');
     let first_line = text.lines().find(|line| !line.trim().is_empty() && !line.trim_start().starts_with("//"));
     let first_line = first_line.unwrap_or_default();
     match [next(), next(), next()] {
-        [b'{', b'"' | b'}', _] => Some(Format::JsonLines),
-        [b'[', b']', _] | [b'[', b'{', b'"' | b'}'] => Some(Format::JsonArray),
+        [b'{', b'"' | b'}', _] | [b'[', b']', _] | [b'[', b'{', b'"' | b'}'] => None,
         [b'[' | b'/', ..] if is_bracketed_transaction(first_line) => Some(Format::BracketedAccesses),
         // Go prints a struct as `{Process:0 Type:ok}`.
         [b'{', b'A'..=b'Z', _] => None,
@@ -178,57 +190,24 @@ fn is_bracketed_transaction(line: &str) -> bool {
 /// The number of lines to search for the first event of a log.
 const LINES: usize = 100;
 
-/// The format of the events in a log, or `None` for a table that lacks a column. All line readers find events of any
-/// format, but are fastest with their own.
-fn line_format(text: &str, renaming: &Renaming) -> Option<Format> {
-    for line in text.lines().take(LINES) {
-        if line.starts_with("{:") {
-            return Some(Format::Edn);
-        }
-        if log::has_columns(line) {
-            return Some(Format::LogLines);
-        }
-    }
-    table::missing(text, renaming).is_none().then_some(Format::JsonLines)
-}
-
 impl FirstObject<'_> {
-    fn whole_text(&self) -> Option<WholeText> {
-        if self.is_event() {
-            None
-        } else if self.names.contains(&"insertId") {
-            Some(WholeText::LogExport)
-        } else if self.has("sts") && self.has("cts") && self.has("ops") {
-            Some(WholeText::Timestamped)
-        } else if self.is_operation() {
-            Some(WholeText::Calls)
-        } else {
-            let is_session =
-                self.has("data") && (self.has("params") || self.has("info")) || self.arrays == 2 && self.has("events");
-            is_session.then_some(WholeText::Sessions)
-        }
-    }
-
-    fn is_undecided(&self, renaming: &Renaming) -> bool {
-        let holds_events = |object: FirstObject<'_>| object.is_event() || object.whole_text().is_some();
-        let has_events = || self.array.and_then(|array| FirstObject::of(array, renaming)).is_some_and(holds_events);
-        !self.is_whole && !self.is_event() && self.whole_text().is_none() && !has_events()
-    }
-
-    fn layout(&self) -> Layout {
-        match self.whole_text() {
-            Some(whole) => Layout::Whole(whole),
-            None if self.arrays > 0 => Layout::Events(Format::JsonArray),
-            None if self.spans_lines => Layout::Events(Format::JsonObjects),
-            None => Layout::Events(Format::JsonLines),
-        }
+    fn layout(&self) -> Option<Layout> {
+        let is_session =
+            self.has("data") && (self.has("params") || self.has("info")) || self.arrays == 2 && self.has("events");
+        Some(match self {
+            _ if self.is_event() => Layout::Events,
+            _ if self.names.contains(&"insertId") => Layout::LogExport,
+            _ if self.is_operation() => Layout::Operations,
+            _ if is_session => Layout::Sessions,
+            _ => return None,
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::renaming::NO_RENAMING;
+    use crate::settings::USUAL;
 
     #[test]
     fn the_history_of_a_test_is_found_in_its_map() {
@@ -240,15 +219,15 @@ mod tests {
 
     #[test]
     fn layouts_are_recognised_by_their_first_bytes() {
-        let events = |format| Some(Layout::Events(format));
+        let events = |format| Some(Layout::Notation(format));
         for (head, layout) in [
-            ("{\"index\":0}", events(Format::JsonLines)),
-            ("\n { \"index\":0}", events(Format::JsonLines)),
-            ("{\n  \"index\":0\n}", events(Format::JsonObjects)),
-            ("{\"process\":0,\"ty\n{\"process\":0}", events(Format::JsonLines)),
-            ("[{\"index\":0}]", events(Format::JsonArray)),
-            ("[\n\n  {\n \"index\":0}]", events(Format::JsonArray)),
-            ("[]", events(Format::JsonArray)),
+            ("{\"index\":0}", Some(Layout::Events)),
+            ("\n { \"index\":0}", Some(Layout::Events)),
+            ("{\n  \"index\":0\n}", Some(Layout::Events)),
+            ("{\"process\":0,\"ty\n{\"process\":0}", Some(Layout::Events)),
+            ("[{\"index\":0}]", Some(Layout::Events)),
+            ("[\n\n  {\n \"index\":0}]", Some(Layout::Events)),
+            ("[]", Some(Layout::Events)),
             ("{:index 0}", events(Format::Edn)),
             ("[{:index 0}]", events(Format::Edn)),
             ("[{:value [[\":=\"]]}]", events(Format::Edn)),
@@ -260,24 +239,25 @@ mod tests {
             ("starting\n{:index 0}", events(Format::Edn)),
             ("INFO  jepsen.util - 0 :invoke :read nil", events(Format::LogLines)),
             ("2031-03-04 05:06:07 up\n0\t:invoke\t:read\tnil", events(Format::LogLines)),
-            ("[main] INFO {\"process\":0}", events(Format::JsonLines)),
+            ("[main] INFO {\"process\":0}", Some(Layout::Events)),
             ("w(7,1,0,0)", events(Format::NumberedAccesses)),
             ("r 7 1", events(Format::RuledAccesses)),
             ("// one\n[x:=1 y==2]\n", events(Format::BracketedAccesses)),
-            ("{\"Input\":{\"type\":1},\"Call\":1}", Some(Layout::Whole(WholeText::Calls))),
-            ("[{\"Kind\":false,\"Value\":{},\"Id\":0}]", Some(Layout::Whole(WholeText::Calls))),
-            ("{\"client\":0,\"op\":\"read\",\"start\":1,\"end\":2}", Some(Layout::Whole(WholeText::Calls))),
-            ("[{\"tid\":1,\"sts\":1,\"cts\":2,\"ops\":[]}]", Some(Layout::Whole(WholeText::Timestamped))),
-            ("{\"params\":{},\"info\":\"\",\"data\":[]}", Some(Layout::Whole(WholeText::Sessions))),
-            ("[[{\"events\":[]}]]", Some(Layout::Whole(WholeText::Sessions))),
+            ("{\"Input\":{\"type\":1},\"Call\":1}", Some(Layout::Operations)),
+            ("[{\"Kind\":false,\"Value\":{},\"Id\":0}]", Some(Layout::Operations)),
+            ("{\"client\":0,\"op\":\"read\",\"start\":1,\"end\":2}", Some(Layout::Operations)),
+            ("[{\"tid\":1,\"sts\":1,\"cts\":2,\"ops\":[]}]", Some(Layout::Operations)),
+            ("{\"params\":{},\"info\":\"\",\"data\":[]}", Some(Layout::Sessions)),
+            ("[[{\"events\":[]}]]", Some(Layout::Sessions)),
             ("", None),
             ("\u{1}\0\u{2}", None),
         ] {
-            assert_eq!(Layout::of(head.as_bytes(), &NO_RENAMING), layout, "{head}");
+            let scanner = Scanner::of(&mut head.to_owned(), &VOCABULARY, &USUAL, false);
+            assert_eq!(Layout::of(head.as_bytes(), head, &scanner, &USUAL).ok(), layout, "{head}");
         }
         assert!(
-            Layout::is_undecided(b"[{\"Input\":{\"x\":\"long", &NO_RENAMING)
-                && !Layout::is_undecided(b"{\"process\":0,\"type\":\"ok\"", &NO_RENAMING)
+            Layout::is_undecided(b"[{\"Input\":{\"x\":\"long", &Renaming::NONE)
+                && !Layout::is_undecided(b"{\"process\":0,\"type\":\"ok\"", &Renaming::NONE)
         );
     }
 }

@@ -10,9 +10,10 @@
 //! ```
 //!
 //! The columns are process, type, function and value, separated by tabs or spaces. The value is EDN. For a client's
-//! `:fail` or `:info`, a keyword in place of the value, or a fifth column, is the error.
+//! `:fail` or `:info`, a keyword in place of the value is the error, and so is a fifth column.
 //!
-//! Other lines between the events are handled by [`lines`](super::lines).
+//! All else in such a log is noise: the map of the test, results and exceptions that quote operations, and the further
+//! lines of an error.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -22,7 +23,8 @@ use shakedown_history::{EventType, Value};
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess};
 use super::edn::Forms;
-use super::notation::Problem;
+use super::notation::{Notation, Problem, Progress, SUBSTITUTE, each_line};
+use crate::records::{CUT_OFF, Scanner, without_colours};
 
 pub(crate) const NO_EVENT: &str =
     "found a line that is not an event: expected `INFO  jepsen.util - PROCESS :TYPE :F VALUE`";
@@ -30,14 +32,86 @@ pub(crate) const NO_EVENT: &str =
 /// The loggers that Jepsen uses for operations: the second one since 0.3.12.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
+/// The lines of a log. The scanner recognises lines of other files among them.
+pub(crate) struct LogLines<'a>(pub &'a Scanner<'a>);
+
+/// What the lines so far mean for the next one.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct State {
+    /// True if the last line was an event in another notation.
+    follows_quote: bool,
+    /// True once the test has waited for recovery. The log does not show the mark `final?` of the operations after that.
+    is_final: bool,
+}
+
+impl Notation for LogLines<'_> {
+    type State = State;
+
+    const UNIT: &'static str = "a line";
+
+    // The JVM writes messages of the operating system in the local encoding.
+    const MIXES_ENCODINGS: bool = true;
+
+    fn beginning(&self) -> State {
+        State::default()
+    }
+
+    fn read(&self, text: &str, mut state: State, more: bool, batch: &mut Batch) -> Progress<State> {
+        let progress = each_line(text, more, |written, at| {
+            let line = without_colours(written);
+            let is_last = !text[at + written.len()..].contains('\n');
+            let follows_quote = std::mem::take(&mut state.follows_quote);
+            let problem = match event_on(&line, at, batch) {
+                Some(Ok(_)) if is_last && columns(&line).is_some_and(|found| found.value.is_empty()) => {
+                    Problem::new(0, CUT_OFF)
+                }
+                Some(Ok(event)) => {
+                    batch.events.push(BatchedEvent { is_final: state.is_final, ..event });
+                    return Ok(());
+                }
+                Some(Err(problem)) => problem,
+                None if is_damaged_event(&line) || line.contains('\0') => Problem::new(0, NO_EVENT),
+                None if is_last && is_beginning(&line) => Problem::new(0, CUT_OFF),
+                None => {
+                    // An exception quotes one operation. Several are a history that was appended.
+                    state.follows_quote = line.starts_with(['{', '#']) && line.contains("process");
+                    state.is_final |= line.ends_with("Waiting for recovery...");
+                    let is_json =
+                        ["\"process\":", "process="].iter().any(|name| line.contains(name)) && !line.contains("jepsen");
+                    if !(state.follows_quote && follows_quote
+                        || is_json
+                        || batch.scan(self.0, text, at, |scan| scan.is_header(&line)))
+                    {
+                        batch.tally.add_noise(at, &line);
+                        return Ok(());
+                    }
+                    Problem::new(0, "found a history in another format: expected lines of Jepsen's log")
+                }
+            };
+            batch.tally.add_unreadable(problem.shifted(at));
+            Ok(())
+        });
+        Progress { consumed: progress.consumed, state, stopped: None }
+    }
+}
+
+/// True if a line may be the beginning of an event: it ends before the message of its logger, or within the columns.
+fn is_beginning(line: &str) -> bool {
+    let is_prefix =
+        line.starts_with(|first: char| first.is_ascii_digit()) || line.starts_with("INF") || "IN".starts_with(line);
+    let message = line.rsplit_once(": ").or_else(|| line.rsplit_once(" - ")).map(|(_, message)| message);
+    message.map_or(is_prefix, |message| message.starts_with(|first: char| first.is_ascii_digit()))
+}
+
 /// Parses a line that Jepsen logged for an event. Returns `None` if it lacks the columns of one.
 pub(crate) fn event_on(line: &str, line_at: usize, batch: &mut Batch) -> Option<Result<BatchedEvent, Problem>> {
     columns(line).map(|columns| event(&columns, line, line_at, batch))
 }
 
-/// True if a line has the columns of an event.
-pub(crate) fn has_columns(line: &str) -> bool {
+/// True if a line has the columns of an event, or was logged by the runner of a test.
+pub(crate) fn is_of_jepsen(line: &str) -> bool {
     columns(line).is_some()
+        || ["jepsen test runner", "jepsen.cli", "jepsen.core"].iter().any(|name| line.contains(name))
 }
 
 /// True if Jepsen logged an operation on this line, but part of it is missing or invalid.
@@ -77,12 +151,27 @@ fn event(columns: &Columns<'_>, line: &str, line_at: usize, batch: &mut Batch) -
         return Ok(event);
     }
     let mut forms = Forms::new(text);
-    let (value, is_keyword) = forms.value_or_keyword().map_err(|problem| problem.shifted(line.len() - text.len()))?;
+    let (value, is_keyword) = match forms.value_or_keyword() {
+        // A nemesis may return any object of the JVM, and its value is never judged.
+        Err(_) if matches!(process, ParsedProcess::Named(_)) && event_type == EventType::Info => {
+            return Ok(BatchedEvent { value: batch.lists.take(Value::text(text)), ..event });
+        }
+        value => value.map_err(|problem| problem.shifted(line.len() - text.len()))?,
+    };
+    if text[..forms.at()].contains(char::from(SUBSTITUTE)) && matches!(process, ParsedProcess::Client(_)) {
+        return Err(Problem::new(
+            line.len() - text.len(),
+            "found a value that is no UTF-8: convert the file with iconv",
+        ));
+    }
     let may_have_error = matches!(event_type, EventType::Fail | EventType::Info);
     let rest = text[forms.at()..].trim_start();
     if !rest.is_empty() {
-        if !may_have_error || rest.starts_with("INFO") {
-            let sentence = match rest.starts_with("INFO") {
+        // Only a tab shows that the rest is a column of its own.
+        let is_column = may_have_error || text[forms.at()..].starts_with('\t');
+        let has_event = is_damaged_event(rest) || rest.starts_with("INFO");
+        if !is_column || has_event {
+            let sentence = match has_event {
                 true => "found a second event on the line: expected line feeds (LF) or CR LF between lines".to_owned(),
                 false => format!("found `{rest}` after the value: expected the end of the line"),
             };

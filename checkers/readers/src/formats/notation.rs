@@ -5,10 +5,17 @@
 
 use std::fmt;
 
-use memchr::{memchr, memrchr};
+use memchr::{memchr, memchr_iter, memrchr};
+use shakedown_history::Place;
 
 use super::batch::Batch;
-pub(crate) use crate::formats::problem::Problem;
+pub(crate) use crate::problem::Problem;
+
+/// The maximum length in bytes of a line, or of an event in formats that are not line-based.
+pub(crate) const LONGEST: usize = if cfg!(test) { 1 << 20 } else { 32 << 20 };
+
+/// The ASCII character that stands for a byte of another encoding.
+pub(crate) const SUBSTITUTE: u8 = 0x1a;
 
 /// A text format for events.
 pub(crate) trait Notation: Sync {
@@ -17,6 +24,9 @@ pub(crate) trait Notation: Sync {
 
     /// The unit that contains one event, for messages: `a line`.
     const UNIT: &'static str;
+
+    /// True if bytes that are no UTF-8 become [`SUBSTITUTE`], and are no error.
+    const MIXES_ENCODINGS: bool = false;
 
     /// The state at the start of a text.
     fn beginning(&self) -> Self::State;
@@ -61,26 +71,13 @@ pub(crate) fn each_line(
     more: bool,
     mut read: impl FnMut(&str, usize) -> Result<(), Problem>,
 ) -> Progress<()> {
-    each_line_with_fast_path(text, more, &mut (), |_, at, ()| at, |line, at, ()| read(line, at))
-}
-
-/// Like [`each_line`], but first lets `fast` parse as many complete lines as it can. It gets the text and an offset, and
-/// returns the offset of the first line that it left.
-pub(crate) fn each_line_with_fast_path<T>(
-    text: &str,
-    more: bool,
-    parsed: &mut T,
-    fast: impl Fn(&str, usize, &mut T) -> usize,
-    mut read: impl FnMut(&str, usize, &mut T) -> Result<(), Problem>,
-) -> Progress<()> {
     let whole = if more { memrchr(b'\n', text.as_bytes()).map_or(0, |newline| newline + 1) } else { text.len() };
     let mut at = 0;
     while at < whole {
-        at = fast(text, at, parsed);
         let end = memchr(b'\n', &text.as_bytes()[at..whole]).map_or(whole, |length| at + length);
         let line = text[at..end].trim_ascii_end();
         if !line.is_empty()
-            && let Err(problem) = read(line, at, parsed)
+            && let Err(problem) = read(line, at)
         {
             let stopped = Some(Stop { problem: problem.shifted(at), seen: 0 });
             return Progress { consumed: at, state: (), stopped };
@@ -88,4 +85,13 @@ pub(crate) fn each_line_with_fast_path<T>(
         at = (end + 1).min(whole);
     }
     Progress { consumed: whole, state: (), stopped: None }
+}
+
+/// The place of a byte in a text that follows this many line ends, and this many bytes on the last line.
+pub(crate) fn place_after((lines, column): (usize, usize), text: &[u8], at: usize) -> Place {
+    let before = &text[..at.min(text.len())];
+    match memrchr(b'\n', before) {
+        None => Place { line: lines + 1, column: column + at + 1 },
+        Some(newline) => Place { line: lines + 1 + memchr_iter(b'\n', before).count(), column: at - newline },
+    }
 }

@@ -5,6 +5,7 @@
 //! Property tests check that both parsers agree.
 
 mod integer;
+pub mod json;
 
 use shakedown_history::{EventType, Item};
 

@@ -1,18 +1,18 @@
 //! The names that logs give to the fields and events of a lock.
 
-use std::slice;
-use std::sync::LazyLock;
+use crate::records::outcome::{is_error, truth_of};
+use crate::records::{self, Meaning, Moment, OF_LOCKS, Suspicion, Vocabulary, named_in, plain};
 
-use crate::requests::fields::{field_of, plain};
-
-/// A field of a log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field {
-    /// The lock, if the log holds several.
+    /// The lock, if the log holds several, and the scope of its name.
     Lock,
+    Namespace,
     Holder,
     Token,
     Event,
+    /// Shared or exclusive.
+    Mode,
     /// The outcome of an access or of an attempt to get the lock.
     Outcome,
     /// An outcome that is 0 after a success.
@@ -30,20 +30,11 @@ pub(super) enum Field {
     Lasts,
 }
 
-/// A field, and what its name implies.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Column {
-    pub field: Field,
-    /// If a line has several names of a field, the one with the lowest rank counts.
-    pub rank: usize,
-    /// The unit of numbers in nanoseconds, if the name implies one.
-    pub unit: Option<f64>,
-}
-
 /// Names in lower case without separators. The most specific ones come first: beside a `leader`, the `node` may be the
 /// one that wrote the line.
-static NAMES: [(Field, &[&str]); 14] = [
-    (Field::Lock, &["lock", "lockname", "resource", "key", "name"]),
+const NAMES: [(Field, &[&str]); 16] = [
+    (Field::Lock, &["lock", "lockname", "lockkey", "lockid", "mutex", "resource", "key", "name"]),
+    (Field::Namespace, &["namespace"]),
     (
         Field::Holder,
         &["holder", "holderidentity", "owner", "leader", "client", "process", "node", "session", "instance", "worker"],
@@ -52,11 +43,12 @@ static NAMES: [(Field, &[&str]); 14] = [
         Field::Token,
         &["token", "fencingtoken", "sequencer", "leasetransitions", "revision", "term", "epoch", "generation"],
     ),
-    (Field::Event, &["action", "op", "event", "type"]),
+    (Field::Event, &["action", "op", "event", "type", "state", "role"]),
+    (Field::Mode, &["mode", "lockmode", "locktype"]),
     (Field::Outcome, &["outcome", "ok", "success", "accepted"]),
     (Field::Status, &["status", "result", "statuscode", "httpstatus", "responsecode"]),
     (Field::Error, &["error", "err"]),
-    (Field::Time, &["time", "timestamp", "ts", "at", "date", "datetime", "@timestamp"]),
+    (Field::Time, &["time", "timestamp", "ts", "at", "date", "datetime"]),
     (Field::Asked, &["asked", "askedat", "requested", "requestedat"]),
     (Field::Acquired, &["acquired", "acquiredat", "acquiretime", "granted", "grantedat", "lockedat", "start"]),
     (Field::Renewed, &["renewed", "renewedat", "renewtime"]),
@@ -65,24 +57,108 @@ static NAMES: [(Field, &[&str]); 14] = [
     (Field::Lasts, &["ttl", "lease", "leaseduration"]),
 ];
 
-/// A name with its field and its rank there.
-type Ranked = ((Field, usize), &'static [&'static str]);
-
-static RANKED: LazyLock<Vec<Ranked>> = LazyLock::new(|| {
-    let ranked = |(field, names): &'static (Field, &'static [&'static str])| {
-        names.iter().enumerate().map(move |(rank, name)| ((*field, rank), slice::from_ref(name)))
-    };
-    NAMES.iter().flat_map(ranked).collect()
-});
-
-impl Column {
-    pub fn of(name: &str) -> Option<Column> {
+impl Field {
+    fn is_time(self) -> bool {
         use Field::{Acquired, Asked, Expires, Lasts, Released, Renewed, Time};
-        let is_time = |field| matches!(field, Time | Asked | Acquired | Renewed | Released | Expires | Lasts);
-        let ((field, rank), unit) = field_of(name, &RANKED, |(field, _)| is_time(field))?;
-        Some(Column { field, rank, unit })
+        matches!(self, Time | Asked | Acquired | Renewed | Released | Expires | Lasts)
+    }
+
+    fn of(name: &str) -> Option<Field> {
+        <Field as records::Field>::named(name).map(|meaning| meaning.field)
     }
 }
+
+fn is_number(text: &str) -> bool {
+    text.parse::<u64>().is_ok()
+}
+
+fn is_time(text: &str) -> bool {
+    Moment::of(text, None).is_some()
+}
+
+const ENDS: &[Field] = &[Field::Released, Field::Expires, Field::Lasts];
+
+impl records::Field for Field {
+    const SUSPICIONS: &'static [Suspicion<Field>] = &[
+        Suspicion {
+            meaning: "event",
+            lacks: &[Field::Event, Field::Acquired],
+            by_name: (&[""], |text| Kind::of(text).is_some()),
+            by_content: None,
+        },
+        Suspicion {
+            meaning: "ttl",
+            lacks: ENDS,
+            by_name: (&["ttl", "lease", "duration", "timeout", "held", "valid"], |text| {
+                text.starts_with(|first: char| first.is_ascii_digit())
+            }),
+            by_content: Some(|text| records::moment::duration_of(text, None).is_some()),
+        },
+        Suspicion {
+            meaning: "token",
+            lacks: &[Field::Token],
+            by_name: (&["token", "fenc", "epoch", "version", "rev", "gen", "seq", "index"], is_number),
+            by_content: None,
+        },
+        Suspicion {
+            meaning: "released",
+            lacks: ENDS,
+            by_name: (&["releas", "until", "expir", "end", "stop", "free", "left", "deadline"], is_time),
+            by_content: Some(|text| {
+                Moment::of(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
+            }),
+        },
+        Suspicion {
+            meaning: "lock",
+            lacks: &[Field::Lock],
+            by_name: (
+                &[
+                    "lock",
+                    "key",
+                    "mutex",
+                    "resource",
+                    "lease",
+                    "path",
+                    "job",
+                    "shard",
+                    "partition",
+                    "item",
+                    "object",
+                    "entity",
+                ],
+                |_| true,
+            ),
+            by_content: None,
+        },
+        Suspicion {
+            meaning: "mode",
+            lacks: &[Field::Mode],
+            by_name: (&[""], |text| is_shared(text) == Some(true) && text.len() > 1),
+            by_content: None,
+        },
+        Suspicion { meaning: "token", lacks: &[Field::Token], by_name: (&[], is_number), by_content: Some(is_number) },
+    ];
+
+    fn named(name: &str) -> Option<Meaning<Field>> {
+        named_in(name, &NAMES, Field::is_time)
+    }
+}
+
+pub(super) static VOCABULARY: Vocabulary = Vocabulary {
+    is_field: |name| Field::of(name).is_some(),
+    is_time: |name| Field::of(name).is_some_and(Field::is_time),
+    is_word: |word| EVENTS.iter().any(|(_, words)| words.contains(&word)),
+    is_header: |names| names.iter().filter_map(|name| Field::of(name)).count() >= 2,
+    is_record: |names| {
+        names.contains(&"spec")
+            || names
+                .iter()
+                .filter_map(|name| Field::of(name))
+                .any(|field| matches!(field, Field::Holder | Field::Token))
+    },
+    presets: &OF_LOCKS,
+    is_ordered_by_time: true,
+};
 
 /// The meaning of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,9 +166,15 @@ pub(super) enum Kind {
     Asked,
     Acquired,
     Renewed,
-    Ended,
+    Released,
+    /// The hold ended, however often the lock was acquired.
+    Expired,
+    /// A node reports that it is the leader, or that it is not.
+    Leads,
+    Follows,
     Began,
-    Accessed,
+    Wrote,
+    Read,
     /// The resource refused an access, or a process did not get the lock.
     Refused,
     /// A process was cut off from the resource.
@@ -103,22 +185,35 @@ pub(super) enum Kind {
 
 const REFUSALS: &[&str] = &["refused", "rejected", "denied", "stale", "failed"];
 
-const EVENTS: [(Kind, &[&str]); 8] = [
+const EVENTS: [(Kind, &[&str]); 12] = [
     (Kind::Asked, &["asked", "requested", "waiting", "acquiring"]),
     (Kind::Acquired, &["acquired", "acquire", "granted", "locked", "lock", "elected", "startedleading"]),
     (Kind::Renewed, &["renewed", "renew", "extended", "extend", "keepalive"]),
+    (Kind::Released, &["released", "release", "unlocked", "unlock"]),
+    (Kind::Expired, &["expired", "lost", "revoked", "resigned", "stoppedleading"]),
+    (Kind::Leads, &["leader", "becameleader", "stateleader", "primary"]),
     (
-        Kind::Ended,
-        &["released", "release", "unlocked", "unlock", "expired", "lost", "revoked", "resigned", "stoppedleading"],
+        Kind::Follows,
+        &[
+            "follower",
+            "candidate",
+            "precandidate",
+            "becamefollower",
+            "becamecandidate",
+            "statefollower",
+            "statecandidate",
+            "secondary",
+        ],
     ),
     (Kind::Began, &["began", "working"]),
     (
-        Kind::Accessed,
+        Kind::Wrote,
         &[
-            "accessed", "access", "accepted", "write", "wrote", "written", "read", "applied", "put", "set", "get",
-            "update", "updated", "insert", "delete", "append", "store", "save", "commit",
+            "accessed", "access", "accepted", "write", "wrote", "written", "applied", "put", "set", "update",
+            "updated", "insert", "delete", "append", "store", "save", "commit",
         ],
     ),
+    (Kind::Read, &["read", "get"]),
     (Kind::Refused, REFUSALS),
     (Kind::Fenced, &["fenced", "cutoff", "killed"]),
 ];
@@ -128,35 +223,35 @@ impl Kind {
     pub fn of(word: &str) -> Option<Kind> {
         let plain = plain(word);
         let known = EVENTS.iter().find(|(_, words)| words.contains(&&*plain)).map(|(kind, _)| *kind);
-        known.or_else(|| REFUSALS.iter().any(|refusal| plain.contains(refusal)).then_some(Kind::Refused))
+        known.or_else(|| {
+            REFUSALS.iter().any(|refusal| plain.contains(refusal) && !word.contains(' ')).then_some(Kind::Refused)
+        })
     }
 }
 
-/// True for an outcome after which nothing has changed, such as `false`, `timed-out` or `409 Conflict`.
-pub(super) fn is_refusal(field: Field, outcome: &str) -> bool {
-    let word = plain(outcome);
+/// True for the mode of a reader, false for that of a writer.
+pub(super) fn is_shared(mode: &str) -> Option<bool> {
+    match &*plain(mode) {
+        "read" | "reader" | "shared" | "share" | "r" | "s" => Some(true),
+        "write" | "writer" | "exclusive" | "w" | "x" => Some(false),
+        _ => None,
+    }
+}
+
+/// True for an outcome after which nothing has changed, such as `false`, `timed-out` or `409 Conflict`. Returns `None`
+/// for an unknown one.
+pub(super) fn is_refusal(field: Field, outcome: &str) -> Option<bool> {
     if field == Field::Error {
-        return !matches!(&*word, "0" | "false" | "no" | "none" | "nil" | "null" | "ok");
+        return Some(is_error(outcome));
     }
-    match outcome.split_whitespace().next().and_then(|first| first.parse::<i64>().ok()) {
-        Some(0) => field == Field::Outcome,
-        Some(code) => !(0..400).contains(&code),
-        None => {
-            let is_failure = matches!(
-                &*word,
-                "false"
-                    | "f"
-                    | "no"
-                    | "n"
-                    | "fail"
-                    | "failure"
-                    | "error"
-                    | "conflict"
-                    | "forbidden"
-                    | "timeout"
-                    | "timedout"
-            );
-            is_failure || Kind::of(outcome) == Some(Kind::Refused)
-        }
-    }
+    let code = outcome.split_whitespace().next().and_then(|first| first.parse::<u64>().ok());
+    Some(match (code, truth_of(outcome), &*plain(outcome)) {
+        (Some(0), ..) if field == Field::Status => false,
+        (_, Some(truth), _) => !truth,
+        (Some(100..400), ..) => false,
+        (Some(400..600), ..) => true,
+        (.., "fail" | "failure" | "error" | "conflict" | "forbidden" | "timeout" | "timedout" | "busy") => true,
+        (.., "" | "ok" | "success" | "succeeded" | "done" | "committed") => false,
+        _ => Kind::of(outcome).or_else(|| Kind::of(&plain(outcome)))? == Kind::Refused,
+    })
 }

@@ -1,4 +1,4 @@
-//! Turns the lines of a log into the events of each lock, in order of time. A lease that expires ends without a line of its
+//! Turns the rows of a log into the events of each lock, in order of time. A lease that expires ends without a line of its
 //! own.
 
 use std::collections::BTreeMap;
@@ -7,14 +7,20 @@ use std::sync::Arc;
 use shakedown_history::locks::{LockEntry, LockEvent};
 
 use super::fields::Kind;
-use super::{LockEvents, Row};
+use super::rows::Row;
+use super::{LockEvents, Mark};
+use crate::records::Times;
 
 /// An event with its time and line.
+#[derive(Clone)]
 struct Event {
     at: u64,
     kind: Kind,
     holder: Arc<str>,
     token: Option<u64>,
+    is_shared: bool,
+    /// True for an acquisition inside another one of its holder, which is released later.
+    is_nested: bool,
     /// The time at which the process asked for the lock.
     asked: Option<u64>,
     /// The end of the lease, unless it is renewed.
@@ -26,128 +32,183 @@ struct Event {
 struct Lease {
     token: Option<u64>,
     expires: Option<u64>,
+    /// The time for which a renewal extends the lease, unless it names another.
+    length: Option<u64>,
+    /// The time of the acquisition or of the last renewal, and true for a renewal.
+    since: (u64, bool),
+    /// The number of releases before the one that ends it.
+    depth: u32,
+    mark: Mark,
     line: u32,
 }
 
 /// The state of one lock while its events are read.
 #[derive(Default)]
 struct Lock {
-    leases: BTreeMap<Arc<str>, Lease>,
+    /// The lease of each process that has ever had one.
+    leases: BTreeMap<Arc<str>, Option<Lease>>,
     asked: BTreeMap<Arc<str>, u64>,
-    entries: Vec<(LockEntry, u32)>,
+    entries: Vec<(LockEntry, u32, Mark)>,
     lacks_tokens: bool,
+    plain_reads: usize,
+    /// The greatest length of a lease.
+    usual_length: Option<u64>,
     /// The process that got the lock last.
     latest: Option<Arc<str>>,
 }
 
-/// Builds the events of all locks. `unit` is the length in nanoseconds of the unit of times that are plain numbers.
-pub(super) fn of(rows: Vec<Row>, unit: f64) -> LockEvents {
+/// Builds the events of all locks.
+pub(super) fn of(rows: Vec<Row>, times: &Times) -> LockEvents {
     let mut locks: BTreeMap<Option<Arc<str>>, Vec<Event>> = BTreeMap::new();
-    for row in rows.into_iter().filter(|row| !row.is_refused) {
-        locks.entry(row.lock.clone()).or_default().extend(events(&row, unit));
+    for row in rows {
+        locks.entry(row.lock.clone()).or_insert_with(|| Vec::with_capacity(2)).extend(events(row, times));
     }
     let mut log = LockEvents::default();
     for (name, mut events) in locks {
         events.sort_by_key(|event| event.at);
-        let mut lock = Lock::default();
+        mark_nested(&mut events);
+        let usual_length = events.iter().filter_map(|event| event.expires?.checked_sub(event.at)).max();
+        let mut lock = Lock { usual_length, ..Lock::default() };
         events.into_iter().for_each(|event| lock.add(event));
         let from = log.entries.len();
         log.lacks_tokens |= lock.lacks_tokens;
-        let (entries, lines): (Vec<LockEntry>, Vec<u32>) = lock.finish().into_iter().unzip();
-        log.entries.extend(entries);
-        log.lines.extend(lines);
+        log.plain_reads += lock.plain_reads;
+        for (entry, line, mark) in lock.finish() {
+            log.entries.push(entry);
+            log.lines.push(line);
+            log.marks.push(mark);
+        }
         log.locks.push((name, from..log.entries.len()));
     }
     log
 }
 
-/// The events in a line. A lease is two: its beginning and its end.
-fn events(row: &Row, unit: f64) -> impl Iterator<Item = Event> + use<> {
-    let time = |moment: Option<super::Moment>| moment.map(|moment| moment.nanoseconds(unit));
-    let acquired = time(row.acquired);
-    let at = time(row.time).or(acquired).unwrap_or_default();
-    let event = |at: u64, kind| Event {
-        at,
-        kind,
-        holder: row.holder.clone().unwrap_or_else(|| "a client".into()),
-        token: row.token,
-        asked: time(row.asked),
-        expires: time(row.expires).or(row.lasts.map(|lasts| time(row.renewed).unwrap_or(at).saturating_add(lasts))),
-        line: row.line,
-    };
-    let events = match (row.kind, acquired) {
-        (Some(kind), _) => [Some(event(at, kind)), None],
-        (None, Some(acquired)) if row.holder.as_deref() == Some("") => [Some(event(acquired, Kind::Vacated)), None],
-        (None, Some(acquired)) => {
-            let end = time(row.released).map(|released| Event { expires: None, ..event(released, Kind::Ended) });
-            [Some(event(acquired, Kind::Acquired)), end]
+/// The events in a row. A lease is two: its beginning and its end.
+fn events(row: Row, times: &Times) -> impl Iterator<Item = Event> + use<> {
+    let Row { line, holder, token, kind, is_shared, .. } = row;
+    let [asked, renewed, released, expires] = [row.asked, row.renewed, row.released, row.expires]
+        .map(|moment| moment.map(|moment| times.nanoseconds(moment)));
+    let at = times.nanoseconds(row.at);
+    let expires = expires.or(row.lasts.map(|lasts| renewed.unwrap_or(at).saturating_add(lasts)));
+    let event = Event { at, kind, holder, token, is_shared, is_nested: false, asked, expires, line };
+    let end = released.filter(|_| kind == Kind::Acquired).map(|at| Event { at, kind: Kind::Released, ..event.clone() });
+    [Some(event), end].into_iter().flatten()
+}
+
+/// Matches acquisitions and releases like brackets. A holder that acquires again may also have crashed in between, so
+/// only the release of the outer acquisition shows that the lock is reentrant.
+fn mark_nested(events: &mut [Event]) {
+    // For each holder and token, the open acquisitions, each with the finished ones inside it.
+    let mut open: BTreeMap<(Arc<str>, Option<u64>), Vec<(usize, Vec<usize>)>> = BTreeMap::new();
+    for at in 0..events.len() {
+        let key = || (Arc::clone(&events[at].holder), events[at].token);
+        match events[at].kind {
+            Kind::Acquired => open.entry(key()).or_default().push((at, Vec::new())),
+            Kind::Released => {
+                let Some(stack) = open.get_mut(&key()) else { continue };
+                let Some((outer, inner)) = stack.pop() else { continue };
+                inner.into_iter().for_each(|inner| events[inner].is_nested = true);
+                stack.last_mut().into_iter().for_each(|(_, inner)| inner.push(outer));
+            }
+            Kind::Expired => _ = open.remove(&key()),
+            _ => {}
         }
-        (None, None) => [Some(event(at, Kind::Accessed)), None],
-    };
-    events.into_iter().flatten()
+    }
 }
 
 impl Lock {
     fn add(&mut self, event: Event) {
-        let Event { at, kind, holder, token, asked, expires, line } = event;
-        let lease = self.leases.get_mut(&holder);
+        let Event { at, kind, ref holder, token, is_nested, line, .. } = event;
+        let is_new = !self.leases.contains_key(holder);
+        let lease = self.leases.get_mut(holder).and_then(Option::as_mut);
+        let is_live = lease.as_ref().is_some_and(|lease| lease.expires.is_none_or(|end| at <= end));
+        let shared =
+            if lease.as_ref().is_some_and(|lease| lease.mark == Mark::Shared) { Mark::Shared } else { Mark::Plain };
+        let holder = Arc::clone(holder);
         match (kind, lease) {
             (Kind::Asked, _) => _ = self.asked.insert(holder, at),
             // Ignores the end or renewal of an old lease if its holder already has a newer one.
-            (Kind::Renewed | Kind::Ended, Some(lease)) if token.is_some() && token < lease.token => {}
-            (Kind::Renewed, Some(lease)) => lease.expires = expires.or(lease.expires),
+            (Kind::Renewed | Kind::Released | Kind::Expired | Kind::Follows, Some(lease))
+                if token.is_some() && token < lease.token => {}
+            (Kind::Renewed, Some(lease)) => lease.renew(&event),
+            (Kind::Acquired, Some(lease)) if is_nested && is_live && event.is_shared == (shared == Mark::Shared) => {
+                lease.depth += 1;
+                lease.mark = if token.is_some() && !event.is_shared { Mark::MaybeReentrant } else { lease.mark };
+                lease.renew(&event);
+            }
             // Some logs repeat a lease whenever it is renewed, or list it at the lock service and at its holder.
             // Without a token, the line may also be a new lease after a crash.
-            (Kind::Acquired, Some(lease))
-                if token.is_some() && lease.token == token && lease.expires.is_none_or(|end| at <= end) =>
-            {
-                lease.expires = expires.or(lease.expires);
+            (Kind::Acquired | Kind::Leads, Some(lease)) if token.is_some() && lease.token == token && is_live => {
+                lease.expires = event.expires.or(lease.expires);
             }
-            (Kind::Acquired, lease) => {
-                if let Some(replaced) = lease {
-                    replaced.expires = replaced.expires.map(|end| end.min(at));
-                }
-                self.end(&holder, None);
-                self.latest = Some(Arc::clone(&holder));
-                self.lacks_tokens |= token.is_none();
-                let asked = asked.or_else(|| self.asked.remove(&holder)).unwrap_or(at);
-                self.leases.insert(Arc::clone(&holder), Lease { token, expires, line });
-                self.push(at, LockEvent::Acquired { holder, token: token.unwrap_or_default(), asked }, line);
+            // The log may begin while a process holds the lock.
+            (Kind::Renewed, None) if is_new => self.begin(event),
+            (Kind::Acquired | Kind::Leads, _) => self.begin(event),
+            (Kind::Released, Some(lease)) if lease.depth > 0 => lease.depth -= 1,
+            (Kind::Released | Kind::Expired | Kind::Follows, _) => self.end(&holder, Some((at, line))),
+            (Kind::Vacated, _) => self.latest.take().into_iter().for_each(|latest| self.end(&latest, Some((at, line)))),
+            (Kind::Began, _) => {
+                self.push(at, LockEvent::Began { holder, token: token.unwrap_or_default() }, line, shared)
             }
-            (Kind::Ended, _) => self.end(&holder, Some((at, line))),
-            (Kind::Vacated, _) => {
-                if let Some(latest) = self.latest.take() {
-                    self.end(&latest, Some((at, line)));
-                }
-            }
-            (Kind::Began, _) => self.push(at, LockEvent::Began { holder, token: token.unwrap_or_default() }, line),
-            (Kind::Fenced, _) => self.push(at, LockEvent::Fenced { holder }, line),
-            (Kind::Accessed, _) => {
-                if let Some(token) = token {
-                    self.push(at, LockEvent::Accepted { holder, token }, line);
-                }
-            }
+            (Kind::Fenced, _) => self.push(at, LockEvent::Fenced { holder }, line, Mark::Plain),
+            (Kind::Wrote | Kind::Read, _) => match token {
+                Some(token) if kind == Kind::Read => self.push(at, LockEvent::Accepted { holder, token }, line, shared),
+                Some(token) => self.push(at, LockEvent::Accepted { holder, token }, line, Mark::Plain),
+                None if kind == Kind::Wrote => self.push(at, LockEvent::Began { holder, token: 0 }, line, Mark::Write),
+                None => self.plain_reads += 1,
+            },
             (Kind::Renewed | Kind::Refused, _) => {}
         }
     }
 
-    /// Ends the lease of a process, at this time or when it expires, whichever is first.
+    fn begin(&mut self, Event { at, holder, token, is_shared, asked, expires, line, .. }: Event) {
+        if let Some(Some(replaced)) = self.leases.get_mut(&holder) {
+            replaced.expires = replaced.expires.map(|end| end.min(at));
+        }
+        self.end(&holder, None);
+        self.latest = Some(Arc::clone(&holder));
+        self.lacks_tokens |= token.is_none() && !is_shared;
+        let asked = asked.or_else(|| self.asked.remove(&holder)).unwrap_or(at);
+        let (length, mark) =
+            (expires.map(|end| end.saturating_sub(at)), if is_shared { Mark::Shared } else { Mark::Plain });
+        self.leases.insert(
+            Arc::clone(&holder),
+            Some(Lease { token, expires, length, since: (at, false), depth: 0, mark, line }),
+        );
+        self.push(at, LockEvent::Acquired { holder, token: token.unwrap_or_default(), asked }, line, mark);
+    }
+
+    /// Ends the lease of a process, at this time or when it expires, whichever is first. Without either, the process
+    /// may have crashed after its last renewal.
     fn end(&mut self, holder: &Arc<str>, released: Option<(u64, u32)>) {
-        let Some(lease) = self.leases.remove(holder) else { return };
+        let Some(lease) = self.leases.get_mut(holder).and_then(Option::take) else { return };
         let expired = lease.expires.map(|at| (at, lease.line));
-        if let Some((at, line)) = released.into_iter().chain(expired).min_by_key(|(at, _)| *at) {
-            self.push(at, LockEvent::Lost { holder: Arc::clone(holder) }, line);
+        let lost = LockEvent::Lost { holder: Arc::clone(holder) };
+        match (released.into_iter().chain(expired).min_by_key(|(at, _)| *at), lease.since, self.usual_length) {
+            (Some((at, line)), ..) => self.push(at, lost, line, lease.mark),
+            _ if lease.mark == Mark::Shared => {}
+            (None, (at, _), Some(length)) => self.push(at.saturating_add(length), lost, lease.line, Mark::UsualLength),
+            (None, (at, true), _) => self.push(at, lost, lease.line, Mark::LastRenewal),
+            _ => {}
         }
     }
 
-    fn push(&mut self, at: u64, event: LockEvent, line: u32) {
-        self.entries.push((LockEntry { at, event }, line));
+    fn push(&mut self, at: u64, event: LockEvent, line: u32, mark: Mark) {
+        self.entries.push((LockEntry { at, event }, line, mark));
     }
 
-    fn finish(mut self) -> Vec<(LockEntry, u32)> {
-        let open: Vec<Arc<str>> = self.leases.keys().cloned().collect();
-        open.iter().for_each(|holder| self.end(holder, None));
-        self.entries.sort_by_key(|(entry, _)| entry.at);
+    fn finish(mut self) -> Vec<(LockEntry, u32, Mark)> {
+        let holders: Vec<Arc<str>> = self.leases.keys().cloned().collect();
+        holders.iter().for_each(|holder| self.end(holder, None));
+        self.entries.sort_by_key(|(entry, ..)| entry.at);
         self.entries
+    }
+}
+
+impl Lease {
+    fn renew(&mut self, event: &Event) {
+        self.length = event.expires.map(|end| end.saturating_sub(event.at)).or(self.length);
+        self.expires = self.length.map(|length| event.at.saturating_add(length));
+        (self.since, self.line) = ((event.at, true), event.line);
     }
 }

@@ -8,8 +8,8 @@
 //!
 //! Events are in the order of their lines; indices are ignored.
 
-use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::fs::{File, Metadata};
+use std::io::{self, ErrorKind, Read, Seek};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -17,8 +17,10 @@ use shakedown_history::{History, ReadError};
 
 use super::look::Look;
 use super::read::{history_in, read_in_pieces};
+use crate::account::{Account, whole};
 use crate::origin::{Origin, ReadOptions};
 use crate::renaming::Renaming;
+use crate::settings::Reader;
 use crate::source::deadline_reader::DeadlineReader;
 
 /// The number of bytes after which the callback sees the history again, if the source does not pause earlier.
@@ -31,14 +33,14 @@ const BETWEEN_LOOKS: usize = 1 << 20;
 /// The same as [`read_with`](super::read_with).
 pub fn read_growing(
     name: &str,
-    source: impl Read + Send,
+    mut source: impl Read + Send,
     options: &ReadOptions,
     look: &mut Look<'_>,
 ) -> Result<History, ReadError> {
-    read_in_pieces(Origin::new(name), source, options, BETWEEN_LOOKS, Some(look))
+    read_in_pieces(Origin::new(name), &mut source, options, BETWEEN_LOOKS, Some(look)).and_then(whole)
 }
 
-/// Follows a file while it grows. For the directory of a run, follows the history in it. `-` is standard input, which
+/// Follows a file while it grows, and then the file that replaces it. For the directory of a run, follows the history in it. `-` is standard input, which
 /// ends when it is closed, as pipes do. `is_over` receives the time since the last write and returns true to stop.
 ///
 /// # Errors
@@ -64,8 +66,24 @@ impl Renaming {
         is_over: &(dyn Fn(Duration) -> bool + Sync),
         look: &mut Look<'_>,
     ) -> Result<History, ReadError> {
+        Reader::from(self).follow(path, options, is_over, look).and_then(whole)
+    }
+}
+
+impl Reader {
+    /// Like [`follow_file`], but accounts for lines that it does not understand.
+    ///
+    /// # Errors
+    /// The same as [`follow_file`], except for those lines.
+    pub fn follow(
+        &self,
+        path: &Path,
+        options: &ReadOptions,
+        is_over: &(dyn Fn(Duration) -> bool + Sync),
+        look: &mut Look<'_>,
+    ) -> Result<(History, Account), ReadError> {
         if path.is_dir() {
-            return self.follow_file(&history_in(path)?, options, is_over, look);
+            return self.follow(&history_in(path)?, options, is_over, look);
         }
         let name = path.display().to_string();
         let source = match path {
@@ -74,13 +92,16 @@ impl Renaming {
                 Source::Pipe(DeadlineReader::new(NamedPipe(path.to_owned(), None), None))
             }
             _ => match File::open(path) {
-                Ok(file) => Source::File(file, path),
+                Ok(file) => Source::File { file, path, was_rotated: false },
                 Err(source) => return Err(ReadError::Io { file: name, source }),
             },
         };
         let now = Instant::now();
-        let source = Growing { source, bytes_read: 0, last: now, last_pause: now, is_over };
-        read_in_pieces(Origin { file: &name, renaming: self }, source, options, BETWEEN_LOOKS, Some(look))
+        let mut growing = Growing { source, bytes_read: 0, last: now, last_pause: now, is_over };
+        let origin = Origin { file: &name, reader: self, trial: None };
+        let (history, mut account) = read_in_pieces(origin, &mut growing, options, BETWEEN_LOOKS, Some(look))?;
+        account.was_rotated = matches!(growing.source, Source::File { was_rotated: true, .. });
+        Ok((history, account))
     }
 }
 
@@ -91,7 +112,7 @@ const TICK: Duration = Duration::from_millis(20);
 const PAUSE: Duration = Duration::from_millis(200);
 
 enum Source<'a> {
-    File(File, &'a Path),
+    File { file: File, path: &'a Path, was_rotated: bool },
     Pipe(DeadlineReader),
 }
 
@@ -121,12 +142,19 @@ struct Growing<'a> {
 
 impl Source<'_> {
     /// Reads the available data. Returns `None` if there is none for now.
-    fn now(&mut self, buffer: &mut [u8], bytes_read: u64) -> io::Result<Option<usize>> {
+    fn now(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
         match self {
-            Source::File(file, path) => {
-                let read = file.read(buffer)?;
-                if read == 0 && path.metadata()?.len() < bytes_read {
-                    let problem = "the file was truncated or replaced while it was followed";
+            Source::File { file, path, was_rotated } => {
+                // Looks for a successor first, so that nothing is written to the old file between the two steps.
+                let own = file.metadata()?;
+                let is_replaced = path.metadata().is_ok_and(|named| named.len() > 0 && !is_same_file(&named, &own));
+                let mut read = file.read(buffer)?;
+                if read == 0 && is_replaced {
+                    (*file, *was_rotated) = (File::open(path)?, true);
+                    read = file.read(buffer)?;
+                } else if read == 0 && own.len() < file.stream_position()? {
+                    let problem =
+                        "the file was truncated while it was followed, so lines may be lost: rotate it by renaming";
                     return Err(io::Error::new(ErrorKind::InvalidData, problem));
                 }
                 Ok(Some(read).filter(|read| *read > 0))
@@ -139,13 +167,24 @@ impl Source<'_> {
     }
 }
 
+#[cfg(unix)]
+fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+    use std::os::unix::fs::MetadataExt;
+    (one.dev(), one.ino()) == (other.dev(), other.ino())
+}
+
+#[cfg(not(unix))]
+fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+    one.created().ok() == other.created().ok()
+}
+
 /// The number of bytes needed to recognise the compression.
 const MAGIC: u64 = 4;
 
 impl Read for Growing<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            if let Some(read) = self.source.now(buffer, self.bytes_read)? {
+            if let Some(read) = self.source.now(buffer)? {
                 (self.bytes_read, self.last) = (self.bytes_read + read as u64, Instant::now());
                 return Ok(read);
             }
@@ -156,7 +195,7 @@ impl Read for Growing<'_> {
                 self.last_pause = Instant::now();
                 return Err(ErrorKind::WouldBlock.into());
             }
-            if let Source::File(..) = self.source {
+            if let Source::File { .. } = self.source {
                 std::thread::sleep(TICK);
             }
         }

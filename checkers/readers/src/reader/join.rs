@@ -14,10 +14,14 @@ use std::path::PathBuf;
 
 use shakedown_history::{History, ReadError};
 
-use super::read::{PIECE, assemble};
+use super::read::assemble;
+use crate::account::{Account, whole};
 use crate::assembly::{Assembly, FormatRules};
 use crate::origin::{Origin, ReadOptions};
 use crate::renaming::Renaming;
+use crate::settings::Reader;
+use crate::source::pieces::PIECE;
+use crate::source::text::open;
 
 /// Reads several files as one history; [`Format`](crate::Format) lists the formats. Each event needs a
 /// timestamp, or all need a unique index.
@@ -34,19 +38,28 @@ impl Renaming {
     /// # Errors
     /// The same as [`read_joined`].
     pub fn read_joined(&self, files: &[PathBuf], options: &ReadOptions) -> Result<History, ReadError> {
+        Reader::from(self).joined(files, options).and_then(whole)
+    }
+}
+
+impl Reader {
+    /// Like [`read_joined`], but accounts for lines that it does not understand.
+    ///
+    /// # Errors
+    /// The same as [`read_joined`], except for those lines.
+    pub fn joined(&self, files: &[PathBuf], options: &ReadOptions) -> Result<(History, Account), ReadError> {
         let mut assembly = Assembly::new(FormatRules::KeysInPairs).of_several_files();
         let names: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
         for (file, name) in files.iter().zip(&names) {
-            let mut source =
-                std::fs::File::open(file).map_err(|source| ReadError::Io { file: name.clone(), source })?;
-            assembly =
-                assemble(Origin { file: name, renaming: self }, &mut source, options, PIECE, None, Some(assembly))?;
+            let (origin, mut source) =
+                (Origin { file: name, reader: self, trial: None }, open(file, options.deadline)?);
+            assembly = assemble(origin, origin.text(&mut *source)?, options, PIECE, None, Some(assembly))?;
             assembly.begin_next_file();
         }
-        assembly.finish_joined().map_err(|(file, place, problem)| match names.get(file) {
-            Some(name) => Origin::new(name).malformed(place, problem),
-            None => Origin::new(&names.join(" + ")).malformed(place, problem),
-        })
+        let origin = Origin { file: &names.join(" + "), reader: self, trial: None };
+        let wrong = |(file, place, problem): (usize, _, _)| Origin::new(&names[file]).malformed(place, problem);
+        assembly.join().map_err(|error| assembly.account.first_error(wrong(error), origin))?;
+        assembly.finish(origin)
     }
 }
 

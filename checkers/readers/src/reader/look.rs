@@ -2,6 +2,7 @@
 
 use shakedown_history::History;
 
+use crate::account::Account;
 use crate::assembly::Assembly;
 
 /// The current state of a history that is still being written.
@@ -43,6 +44,16 @@ impl<'a> SoFar<'a> {
     /// The number of events so far, including removed ones.
     pub fn events(&self) -> u64 {
         self.assembly.events()
+    }
+
+    /// What became of the lines so far.
+    pub fn account(&self) -> &Account {
+        &self.assembly.account
+    }
+
+    /// True if the times of the events so far contradict the order of their lines.
+    pub fn is_out_of_order(&self) -> bool {
+        self.assembly.late_event().is_some()
     }
 
     /// The current history, without removed operations. *Cost:* linear in its size.

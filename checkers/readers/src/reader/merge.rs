@@ -12,12 +12,9 @@ use shakedown_history::{Limit, Place, ReadError};
 use super::look::{Look, Next, SoFar};
 use crate::assembly::Assembly;
 use crate::formats::batch::Batch;
-use crate::formats::notation::{Notation, Problem, Progress, Stop};
+use crate::formats::notation::{LONGEST, Notation, Problem, Progress, SUBSTITUTE, Stop, place_after};
 use crate::origin::{Origin, ReadOptions};
 use crate::source::pieces::{Following, Piece};
-
-/// The maximum length in bytes of a line, or of an event in formats that are not line-based.
-pub(crate) const LONGEST: usize = if cfg!(test) { 1 << 20 } else { 32 << 20 };
 
 /// The history so far, and the position in the text.
 pub(crate) struct Merge<'a, N: Notation> {
@@ -93,13 +90,13 @@ impl<'a, N: Notation> Merge<'a, N> {
         batch: &mut Batch,
     ) {
         self.bytes += bytes.len() as u64;
-        self.assembly.incomplete_lines += usize::from(piece.ignored_line);
+        self.assembly.account.incomplete_lines += usize::from(piece.ignored_line);
         let merged = match reading.filter(|(guess, _)| self.is_between_events(*guess)) {
             Some((_, reading)) => self.merge(bytes, reading, batch),
             None => self.read_again(bytes, !matches!(piece.following, Following::Nothing), batch),
         };
         self.ended = match (merged.and_then(|()| self.within_limits()), piece.following) {
-            (Err(error), _) => Some(Err(error)),
+            (Err(error), _) => Some(Err(self.assembly.account.first_error(error, self.origin))),
             (Ok(()), Following::More | Following::Later) => None,
             (Ok(()), Following::Nothing) => Some(Ok(())),
             (Ok(()), Following::Broken(source)) => {
@@ -126,8 +123,7 @@ impl<'a, N: Notation> Merge<'a, N> {
     fn merge(&mut self, text: &[u8], reading: Reading<N::State>, batch: &mut Batch) -> Result<(), ReadError> {
         let Reading { progress, lines, column } = reading;
         let start = (self.lines, self.column);
-        let added = self.assembly.add(batch, &|at| place_after(start, text, at));
-        added.map_err(|(place, problem)| self.origin.malformed(place, problem))?;
+        self.assembly.add(batch, self.origin, &|at| place_after(start, text, at))?;
         if let Some(Stop { problem, .. }) = progress.stopped {
             return Err(self.origin.malformed(self.place(text, problem.at), problem.sentence));
         }
@@ -168,15 +164,6 @@ impl<'a, N: Notation> Merge<'a, N> {
     }
 }
 
-/// The place of a byte in a text that follows this many line ends, and this many bytes on the last line.
-fn place_after((lines, column): (usize, usize), text: &[u8], at: usize) -> Place {
-    let before = &text[..at.min(text.len())];
-    match memrchr(b'\n', before) {
-        None => Place { line: lines + 1, column: column + at + 1 },
-        Some(newline) => Place { line: lines + 1 + memchr_iter(b'\n', before).count(), column: at - newline },
-    }
-}
-
 /// The result of parsing a piece.
 pub(crate) struct Reading<S> {
     progress: Progress<S>,
@@ -195,7 +182,13 @@ impl<S: Copy> Reading<S> {
         batch: &mut Batch,
     ) -> Reading<S> {
         batch.clear();
-        let (text, damage) = valid_text(bytes, more);
+        let substituted = (N::MIXES_ENCODINGS && std::str::from_utf8(bytes).is_err()).then(|| {
+            let chunk = |chunk: std::str::Utf8Chunk<'_>| {
+                [chunk.valid().as_bytes(), &vec![SUBSTITUTE; chunk.invalid().len()]].concat()
+            };
+            bytes.utf8_chunks().flat_map(chunk).collect::<Vec<u8>>()
+        });
+        let (text, damage) = valid_text(substituted.as_deref().unwrap_or(bytes), more);
         let mut progress = notation.read(text, state, more || damage.is_some(), batch);
         match (&progress.stopped, damage) {
             (Some(stop), damage) if stop.is_final(text.len()) || (!more && damage.is_none()) => {}

@@ -1,29 +1,29 @@
 //! Entry points for reading a history from a file or stream. They recognise the format and call its reader.
 
-use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use shakedown_history::{History, Limit, Place, ReadError};
+use shakedown_history::{History, Place, ReadError};
 
 use super::look::Look;
-use super::merge::LONGEST;
 use super::turns;
+use crate::account::{Account, whole};
 use crate::assembly::{Assembly, FormatRules};
 use crate::formats::accesses::{Bracketed, Numbered, Ruled};
+use crate::formats::calls::{self, Converted};
+use crate::formats::column::VOCABULARY;
 use crate::formats::debug_output::notation_of;
 use crate::formats::edn::Edn;
-use crate::formats::json::{JsonLines, JsonObjects};
-use crate::formats::layout::{self, EXPECTED, Format, Layout, WholeText};
-use crate::formats::lines::LogLines;
-use crate::formats::table::EventRows;
-use crate::formats::{sessions, table};
-use crate::origin::{Converted, Origin, ReadOptions, Whole};
+use crate::formats::layout::{Format, Layout, events_in_map};
+use crate::formats::log::LogLines;
+use crate::formats::notation::{LONGEST, place_after};
+use crate::formats::{export, sessions};
+use crate::origin::{Origin, ReadOptions, START, Whole};
+use crate::records::Scanner;
 use crate::renaming::Renaming;
-use crate::source::compression::decompressed;
-use crate::source::deadline_reader::DeadlineReader;
-use crate::source::encoding::Rewritten;
-use crate::source::pieces::{Pieces, remove_incomplete_line};
+use crate::settings::{EventOrder, Reader};
+use crate::source::pieces::{PIECE, Pieces};
+use crate::source::text::{Text, open, valid_start};
 
 /// Reads the history in a file. `-` is standard input; for the directory of a run, reads the history in it. See
 /// [`read`].
@@ -48,25 +48,33 @@ impl Renaming {
     /// # Errors
     /// The same as [`read_file_with`].
     pub fn read_file(&self, path: &Path, options: &ReadOptions) -> Result<History, ReadError> {
+        Reader::from(self).history(path, options).and_then(whole)
+    }
+}
+
+impl Reader {
+    /// Like [`read_file_with`], but accounts for lines that it does not understand.
+    ///
+    /// # Errors
+    /// The same as [`read_file_with`], except for those lines.
+    pub fn history(&self, path: &Path, options: &ReadOptions) -> Result<(History, Account), ReadError> {
         let name = path.display().to_string();
-        let origin = Origin { file: &name, renaming: self };
-        if path == Path::new("-") {
-            return read_in_pieces(origin, DeadlineReader::new(io::stdin(), options.deadline), options, PIECE, None);
-        }
+        let origin = Origin { file: &name, reader: self, trial: None };
         if path.is_dir() {
             let found = history_in(path);
             return match sessions::cobra_folder(path, &Whole { origin, options }) {
-                Ok(Some(events)) if found.is_err() => read_with(&name, &*events?, options),
-                _ => self.read_file(&found?, options),
+                Ok(Some(events)) if found.is_err() => {
+                    read_in_pieces(Origin::new(&name), &mut &*events?, options, PIECE, None)
+                }
+                _ => self.history(&found?, options),
             };
         }
-        let file = File::open(path).map_err(|source| ReadError::Io { file: name.clone(), source })?;
-        read_in_pieces(origin, file, options, PIECE, None)
+        read_in_pieces(origin, &mut *open(path, options.deadline)?, options, PIECE, None)
     }
 }
 
 /// File names of histories in the run directories of Shakedown and Jepsen.
-const NAMES: [&str; 4] = ["history.jsonl", "history.edn", "history.json", "history.txt"];
+const NAMES: [&str; 5] = ["history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log"];
 
 /// Finds the history in the directory of a run.
 pub(crate) fn history_in(folder: &Path) -> Result<PathBuf, ReadError> {
@@ -89,7 +97,7 @@ pub(crate) fn history_in(folder: &Path) -> Result<PathBuf, ReadError> {
 /// # Errors
 /// - [`ReadError::Io`] if the source cannot be read at all.
 /// - [`ReadError::BrokenOff`] if reading or decompressing fails later.
-/// - [`ReadError::Malformed`], with its place, for an unknown format, a syntax error, invalid UTF-8, a line or event of
+/// - [`ReadError::Malformed`], with its place, for an unknown format, a line that is not understood, invalid UTF-8, a line or event of
 ///   more than 32 MiB, values nested more than 100 levels deep, and events that violate a rule: see
 ///   [`BrokenRule`](shakedown_history::BrokenRule). The first error in the text is reported.
 ///
@@ -106,162 +114,121 @@ pub fn read(name: &str, source: impl Read + Send) -> Result<History, ReadError> 
 ///
 /// # Errors
 /// The same as [`read`], and [`ReadError::OverBudget`] if a limit is exceeded.
-pub fn read_with(name: &str, source: impl Read + Send, options: &ReadOptions) -> Result<History, ReadError> {
-    read_in_pieces(Origin::new(name), source, options, PIECE, None)
+pub fn read_with(name: &str, mut source: impl Read + Send, options: &ReadOptions) -> Result<History, ReadError> {
+    read_in_pieces(Origin::new(name), &mut source, options, PIECE, None).and_then(whole)
 }
 
-/// The size of the pieces that threads parse, in bytes. One thread alone parses the first piece.
-pub(crate) const PIECE: usize = 256 << 10;
-
+/// Not generic, so that the readers are compiled once, and not in every crate that calls them.
 pub(crate) fn read_in_pieces(
-    origin: Origin<'_>,
-    mut source: impl Read + Send,
-    options: &ReadOptions,
-    size: usize,
-    look: Option<&mut Look<'_>>,
-) -> Result<History, ReadError> {
-    let assembly = assemble(origin, &mut source, options, size, look, None)?;
-    assembly.finish().map_err(|(place, problem)| origin.malformed(place, problem))
-}
-
-const START: Place = Place { line: 1, column: 1 };
-
-/// Reads the events of a source. If `known` is set, adds them to those of other sources.
-///
-/// This function is not generic, so that the readers are compiled once, and not in every crate that calls them.
-pub(crate) fn assemble(
     origin: Origin<'_>,
     source: &mut (dyn Read + Send),
     options: &ReadOptions,
     size: usize,
     look: Option<&mut Look<'_>>,
+) -> Result<(History, Account), ReadError> {
+    assemble(origin, origin.text(source)?, options, size, look, None)?.finish(origin)
+}
+
+/// Reads the beginning of a text, to try advice on it.
+fn trial(origin: Origin<'_>, text: Text<'_>) -> Result<(), ReadError> {
+    let options = ReadOptions { threads: 1, ..ReadOptions::default() };
+    assemble(origin, text, &options, PIECE, None, None)?.finish(origin).and_then(whole).map(drop)
+}
+
+/// Reads the events of a text. If `known` is set, adds them to those of other sources.
+pub(crate) fn assemble(
+    origin: Origin<'_>,
+    mut text: Text<'_>,
+    options: &ReadOptions,
+    size: usize,
+    look: Option<&mut Look<'_>>,
     known: Option<Assembly>,
 ) -> Result<Assembly, ReadError> {
-    let Origin { file: name, renaming } = origin;
-    let (mut head, text) = read_until_recognised(source, renaming).map_err(|error| match error.kind() {
-        io::ErrorKind::TimedOut => origin.over_budget(Limit::Time, 0, 0, START),
-        _ => origin.io(error),
+    let reader = origin.reader;
+    while text.head.len() < LONGEST
+        && Layout::is_undecided(&text.head, &reader.renaming)
+        && text.extend(text.head.len())
+    {}
+    let sample = text.sample();
+    let origin = origin.trying(&sample, trial);
+    let mut start = valid_start(&text.head).to_owned();
+    let scanner = Scanner::of(&mut start, &VOCABULARY, reader, options.whole_lines);
+    let layout = Layout::of(&text.head, &start, &scanner, reader).map_err(|problem| {
+        origin.malformed(place_after((0, 0), &text.head, problem.at), origin.with_advice(&problem))
     })?;
-    let in_field = layout::events_in_field(&head, renaming);
-    // Overwrites the text before the events with blanks, so that errors still report the right places.
-    head[..in_field.unwrap_or(0)].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b' ');
-    let is_growing = look.is_some();
-    let pieces = |head, text| Pieces::new(head, text, size).of_whole_lines(options.whole_lines);
-    let assembly = |rules| Assembly::new(rules).in_order_of_lines(is_growing);
-    match Layout::of(&head, renaming).ok_or_else(|| unknown_format(origin, &head))? {
-        Layout::Events(format) => {
-            let rules = rules_of(format);
-            if known.is_some() && rules != FormatRules::KeysInPairs {
-                let problem =
-                    "found accesses without times: files can be joined only if their events have an index or a time";
-                return Err(origin.malformed(START, problem));
-            }
-            let assembly = known.unwrap_or_else(|| assembly(rules));
-            let notation = notation_of_first_line(&head);
-            read_events(format, in_field.is_some(), origin, pieces(head, text), assembly, options, look)
-                .map_err(|error| with_notation(error, notation, origin))
-        }
-        Layout::EventRows(table) => {
-            let assembly = known.unwrap_or_else(|| assembly(FormatRules::KeysInPairs));
-            turns::read(&EventRows(table), origin, pieces(head, text), assembly, options, look)
-        }
-        Layout::Whole(_) if is_growing => {
+    let format = match layout {
+        Layout::Events => Format::JsonLines,
+        Layout::Notation(format) => format,
+        _ if look.is_some() => {
             let problem = "found complete operations or sessions, which cannot be followed: expected single events (without --follow, \
                  the whole file is checked)";
-            Err(origin.malformed(START, problem))
+            return Err(origin.malformed(START, problem));
         }
-        Layout::Whole(layout) => {
-            let whole = Whole { origin, options };
-            let mut text = whole_text(head, text, &whole)?;
-            let ignored_line = options.whole_lines && text.starts_with(b"{") && remove_incomplete_line(&mut text);
-            let Converted { lines, time } = layout.events(&text, &whole)?;
-            drop(text);
-            let max_bytes = options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
-            let left = ReadOptions { max_bytes, ..options.clone() };
-            // Events from a log export still need renaming. The other layouts were renamed during their conversion.
-            let origin = if layout == WholeText::LogExport { origin } else { Origin::new(name) };
-            let mut assembly = assemble(origin, &mut &*lines, &left, size, None, known)?.with_times_like(time);
-            assembly.incomplete_lines += usize::from(ignored_line);
-            Ok(if layout == WholeText::Timestamped { assembly.in_order_of_commits() } else { assembly })
-        }
-    }
-}
-
-/// Reads as much of a source as is needed to recognise its format. Returns this text and the rest, both decompressed and
-/// in UTF-8.
-fn read_until_recognised<'s>(
-    source: impl Read + Send + 's,
-    renaming: &Renaming,
-) -> io::Result<(Vec<u8>, Box<dyn Read + Send + 's>)> {
-    let mut text = decompressed(source)?;
-    let mut head = Vec::new();
-    loop {
-        if let Err(error) = read_head(&mut text, &mut head) {
-            if head.is_empty() || error.kind() == io::ErrorKind::TimedOut {
-                return Err(error);
-            }
-            text = Box::new(Broken(Some(error)));
-        }
-        match Rewritten::if_needed(&head, text) {
-            Ok(rewritten) => text = Box::new(rewritten),
-            Err(untouched) => {
-                text = untouched;
-                break;
-            }
-        }
-        head.clear();
-    }
-    if head.starts_with(BYTE_ORDER_MARK) {
-        head.drain(..BYTE_ORDER_MARK.len());
-    }
-    while head.len() < LONGEST && Layout::is_undecided(&head, renaming) {
-        let known = head.len();
-        match text.by_ref().take(known as u64).read_to_end(&mut head) {
-            Err(error) if error.kind() != io::ErrorKind::WouldBlock => text = Box::new(Broken(Some(error))),
-            _ => {}
-        }
-        if head.len() == known {
-            break;
-        }
-    }
-    Ok((head, text))
-}
-
-fn rules_of(format: Format) -> FormatRules {
-    match format {
+        _ => return assemble_converted(layout, text, &Whole { origin, options }, size, known),
+    };
+    let rules = match format {
         Format::NumberedAccesses | Format::BracketedAccesses => FormatRules::KeysStartAtZero,
         Format::RuledAccesses => FormatRules::None,
-        Format::JsonLines | Format::JsonArray | Format::JsonObjects => FormatRules::KeysInPairs,
-        Format::Edn | Format::LogLines | Format::WholeLog => FormatRules::KeysInPairs,
+        _ => FormatRules::KeysInPairs,
+    };
+    if known.is_some() && rules != FormatRules::KeysInPairs {
+        let problem = "found accesses without times: files can be joined only if their events have an index or a time";
+        return Err(origin.malformed(START, problem));
     }
-}
-
-/// Calls the reader of a format. `in_field` is true if the events are in a field of a larger value.
-fn read_events(
-    format: Format,
-    in_field: bool,
-    origin: Origin<'_>,
-    pieces: Pieces<impl Read + Send>,
-    assembly: Assembly,
-    options: &ReadOptions,
-    look: Option<&mut Look<'_>>,
-) -> Result<Assembly, ReadError> {
-    match format {
-        Format::JsonLines => turns::read(&JsonLines, origin, pieces, assembly, options, look),
-        Format::JsonArray => {
-            let notation = JsonObjects { in_array: true, in_field, may_break_off: options.whole_lines };
-            turns::read(&notation, origin, pieces, assembly, options, look)
+    let keeps_lines = look.is_some() || reader.order == Some(EventOrder::Lines);
+    let assembly = known.unwrap_or_else(|| Assembly::new(rules).in_order_of_lines(keeps_lines));
+    // Overwrites the text before the events with blanks, so that errors still report the right places.
+    let in_map = events_in_map(&start);
+    text.head[..start.len()].copy_from_slice(start.as_bytes());
+    text.head[..in_map.unwrap_or(0)].iter_mut().filter(|byte| **byte != b'\n').for_each(|byte| *byte = b' ');
+    let notation = notation_of_first_line(&text.head);
+    let pieces = Pieces::new(text.head, text.rest, size).of_whole_lines(options.whole_lines);
+    let scanner = &scanner;
+    let read = match format {
+        Format::JsonLines | Format::JsonArray | Format::JsonObjects => {
+            turns::read(scanner, origin, pieces, assembly, options, look)
         }
-        Format::JsonObjects => {
-            let notation = JsonObjects { in_array: false, in_field: false, may_break_off: false };
-            turns::read(&notation, origin, pieces, assembly, options, look)
+        Format::Edn => {
+            turns::read(&Edn { scanner, in_field: in_map.is_some() }, origin, pieces, assembly, options, look)
         }
-        Format::Edn => turns::read(&Edn { in_field }, origin, pieces, assembly, options, look),
-        Format::LogLines | Format::WholeLog => turns::read(&LogLines, origin, pieces, assembly, options, look),
+        Format::LogLines | Format::WholeLog => turns::read(&LogLines(scanner), origin, pieces, assembly, options, look),
         Format::NumberedAccesses => turns::read(&Numbered, origin, pieces, assembly, options, look),
         Format::BracketedAccesses => turns::read(&Bracketed, origin, pieces, assembly, options, look),
         Format::RuledAccesses => turns::read(&Ruled, origin, pieces, assembly, options, look),
+    };
+    let error =
+        |assembly: Assembly| assembly.account.error().filter(|_| assembly.events() == 0).map_or(Ok(assembly), Err);
+    read.and_then(error).map_err(|error| with_notation(error, notation, origin))
+}
+
+/// Converts a text to events in JSON Lines, and reads these.
+fn assemble_converted(
+    layout: Layout,
+    text: Text<'_>,
+    whole: &Whole<'_>,
+    size: usize,
+    mut known: Option<Assembly>,
+) -> Result<Assembly, ReadError> {
+    let mut account = known.as_mut().map(|known| std::mem::take(&mut known.account)).unwrap_or_default();
+    let of = |lines| Converted { lines, ..Converted::default() };
+    let mut converted = match layout {
+        Layout::Sessions => of(sessions::json_events(&whole_text(text, whole)?, whole)?),
+        Layout::Bincode => of(sessions::bincode_events(&whole_text(text, whole)?, whole)?),
+        Layout::Cobra => of(sessions::cobra_events(&whole_text(text, whole)?, whole)?),
+        Layout::LogExport => of(export::entries(&whole_text(text, whole)?, whole)?),
+        _ => calls::events(text, whole, &mut account).map_err(|error| account.first_error(error, whole.origin))?,
+    };
+    let lines = std::mem::take(&mut converted.lines);
+    let max_bytes = whole.options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
+    let left = ReadOptions { max_bytes, ..whole.options.clone() };
+    // Events from a log export still need renaming. The other layouts were renamed during their conversion.
+    let origin = if layout == Layout::LogExport { whole.origin } else { Origin::new(whole.origin.file) };
+    if layout == Layout::Operations {
+        let assembly = assemble(origin, origin.text(&mut &*lines)?, &left, size, None, known)?;
+        return Ok(assembly.converted(converted, account));
     }
+    known.iter_mut().for_each(|known| known.account = std::mem::take(&mut account));
+    assemble(origin, origin.text(&mut &*lines)?, &left, size, None, known)
 }
 
 /// Returns the advice for the debug output of a programming language, if the first line looks like that.
@@ -281,80 +248,13 @@ fn with_notation(error: ReadError, notation: Option<&'static str>, origin: Origi
     }
 }
 
-/// Reads the rest of a text that starts with `head`, within the memory limit.
-fn whole_text(mut head: Vec<u8>, rest: impl Read, whole: &Whole<'_>) -> Result<Vec<u8>, ReadError> {
+/// Reads a whole text, within the memory limit.
+fn whole_text(Text { mut head, rest }: Text<'_>, whole: &Whole<'_>) -> Result<Vec<u8>, ReadError> {
     // Reading one extra byte shows that the limit is exceeded.
     let allowed = whole.options.max_bytes.map_or(u64::MAX, |allowed| allowed.saturating_sub(head.len() as u64));
     rest.take(allowed.saturating_add(1)).read_to_end(&mut head).map_err(|error| whole.origin.io(error))?;
     whole.fits(head.len())?;
     Ok(head)
-}
-
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
-/// The maximum number of blank bytes before a history.
-const BLANK_HEAD: usize = 64 << 10;
-
-/// Reads enough to recognise the format: the first three non-blank bytes, or six because of a possible byte order mark.
-fn read_head(text: &mut impl Read, head: &mut Vec<u8>) -> io::Result<()> {
-    let mut significant = 0;
-    while significant < 6 && head.len() < BLANK_HEAD {
-        let known = head.len();
-        // Without spare capacity, `read_to_end` starts with reads of 32 bytes.
-        head.reserve(4096);
-        match text.by_ref().take(4096).read_to_end(head) {
-            Ok(0) => break,
-            // The source is still being written.
-            Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
-            _ => {}
-        }
-        significant += head[known..].iter().filter(|byte| !byte.is_ascii_whitespace()).count();
-    }
-    Ok(())
-}
-
-/// A source that failed while its head was read.
-struct Broken(Option<io::Error>);
-
-impl Read for Broken {
-    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
-        Err(self.0.take().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into()))
-    }
-}
-
-/// The error for a source without text, or for a table that lacks a column.
-fn unknown_format(origin: Origin<'_>, head: &[u8]) -> ReadError {
-    if let Some(problem) = std::str::from_utf8(head).ok().and_then(|head| table::missing(head, origin.renaming)) {
-        return origin.malformed(START, problem);
-    }
-    let Some(at) = head.iter().position(|byte| !byte.is_ascii_whitespace()) else {
-        let found = if head.len() < BLANK_HEAD { "nothing" } else { "nothing but 64 KiB of blank space" };
-        return origin.malformed(START, format_args!("found {found}: {EXPECTED}"));
-    };
-    if let Some(problem) = other_file(head) {
-        return origin.malformed(START, problem);
-    }
-    let line_start = head[..at].iter().rposition(|&byte| byte == b'\n').map_or(0, |newline| newline + 1);
-    let line = 1 + head[..at].iter().filter(|&&byte| byte == b'\n').count();
-    let end = head[at..].iter().position(u8::is_ascii_whitespace).map_or(head.len(), |length| at + length);
-    let found = &head[at..end.min(at + 20)];
-    let found = format_args!("found `{}`: {EXPECTED}", found.escape_ascii()).to_string();
-    origin.malformed(Place { line, column: 1 + at - line_start }, found)
-}
-
-/// Describes a file that is no text, and how to get the text that it holds.
-fn other_file(head: &[u8]) -> Option<&'static str> {
-    Some(match head {
-        [b'P', b'K', 3 | 5, ..] => "found a workbook or a ZIP archive: save the sheet as CSV, or unpack the archive",
-        _ if head.starts_with(b"SQLite format 3") => {
-            "found an SQLite database: export the table with `sqlite3 -header -csv FILE 'SELECT * FROM TABLE'`"
-        }
-        _ if head.get(257..262) == Some(b"ustar") => {
-            "found a tar archive: unpack it and pass the file with the history"
-        }
-        _ if head.starts_with(b"PAR1") => "found a Parquet file: export it as CSV or as JSON Lines",
-        _ => return None,
-    })
 }
 
 #[cfg(test)]

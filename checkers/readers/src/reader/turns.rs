@@ -13,7 +13,7 @@
 //! with a single thread.
 //!
 //! Memory holds two pieces and their events per thread, and the remaining text, which is limited to
-//! [`LONGEST`](super::merge::LONGEST).
+//! [`LONGEST`](crate::formats::notation::LONGEST).
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -46,7 +46,7 @@ pub(crate) fn read<N: Notation>(
     let mut merge = Merge::new(notation, origin, options, assembly);
     // The calling thread reads the first piece. A short text has no other pieces. In a long text, the first piece shows
     // the state in which later pieces start.
-    let mut buffers = Buffers::new(origin.renaming);
+    let mut buffers = Buffers::new(&origin.reader.renaming);
     if let Some(piece) = buffers.take(&mut pieces) {
         buffers.read(notation, beginning, &piece);
         buffers.merge_and_show(&mut merge, piece, &mut look);
@@ -61,7 +61,7 @@ pub(crate) fn read<N: Notation>(
             buffers.merge_and_show(&mut merge, piece, &mut look);
         }
     } else if !merge.has_ended() {
-        let others = (1..PIECES_PER_THREAD * options.threads).map(|_| Buffers::new(origin.renaming));
+        let others = (1..PIECES_PER_THREAD * options.threads).map(|_| Buffers::new(&origin.reader.renaming));
         let empty = others.chain([buffers]).collect();
         let turns = Turns {
             guess: merge.state(),
@@ -225,7 +225,7 @@ mod tests {
     /// The history or the error of a reader as text.
     fn outcome(text: &[u8], threads: usize, size: usize) -> String {
         let options = ReadOptions { threads, ..ReadOptions::default() };
-        match read_in_pieces(Origin::new("h"), text, &options, size, None) {
+        match read_in_pieces(Origin::new("h"), &mut &*text, &options, size, None).and_then(crate::account::whole) {
             Err(error) => error.to_string(),
             Ok(history) => {
                 let mut lines = Vec::new();

@@ -15,67 +15,57 @@
 //!
 //! Envoy writes the start, and after the sizes of request and answer the duration in milliseconds.
 
-use std::borrow::Cow;
-
-use chrono::DateTime;
-
-use crate::formats::table::duration_of;
-
-use super::cell::Cell;
 use super::last_numbers::NO_DURATIONS;
-use super::record::{LastNumber, Records};
-use super::row_error::RowError;
-use super::time::of_access_log;
+use super::record::Requests;
+use crate::problem::Problem;
+use crate::records::moment::{duration_of, of_text};
+use crate::records::{Cell, Named, Record, Rejection, Tally};
 
-/// The parts of an entry: the date, and all that follows the quoted request line.
-fn parts(line: &str) -> Option<(&str, &str)> {
-    let (_, rest) = line.split_once('[')?;
-    let (date, rest) = rest.split_once("] \"")?;
+/// The parts of an entry, after any prefix: the date, its time, and all that follows the quoted request line.
+fn parts(line: &str) -> Option<(&str, u64, &str)> {
+    let (before, rest) = line.split_once("] \"")?;
+    let (_, date) = before.rsplit_once('[')?;
     // A quote within the request line is escaped.
-    let ends = rest.match_indices("\" ").find(|(at, _)| !rest[..*at].ends_with('\\'));
-    ends.map(|(at, quote)| (date, &rest[at + quote.len()..]))
+    let (end, quote) = rest.match_indices("\" ").find(|(at, _)| !rest[..*at].ends_with('\\'))?;
+    Some((date, of_text(date)?, &rest[end + quote.len()..]))
 }
 
-/// True for an entry of an access log.
-pub(super) fn is_entry(line: &str) -> bool {
-    parts(line).is_some_and(|(date, _)| of_access_log(date).is_some() || start_of_envoy(date).is_some())
-}
-
-fn start_of_envoy(date: &str) -> Option<u64> {
-    DateTime::parse_from_rfc3339(date).ok()?.timestamp_nanos_opt()?.try_into().ok()
-}
-
-/// Reads an entry.
-pub(super) fn entry(line: &str, number: u32, records: &mut Records<'_>) -> Result<(), RowError> {
-    let other = || RowError::Other("it is no entry of an access log".to_owned());
-    let (date, rest) = parts(line).ok_or_else(other)?;
-    if let Some(start) = start_of_envoy(date) {
-        return records.add_row(envoy_fields(start, rest).ok_or_else(other)?, number);
-    }
-    let date = of_access_log(date).ok_or_else(other)?;
-    let words = words(rest);
-    let status = words.first().ok_or_else(other)?;
-    let words = words.get(2..).unwrap_or_default();
-    let duration = duration_in(words);
-    let last = last_number(words).filter(|_| duration.is_none());
-    let (time, (name, length)) = match (duration, last) {
-        (Some((length, date, note)), _) => {
-            records.notes.insert(note);
-            (if matches!(date, Date::Start) { "start_ns" } else { "end_ns" }, ("duration_ns", length))
-        }
-        // If the user has given the last number a unit, it is the duration.
-        (None, Some(number)) if records.renamed(DURATION) != DURATION => ("start_ns", (DURATION, number)),
-        (None, Some(_)) => ("start_ns", ("duration_ns", 0)),
-        (None, None) => {
-            records.notes.insert(NO_DURATIONS);
-            ("end_ns", ("duration_ns", 0))
-        }
+/// Adds an entry.
+pub(super) fn add(line: &str, place: &Record<'_>, requests: &mut Requests, tally: &mut Tally) -> Result<(), Rejection> {
+    let damaged = || Problem::new(0, "found a damaged entry of an access log: expected one whole entry in each line");
+    let is_date = |(at, _): (usize, _)| {
+        line.as_bytes()[at..].get(..8).is_some_and(|date| matches!(date, [_, b'0'..=b'3', _, b'/', _, _, _, b'/']))
     };
-    let fields = [(time, Cell::Whole(date)), ("status", Cell::of_text(*status)), (name, Cell::Whole(length))];
-    records.add_row(fields.map(|(name, value)| (Cow::Borrowed(name), value)).into(), number)?;
-    if let Some(number) = last.filter(|_| name != DURATION) {
-        records.last_numbers.push(LastNumber { record: records.len() - 1, number });
+    let signs = line.match_indices('[').filter(|found| is_date(*found)).count().max(line.matches(" HTTP/").count());
+    let Some((date, time, rest)) = parts(line).filter(|_| signs <= 1) else {
+        // The error logs of servers quote the request line, too.
+        let is_entry = signs > 0 && !line.contains("request: \"") && !line.contains("{\"");
+        return Err(if is_entry { Rejection::Partial(damaged()) } else { Rejection::Noise });
+    };
+    let whole = |name, number: u64| Named::new(name, Cell::bare(number.to_string()));
+    if !date.contains('/') {
+        let (status, length) = of_envoy(rest).ok_or_else(damaged)?;
+        let fields = vec![whole("start_ns", time), whole("http_status", status), whole("duration_ms", length)];
+        return requests.add_request(&place.with(fields), tally);
     }
+    let words = words(rest);
+    let status = words.first().filter(|status| status.len() == 3 && words.len() > 1).ok_or_else(damaged)?;
+    let duration = duration_in(&words[2..]);
+    let last = last_number(&words[2..]).filter(|_| duration.is_none());
+    // If the user has given the last number a unit, it is the duration.
+    let with_unit = requests.renaming.new_name(DURATION).map(str::to_owned).zip(last);
+    let (name, length) = with_unit
+        .as_ref()
+        .map_or(("duration_ns", duration.map_or(0, |(length, ..)| length)), |(name, last)| (name, *last));
+    let is_start = duration.map_or(last.is_some(), |(_, date, _)| matches!(date, Date::Start));
+    let fields = vec![
+        whole(if is_start { "start_ns" } else { "end_ns" }, time),
+        Named::new("http_status", Cell::bare(*status)),
+        whole(name, length),
+    ];
+    requests.add_request(&place.with(fields), tally)?;
+    requests.notes.extend(duration.map(|(.., note)| note).or(last.is_none().then_some(NO_DURATIONS)));
+    requests.last_numbers.extend(last.filter(|_| with_unit.is_none()).map(|number| (requests.all.len() - 1, number)));
     Ok(())
 }
 
@@ -116,8 +106,8 @@ fn duration_in(words: &[&str]) -> Option<(u64, Date, &'static str)> {
     if let Some(time) = named.find_map(|(_, time)| seconds(time)).or_else(alone).or_else(behind) {
         return Some((nanoseconds(time), Date::End, NGINX));
     }
-    if let Some(time) = duration_of(last) {
-        return Some((time as u64, Date::Start, "the last word was read as the duration"));
+    if let Some(time) = duration_of(last, None) {
+        return Some((time, Date::Start, "the last word was read as the duration"));
     }
     // `%T/%D` writes both seconds and microseconds.
     let microseconds: u64 = match last.split_once('/')? {
@@ -137,17 +127,9 @@ fn last_number(words: &[&str]) -> Option<u64> {
     words.last().filter(|word| is_whole(word))?.parse().ok()
 }
 
-/// Istio adds fields before the sizes, so the first three numbers in a row after the status are both sizes and the
-/// duration.
-fn envoy_fields(start: u64, rest: &str) -> Option<Vec<(Cow<'static, str>, Cell<'static>)>> {
-    let mut words = rest.split(' ').peekable();
-    let status = match (words.next()?.parse().ok()?, words.peek()) {
-        // The client closed the connection before the answer, for which nginx writes 499.
-        (0, Some(flags)) if flags.split(',').any(|flag| flag == "DC") => 499,
-        (status, _) => status,
-    };
-    let numbers: Vec<Option<u64>> = words.map(|word| word.parse().ok()).collect();
-    let duration = numbers.windows(3).find_map(|three| three[0].and(three[1]).and(three[2]))?;
-    let fields = [("start_ns", start), ("status", status), ("duration_ms", duration)];
-    Some(fields.into_iter().map(|(name, value)| (Cow::Borrowed(name), Cell::Whole(value))).collect())
+/// The status and the duration. Istio adds fields before the sizes, so the first three numbers in a row after the status
+/// are both sizes and the duration.
+fn of_envoy(rest: &str) -> Option<(u64, u64)> {
+    let numbers: Vec<Option<u64>> = rest.split(' ').map(|word| word.parse().ok()).collect();
+    Some((numbers[0]?, numbers[1..].windows(3).find_map(|three| three[0].and(three[1]).and(three[2]))?))
 }

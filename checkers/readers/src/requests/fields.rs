@@ -1,5 +1,8 @@
 //! The names that logs give to the fields of a request.
 
+use super::outcome;
+use crate::records::{self, Meaning, OF_REQUESTS, SECOND, Suspicion, Vocabulary, named_in};
+
 /// A property of a request that a log can record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Field {
@@ -45,20 +48,11 @@ pub enum Field {
     Trigger,
 }
 
-/// A field and the unit of its numbers in nanoseconds, if the name implies one.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Column {
-    pub field: Field,
-    pub unit: Option<f64>,
-}
-
-const SECOND: f64 = 1e9;
-
 /// Names in lower case without separators.
 const NAMES: [(Field, &[&str]); 20] = [
     (Field::Start, &["start", "started", "startedat", "starttime", "requeststart", "began", "sentat"]),
     (Field::End, &["end", "ended", "endedat", "endtime", "finishedat", "timelocal", "timeiso8601", "msec"]),
-    (Field::Time, &["timestamp", "time", "ts", "@timestamp", "date", "datetime"]),
+    (Field::Time, &["timestamp", "time", "ts", "date", "datetime"]),
     (
         Field::Duration,
         &["duration", "latency", "elapsed", "took", "responsetime", "timetaken", "requestduration", "requesttime"],
@@ -81,66 +75,77 @@ const NAMES: [(Field, &[&str]); 20] = [
     (Field::Trigger, &["trigger"]),
 ];
 
-/// Endings of names that say the unit.
-const UNITS: [(&str, f64); 12] = [
-    ("milliseconds", 1e6),
-    ("microseconds", 1e3),
-    ("nanoseconds", 1.0),
-    ("seconds", SECOND),
-    ("millis", 1e6),
-    ("secs", SECOND),
-    ("ms", 1e6),
-    ("us", 1e3),
-    ("\u{b5}s", 1e3),
-    ("\u{3bc}s", 1e3),
-    ("ns", 1.0),
-    ("s", SECOND),
-];
-
-/// Finds the field with a name such as `latency_ms`, `startTime` or `request-duration`, and the unit that the name
-/// implies, in nanoseconds. Only times have units.
-pub(crate) fn field_of<F: Copy>(
-    name: &str,
-    names: &[(F, &[&str])],
-    is_time: impl Fn(F) -> bool,
-) -> Option<(F, Option<f64>)> {
-    let plain = plain(name);
-    let known = |plain: &str| names.iter().find(|(_, names)| names.contains(&plain)).map(|(field, _)| *field);
-    if let Some(field) = known(&plain) {
-        return Some((field, None));
+impl Field {
+    fn is_time(self) -> bool {
+        use Field::{Deadline, Duration, End, Queued, Start, Time, Timeout, WorkBegan};
+        matches!(self, Start | End | Time | Duration | Deadline | Timeout | WorkBegan | Queued)
     }
-    UNITS.iter().find_map(|(ending, unit)| {
-        let field = known(plain.strip_suffix(ending)?)?;
-        is_time(field).then_some((field, Some(*unit)))
-    })
-}
 
-/// Returns a name in lower case without separators.
-pub(crate) fn plain(name: &str) -> String {
-    name.chars().filter(|char| !"_-. ()".contains(*char)).flat_map(char::to_lowercase).collect()
-}
-
-impl Column {
-    pub fn of(name: &str) -> Option<Column> {
-        // nginx and oha measure seconds.
-        let usual = matches!(name, "request_time" | "request-duration" | "request-start").then_some(SECOND);
-        let is_time = |field| {
-            matches!(
-                field,
-                Field::Start
-                    | Field::End
-                    | Field::Time
-                    | Field::Duration
-                    | Field::Deadline
-                    | Field::Timeout
-                    | Field::WorkBegan
-                    | Field::Queued
-            )
-        };
-        Some(match field_of(name, &NAMES, is_time)? {
-            // A deadline with a unit is counted from the start, as `deadline_ms` in plans.
-            (Field::Deadline, unit @ Some(_)) => Column { field: Field::Timeout, unit },
-            (field, unit) => Column { field, unit: unit.or(usual) },
-        })
+    fn of(name: &str) -> Option<Field> {
+        <Field as records::Field>::named(name).map(|meaning| meaning.field)
     }
 }
+
+fn is_number(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_digit())
+}
+
+const fn by_name(
+    meaning: &'static str,
+    lacks: &'static [Field],
+    parts: &'static [&'static str],
+    fits: fn(&str) -> bool,
+) -> Suspicion<Field> {
+    Suspicion { meaning, lacks, by_name: (parts, fits), by_content: None }
+}
+
+impl records::Field for Field {
+    const SUSPICIONS: &'static [Suspicion<Field>] = &[
+        Suspicion {
+            by_content: Some(|text| text.len() > 5 && outcome::of_word(text).is_some()),
+            ..by_name("outcome", &[Field::Outcome, Field::Status], &["stat", "code", "res"], |text| {
+                is_number(text) || outcome::of_word(text).is_some()
+            })
+        },
+        by_name(
+            "attempt",
+            &[Field::Attempt, Field::Retry, Field::Attempts, Field::Retries],
+            &["attempt", "retr", "try"],
+            is_number,
+        ),
+        by_name("request_id", &[Field::Request], &["reqid", "requestid", "rid", "trace", "correl", "idempot"], |_| {
+            true
+        }),
+        by_name("timeout", &[Field::Deadline, Field::Timeout], &["deadline", "timeout", "budget"], is_number),
+        by_name("queued", &[Field::Queued, Field::WorkBegan], &["queue", "wait"], is_number),
+        by_name("class", &[Field::Class], &[""], |text| {
+            text.eq_ignore_ascii_case("critical") || text.eq_ignore_ascii_case("batch")
+        }),
+    ];
+
+    fn named(name: &str) -> Option<Meaning<Field>> {
+        // nginx measures seconds.
+        let usual = (name == "request_time").then_some(SECOND);
+        named_in(name, &NAMES, Field::is_time).map(|meaning| Meaning { unit: meaning.unit.or(usual), ..meaning })
+    }
+}
+
+fn is_request(names: &[&str]) -> bool {
+    let fields = || names.iter().filter_map(|name| Field::of(name));
+    fields().any(|field| matches!(field, Field::Start | Field::End | Field::Time)) && fields().count() >= 2
+}
+
+pub(super) static VOCABULARY: Vocabulary = Vocabulary {
+    is_field: |name| Field::of(name).is_some(),
+    is_time: |name| Field::of(name).is_some_and(Field::is_time),
+    is_word: |word| {
+        matches!(word, "200" | "429" | "500" | "502" | "503" | "504" | "ok" | "failed" | "timed-out" | "refused")
+    },
+    is_header: is_request,
+    is_record: |names| {
+        is_request(names)
+            && names.iter().any(|name| matches!(Field::of(name), Some(Field::Outcome | Field::Status | Field::Error)))
+    },
+    presets: &OF_REQUESTS,
+    is_ordered_by_time: true,
+};

@@ -8,67 +8,61 @@
 //! The trigger lasts from the first fault to the end of the last one. Requests after `heal` only show that the system
 //! answers again, so they are left out.
 
-use std::borrow::Cow;
-
-use serde::Deserialize;
+use rustc_hash::FxHashMap;
 use shakedown_history::requests::AttemptOutcome;
 
-use super::cell::Cell;
-use super::record::Records;
-use super::row_error::RowError;
+use super::record::Requests;
+use crate::problem::Problem;
+use crate::records::{Cell, Moment, Named, Record, Rejection, Tally};
 
-/// True for an event of a history.
-pub(super) fn is_event(line: &str) -> bool {
-    ["\"type\":", "\"f\":", "\"process\":"].iter().all(|field| line.contains(field))
+/// The requests in progress.
+#[derive(Default)]
+pub(super) struct InProgress {
+    /// The index of the open request of each process.
+    open: FxHashMap<u64, usize>,
+    has_healed: bool,
 }
 
-/// Reads an event.
-pub(super) fn event(line: &str, number: u32, records: &mut Records<'_>) -> Result<(), RowError> {
-    #[derive(Deserialize)]
-    struct Event<'a> {
-        time: u64,
-        #[serde(borrow)]
-        process: Cell<'a>,
-        #[serde(rename = "type")]
-        kind: &'a str,
-        #[serde(rename = "f")]
-        function: &'a str,
-        #[serde(borrow, default)]
-        value: Cell<'a>,
-    }
-    let event = serde_json::from_str(line).map_err(|error| RowError::Other(error.to_string()))?;
-    let Event { time, process, kind, function, value } = event;
-    let Cell::Whole(process) = process else {
-        records.in_progress.has_healed |= function == "heal";
+/// True for an event of a history.
+pub(super) fn is_event(record: &Record<'_>) -> bool {
+    ["f", "type", "process"].iter().all(|name| record.fields.iter().any(|field| field.name == *name))
+}
+
+/// Adds an event.
+pub(super) fn add(event: &Record<'_>, requests: &mut Requests, tally: &mut Tally) -> Result<(), Rejection> {
+    let (kind, function, progress) = (event.text("type"), event.text("f"), &mut requests.in_progress);
+    let time =
+        event.text("time").parse().map(Moment::Exact).map_err(|_| Problem::new(0, "found no `time` in nanoseconds"))?;
+    let Ok(process) = event.text("process").parse() else {
+        progress.has_healed |= function == "heal";
         let begins = function.starts_with("start-");
-        if (begins || function.starts_with("stop-")) && !records.in_progress.has_healed {
-            records.add_trigger(begins, time);
+        if (begins || function.starts_with("stop-")) && !progress.has_healed {
+            requests.trigger.push((begins, time));
         }
         return Ok(());
     };
-    if kind != "invoke" {
-        if let Some(record) = records.in_progress.records.remove(&process) {
-            let outcome = match kind {
-                "ok" => AttemptOutcome::Ok,
-                "fail" => AttemptOutcome::Refused,
-                _ => AttemptOutcome::TimedOut,
-            };
-            records.end(record, time, outcome);
-        }
+    if let Some(open) = progress.open.remove(&process).filter(|_| kind != "invoke") {
+        let outcome = match &*kind {
+            "ok" => AttemptOutcome::Ok,
+            "fail" => AttemptOutcome::Refused,
+            _ => AttemptOutcome::TimedOut,
+        };
+        (requests.all[open].end, requests.all[open].outcome) = (Some(time), Some(outcome));
+    }
+    if kind != "invoke" || progress.has_healed {
         return Ok(());
     }
-    if records.in_progress.has_healed {
-        return Ok(());
-    }
-    if function != "request" {
-        return Err(RowError::Other(format!("`{function}` is an operation of another workload")));
-    }
-    let Cell::Object(asked) = value else { return Err(RowError::Other("its `value` is not an object".to_owned())) };
-    let fields = [("start_ns", Cell::Whole(time)), ("outcome", Cell::Text("timed-out".into()))];
-    let fields = fields.into_iter().map(|(name, value)| (Cow::Borrowed(name), value));
-    let asked = asked.into_iter().filter(|(name, _)| matches!(&**name, "class" | "deadline_ms"));
-    let record = records.len();
-    records.add_row(fields.chain(asked).collect(), number)?;
-    records.in_progress.records.insert(process, record);
+    let asked = event
+        .fields
+        .iter()
+        .find(|field| field.name == "value" && function == "request")
+        .and_then(|field| field.cell.fields());
+    let asked =
+        asked.ok_or_else(|| Problem::new(0, format_args!("`{function}` is an operation of another workload")))?;
+    let mut fields =
+        vec![Named::new("start_ns", Cell::bare(event.text("time"))), Named::new("outcome", Cell::bare("timed-out"))];
+    fields.extend(asked.into_iter().filter(|field| matches!(&*field.name, "class" | "deadline_ms")));
+    requests.add_request(&event.with(fields), tally)?;
+    requests.in_progress.open.insert(process, requests.all.len() - 1);
     Ok(())
 }

@@ -7,7 +7,7 @@
 //! | `$upstream_status` of nginx | the status of the entry, with few exceptions |
 //! | a port | the same in all entries |
 
-use super::record::{LastNumber, Record};
+use super::record::Request;
 
 pub(super) const NO_DURATIONS: &str = "an access log in this format has no durations";
 
@@ -18,13 +18,13 @@ const LEAST_MICROSECONDS: u64 = 10;
 /// The maximum duration of a request in seconds.
 const MOST_SECONDS: u64 = 3_600;
 
-/// Adds the durations to the records if the numbers are durations. Returns a note on the guess.
-pub(super) fn resolve(numbers: &[LastNumber], records: &mut [Record]) -> Option<&'static str> {
-    let mut sorted: Vec<u64> = numbers.iter().map(|last| last.number).collect();
+/// Adds the durations to the requests if the numbers are durations. Returns a note on the guess.
+pub(super) fn resolve(numbers: &[(usize, u64)], requests: &mut [Request]) -> Option<&'static str> {
+    let mut sorted: Vec<u64> = numbers.iter().map(|(_, number)| *number).collect();
     sorted.sort_unstable();
     let (least, most) = (*sorted.first()?, *sorted.last()?);
     let is_status =
-        |last: &&LastNumber| records[last.record].status.is_some_and(|status| u64::from(status) == last.number);
+        |(at, number): &&(usize, u64)| requests[*at].status.is_some_and(|status| u64::from(status) == *number);
     let have_status = least >= 100 && most < 600 && 2 * numbers.iter().filter(is_status).count() > numbers.len();
     if have_status || least == most && least > 0 && sorted.len() >= FEW {
         return Some(NO_DURATIONS);
@@ -42,8 +42,8 @@ pub(super) fn resolve(numbers: &[LastNumber], records: &mut [Record]) -> Option<
              --rename duration=duration_ms",
         ),
     };
-    for last in numbers {
-        records[last.record].duration = Some(last.number.saturating_mul(unit));
+    for (at, number) in numbers {
+        requests[*at].duration = Some(number.saturating_mul(unit));
     }
     Some(note)
 }

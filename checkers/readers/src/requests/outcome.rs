@@ -2,12 +2,14 @@
 
 use shakedown_history::requests::AttemptOutcome;
 
+use crate::records::outcome::is_error;
+use crate::records::plain;
+
 /// Returns the outcome that a word stands for.
 pub(super) fn of_word(word: &str) -> Option<AttemptOutcome> {
-    let plain: String = word.chars().filter(|char| char.is_alphanumeric()).flat_map(char::to_lowercase).collect();
-    Some(match &*plain {
+    Some(match &*plain(word) {
         "ok" | "success" | "succeeded" | "successful" | "true" | "passed" => AttemptOutcome::Ok,
-        "failed" | "fail" | "failure" | "error" | "false" => AttemptOutcome::Failed,
+        "failed" | "fail" | "failure" | "error" | "false" | "ko" => AttemptOutcome::Failed,
         "timedout" | "timeout" | "info" | "cancelled" | "canceled" | "deadlineexceeded" => AttemptOutcome::TimedOut,
         "refused" | "rejected" | "shed" | "dropped" | "open" | "unavailable" | "resourceexhausted" => {
             AttemptOutcome::Refused
@@ -31,8 +33,8 @@ pub(super) fn code_in(text: &str) -> Option<u32> {
 pub(super) fn of_http_status(status: u32) -> AttemptOutcome {
     match status {
         100..400 => AttemptOutcome::Ok,
-        // nginx writes 499 if the client gave up.
-        408 | 499 | 504 | 524 => AttemptOutcome::TimedOut,
+        // nginx writes 499 if the client gave up, and the load balancer of AWS 460.
+        408 | 460 | 499 | 504 | 524 => AttemptOutcome::TimedOut,
         429 | 503 => AttemptOutcome::Refused,
         _ => AttemptOutcome::Failed,
     }
@@ -47,5 +49,15 @@ pub(super) fn of_grpc_code(code: u32) -> AttemptOutcome {
         // Resource exhausted, and unavailable.
         8 | 14 => AttemptOutcome::Refused,
         _ => AttemptOutcome::Failed,
+    }
+}
+
+/// Returns the outcome that the text of an error shows.
+pub(super) fn of_error(text: &str) -> AttemptOutcome {
+    let error = text.to_ascii_lowercase();
+    match ["timeout", "timed out", "deadline exceeded"].iter().any(|part| error.contains(part)) {
+        true => AttemptOutcome::TimedOut,
+        false if is_error(text) => AttemptOutcome::Failed,
+        false => AttemptOutcome::Ok,
     }
 }

@@ -1,6 +1,5 @@
-//! Collects the fields of all lines. [`assembly`](super::assembly) turns them into attempts.
+//! Maps records to requests. [`assembly`](super::assembly) turns these into attempts.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -8,16 +7,16 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use shakedown_history::requests::{Attempt, AttemptOutcome};
 
-use super::cell::{Cell, json_fields};
-use super::fields::{Column, Field, plain};
-use super::row_error::RowError;
-use super::time::{Moment, SECOND};
-use super::{LogOptions, outcome};
-use crate::formats::table::duration_of;
+use super::fields::Field;
+use super::{access, history, k6, outcome};
+use crate::problem::Problem;
+use crate::records::moment::duration_of;
+use crate::records::{Fields, Found, Lexicon, Model, Moment, Preset, Record, Rejection, Tally, Times, plain};
+use crate::renaming::Renaming;
 
 /// The fields of a request.
 #[derive(Default)]
-pub(super) struct Record {
+pub(super) struct Request {
     pub line: u32,
     pub number: Option<u32>,
     /// The number of all attempts for the request.
@@ -30,7 +29,7 @@ pub(super) struct Record {
     pub status: Option<u32>,
     /// The outcome that the text of an error shows.
     pub by_error: Option<AttemptOutcome>,
-    pub request: Option<u64>,
+    pub id: Option<u64>,
     pub class: Option<Arc<str>>,
     pub caller: Option<Arc<str>>,
     pub callee: Option<Arc<str>>,
@@ -40,362 +39,192 @@ pub(super) struct Record {
     pub queued: Option<u64>,
 }
 
-/// A line whose fields are being read. The meaning of a field may depend on the other fields.
-#[derive(Default)]
-struct Row {
-    record: Record,
-    time: Option<Moment>,
-    /// True if `time` is when the request ended.
-    is_end: bool,
-    /// True if the field of an outcome is there, but empty.
-    lacks_outcome: bool,
-    /// True if there is a field for the start, the end or the duration, even an empty one.
-    is_timed: bool,
-    /// True if the callee is the `service` that wrote the line.
-    names_service: bool,
-    /// The error for a duration without a unit. It is ignored if the line has a start and an end.
-    bare_duration: Option<RowError>,
-    /// For a status that is a word: its outcome, or the error for an unknown word.
-    status_word: Option<Result<AttemptOutcome, RowError>>,
-    /// True for the beginning of the trigger, false for its end.
-    trigger: Option<bool>,
-}
-
-impl Row {
-    /// Returns the request, if the line is one. A request without an outcome was not answered.
-    fn finish(self) -> Result<Record, RowError> {
-        let Row { mut record, time, is_end, lacks_outcome, is_timed, bare_duration, status_word, .. } = self;
-        // Some clients write 0 as the end of a request without an answer.
-        let is_zero = |moment: Moment| moment.nanoseconds(1.0) == 0;
-        if record.end.is_some_and(is_zero) && record.start.or(time).is_some_and(|start| !is_zero(start)) {
-            record.end = None;
-        }
-        let has_times = record.start.is_some() || record.end.is_some() || record.duration.is_some();
-        match status_word {
-            Some(Ok(outcome)) => record.outcome = record.outcome.or(Some(outcome)),
-            Some(Err(problem)) if record.outcome.is_none() && has_times => return Err(problem),
-            _ => {}
-        }
-        let has_outcome = record.outcome.is_some() || record.status.is_some();
-        // Other lines with a time may be messages, also if they report an error.
-        let is_request =
-            has_outcome || record.start.is_some() || is_timed && (lacks_outcome || record.by_error.is_some());
-        match (record.start, record.end, record.duration, time) {
-            (None, None, _, Some(time)) if is_end => record.end = Some(time),
-            // A log with a status is written when the request has ended.
-            (None, None, None, Some(time)) if record.status.is_some() && bare_duration.is_none() => {
-                record.end = Some(time);
-            }
-            (None, _, _, Some(time)) => record.start = Some(time),
-            _ => {}
-        }
-        if record.start.is_none() && record.end.is_none() {
-            return Err(RowError::Other("it has no time".to_owned()));
-        }
-        if let (Some(problem), false) = (bare_duration, record.start.is_some() && record.end.is_some()) {
-            return Err(problem);
-        }
-        match is_request {
-            true => Ok(record),
-            false => Err(RowError::Other("it has neither an `outcome` nor a `status`".to_owned())),
-        }
-    }
-}
-
-/// The value of a known field.
-struct Found<'c> {
-    name: &'c str,
-    cell: &'c Cell<'c>,
-    text: Cow<'c, str>,
-    /// The unit of numbers in nanoseconds, if it is known.
-    unit: Option<f64>,
-}
-
-impl Found<'_> {
-    fn wrong(&self, expected: &str) -> RowError {
-        RowError::Fatal(format!("found {:?} as `{}`, expected {expected}", self.text, self.name))
-    }
-
-    fn moment(&self) -> Result<Moment, RowError> {
-        Moment::of(self.cell, self.unit).ok_or_else(|| self.wrong("a time such as 2026-12-20T14:00:00+01:00"))
-    }
-
-    fn duration(&self) -> Result<u64, RowError> {
-        let name = self.name;
-        match (duration_of(&self.text), self.cell.number(), self.unit) {
-            (Some(time), ..) => Ok(time as u64),
-            (_, Some(time), Some(unit)) if time >= 0.0 => Ok((time * unit).round() as u64),
-            (_, Some(_), None) => Err(RowError::Fatal(format!(
-                "`{name}` has no unit: expected a value like \"12ms\", or a name like `{name}_ms` \
-                 (--rename {name}={name}_ms)"
-            ))),
-            _ => Err(self.wrong("a duration")),
-        }
-    }
-
-    fn count(&self) -> Result<u32, RowError> {
-        let number = self.cell.number().filter(|number| *number >= 0.0 && number.fract() == 0.0);
-        number.map(|number| number as u32).ok_or_else(|| self.wrong("a whole number"))
-    }
-
-    /// The number of attempts that the line stands for.
-    fn attempts(&self) -> Result<u32, RowError> {
-        let count = self.count()?;
-        if count > MOST_ATTEMPTS { Err(self.wrong("at most 1000 attempts for a request")) } else { Ok(count) }
-    }
-}
-
-const OUTCOMES: &str = "ok, failed, timed-out or refused; --rename WORD=failed translates it";
+const OUTCOMES: &str = "ok, failed, timed-out or refused, to which --rename translates other words";
 /// The two classes that the rule `isolated` compares, and the default class `normal`.
 const CLASSES: [&str; 3] = ["critical", "normal", "batch"];
 /// The maximum number of attempts that one line may stand for.
-const MOST_ATTEMPTS: u32 = 1_000;
-
-/// The requests in progress.
-#[derive(Default)]
-pub(super) struct InProgress {
-    /// The index of the record for the open request of each process.
-    pub records: HashMap<u64, usize, FxBuildHasher>,
-    pub has_healed: bool,
-}
-
-/// The number at the end of an entry of an access log, which may be a duration.
-pub(super) struct LastNumber {
-    /// The index of the entry's record.
-    pub record: usize,
-    pub number: u64,
-}
+const MOST_ATTEMPTS: u64 = 1_000;
+/// A deadline of this many nanoseconds, 30 years, is a date.
+const DATE: u64 = 1_000_000_000_000_000_000;
 
 /// The requests that have been read.
-pub(super) struct Records<'o> {
-    options: &'o LogOptions,
-    pub all: Vec<Record>,
+#[derive(Default)]
+pub(super) struct Requests {
+    pub renaming: Renaming,
+    lexicon: Lexicon<Field>,
+    pub all: Vec<Request>,
+    /// Starts and ends, and the times of deadlines and of the beginning of work, which may have another unit.
+    pub times: Times,
+    pub later_times: Times,
     /// Beginnings and ends of the trigger.
     pub trigger: Vec<(bool, Moment)>,
-    pub columns: BTreeMap<String, Option<Column>>,
+    /// The first name of each field that has occurred.
+    pub fields: BTreeMap<Field, String>,
     texts: BTreeMap<String, Arc<str>>,
-    requests: HashMap<Box<str>, u64, FxBuildHasher>,
+    ids: HashMap<String, u64, FxBuildHasher>,
     /// True if a `service` without a caller was given a separate caller.
     pub names_services: bool,
     /// The number of attempts without a line of their own.
     pub unlisted: usize,
-    pub fields: BTreeSet<Field>,
-    /// Only histories record the start and the end of a request in different lines.
-    pub in_progress: InProgress,
+    pub in_progress: history::InProgress,
     pub notes: BTreeSet<&'static str>,
-    /// The last number of each entry, if the log is an access log.
-    pub last_numbers: Vec<LastNumber>,
-    pub omits_unanswered: bool,
-    pub other_lines: usize,
+    /// For an access log: the index of each entry that ends with a number, which may be a duration, and that number.
+    pub last_numbers: Vec<(usize, u64)>,
+    pub preset: Option<&'static Preset>,
 }
 
-impl<'o> Records<'o> {
-    pub fn new(options: &'o LogOptions) -> Records<'o> {
-        Records {
-            options,
-            all: Vec::new(),
-            trigger: Vec::new(),
-            columns: BTreeMap::new(),
-            texts: BTreeMap::new(),
-            requests: HashMap::default(),
-            names_services: false,
-            unlisted: 0,
-            fields: BTreeSet::new(),
-            in_progress: InProgress::default(),
-            notes: BTreeSet::new(),
-            last_numbers: Vec::new(),
-            omits_unanswered: false,
-            other_lines: 0,
+impl Model for Requests {
+    fn add(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
+        self.preset = self.preset.or(record.preset);
+        match record.preset {
+            Some(Preset { tool: "k6", .. }) => k6::add(record, self, tally),
+            None if history::is_event(record) => history::add(record, self, tally),
+            _ => self.add_request(record, tally),
         }
     }
 
-    pub fn len(&self) -> usize {
-        self.all.len()
+    fn add_text(&mut self, line: &str, place: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
+        access::add(line, place, self, tally)
     }
 
-    /// True if two of these requests have the same identifier. Other lines, such as messages, may repeat one, too.
-    pub fn repeat_identifiers(&self, all: &[Record]) -> bool {
-        let mut known = vec![false; self.requests.len()];
-        all.iter().filter_map(|record| record.request).any(|id| std::mem::replace(&mut known[id as usize], true))
+    fn bytes(&self) -> usize {
+        let attempts = (self.all.len() + self.unlisted) * size_of::<(Attempt, u32)>();
+        self.all.len() * size_of::<Request>() + 2 * attempts + (self.ids.len() + self.texts.len()) * 64
+    }
+}
+
+impl Requests {
+    pub fn new(renaming: &Renaming) -> Requests {
+        Requests { renaming: renaming.clone(), ..Requests::default() }
     }
 
-    /// Returns the memory limit if the records exceed it.
-    pub fn exceeded_limit(&self) -> Option<u64> {
-        self.options.max_bytes.filter(|allowed| self.bytes() > *allowed)
-    }
-
-    /// The approximate memory of the records and of the attempts that they become, in bytes.
-    fn bytes(&self) -> u64 {
-        let attempts = (self.all.len() + self.unlisted) * size_of::<Attempt>();
-        (self.all.len() * size_of::<Record>() + attempts + self.requests.len() * 64) as u64
-    }
-
-    pub fn add_json(&mut self, line: &str, number: u32) -> Result<(), RowError> {
-        self.add_row(json_fields(line)?, number)
-    }
-
-    /// Adds the beginning or the end of a trigger, in nanoseconds.
-    pub fn add_trigger(&mut self, begins: bool, time: u64) {
-        self.trigger.push((begins, Moment::Exact(time)));
-    }
-
-    /// Adds the end of a request that an earlier line began.
-    pub fn end(&mut self, record: usize, time: u64, outcome: AttemptOutcome) {
-        let record = &mut self.all[record];
-        (record.end, record.outcome) = (Some(Moment::Exact(time)), Some(outcome));
+    /// True if two requests have the same identifier.
+    pub fn repeat_identifiers(&self) -> bool {
+        self.all.iter().filter(|request| request.id.is_some()).count() > self.ids.len()
     }
 
     /// Adds a request, or the beginning or end of the trigger.
-    pub fn add_row(&mut self, fields: Vec<(Cow<'_, str>, Cell<'_>)>, line: u32) -> Result<(), RowError> {
-        let has = |name: &str| fields.iter().any(|(known, _)| known == name);
-        // Go programs write durations in nanoseconds, but only vegeta's fields show that a log comes from one. Envoy and
-        // JMeter write milliseconds, and Caddy seconds once a request has ended.
-        let (is_vegeta, is_caddy) = (has("attack") && has("seq") && has("latency"), has("resp_headers"));
-        let is_jmeter = has("timeStamp") && has("elapsed");
-        let units = [(is_vegeta, 1.0), (has("response_flags") || is_jmeter, 1e6), (is_caddy, SECOND)];
-        let unit_of_durations = units.into_iter().find_map(|(is, unit)| is.then_some(unit));
-        if has("start_latency_correction") || has("request-start") {
-            self.omits_unanswered = true;
-            self.notes.insert("oha leaves out requests without an answer");
+    pub fn add_request(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
+        let mut fields = self.lexicon.fields(record);
+        // nginx's `$request` is a line such as `GET /cart HTTP/1.1`.
+        let is_line = |found: &Found<'_, Field>| found.named.name == "request" && found.text.contains([' ', '/']);
+        let may_be_object =
+            |field| matches!(field, Field::Error | Field::Start | Field::End | Field::Time | Field::Duration);
+        fields.ignore(|found| found.cell().is_nested() && !may_be_object(found.field) || is_line(found));
+        if let Some(trigger) = fields.get(Field::Trigger) {
+            return Ok(self.add_trigger(trigger, &fields)?);
         }
-        let mut row = Row { record: Record { line, ..Record::default() }, ..Row::default() };
-        let mut found = BTreeSet::new();
-        for (name, cell) in &fields {
-            let Some(Column { field, unit }) = self.column(name) else { continue };
-            // JMeter's `Latency` ends with the first byte of the answer.
-            if is_jmeter && name == "Latency" {
-                continue;
-            }
-            row.is_timed |= matches!(field, Field::Start | Field::End | Field::Duration);
-            let Some(text) = cell.text().filter(|text| !text.is_empty()) else {
-                row.lacks_outcome |= matches!(field, Field::Outcome | Field::Status | Field::Error);
-                if field == Field::Error {
-                    // The log records errors, even if none occurred. Some are objects.
-                    found.insert(field);
-                    row.record.by_error = matches!(cell, Cell::Object(_)).then_some(AttemptOutcome::Failed);
-                }
-                continue;
+        is_request(&fields)?;
+        fields.are_distinct()?;
+        let mut request = Request { line: record.line, ..Request::default() };
+        self.read_outcome(&fields, &mut request)?;
+        self.read_times(&fields, &mut request)?;
+        let count = |field, most: u64| {
+            let count = |found: &Found<'_, Field>| {
+                let count = found.count().ok_or_else(|| found.wrong("a whole number"))?;
+                if count > most { Err(found.wrong("at most 1000 attempts for a request")) } else { Ok(count as u32) }
             };
-            if field == Field::Request && !self.is_identifier(name, cell, &text) {
-                continue;
-            }
-            // nginx's `$request_time` is known once the request has ended, and so is the `time` beside it.
-            row.is_end |= name == "request_time" || is_caddy;
-            let unit = unit.or(unit_of_durations.filter(|_| field == Field::Duration));
-            self.read_cell(&mut row, field, &Found { name, cell, text, unit })?;
-            found.insert(field);
-        }
-        if let Some(begins) = row.trigger {
-            let at = row.time.or(row.record.start).or(row.record.end);
-            self.trigger.push((begins, at.ok_or_else(|| RowError::Fatal("the trigger has no `time`".to_owned()))?));
-            return Ok(());
-        }
-        let names_service = row.names_service;
-        let mut record = row.finish()?;
+            fields.get(field).map(count).transpose()
+        };
+        let [attempts, retries] = [count(Field::Attempts, MOST_ATTEMPTS)?, count(Field::Retries, MOST_ATTEMPTS)?];
+        let [attempt, retry] = [count(Field::Attempt, 1 << 31)?, count(Field::Retry, 1 << 31)?];
+        request.total = attempts.or(retries.map(|retries| retries + 1));
+        request.number = attempt.or(retry.map(|retry| retry + 1));
+        [request.class, request.caller, request.callee] = [Field::Class, Field::Caller, Field::Callee]
+            .map(|field| fields.get(field).map(|found| self.text(&found.text)));
         // A trace passes through several services. If they shared one caller, their lines would look like retries.
-        if let (true, None, Some(service)) = (names_service, &record.caller, &record.callee) {
-            record.caller = Some(self.text(&format!("client of {service}")));
+        if let Some(service) =
+            fields.get(Field::Callee).filter(|found| request.caller.is_none() && plain(&found.named.name) == "service")
+        {
+            request.caller = Some(self.text(&format!("client of {}", self.renaming.of(&service.text))));
             self.names_services = true;
         }
-        self.unlisted += record.total.map_or(0, |total| total.saturating_sub(1) as usize);
-        self.all.push(record);
-        self.fields.extend(found);
+        let next = self.ids.len() as u64;
+        request.id = fields
+            .get(Field::Request)
+            .filter(|found| found.text != "-")
+            .map(|found| *self.ids.entry_ref(&*found.text).or_insert(next));
+        // A log with a field `error` records errors, even if none occurred.
+        for found in fields.known.iter().filter(|found| !found.text.is_empty() || found.field == Field::Error) {
+            let is_length = found.field == Field::Deadline && request.deadline.is_none();
+            self.fields
+                .entry(if is_length { Field::Timeout } else { found.field })
+                .or_insert_with(|| found.name().to_owned());
+        }
+        self.unlisted += request.total.map_or(0, |total| total.saturating_sub(1) as usize);
+        self.all.push(request);
+        fields.account(tally);
         Ok(())
     }
 
-    /// Returns false for a column named `request` that holds no identifier.
-    fn is_identifier(&mut self, name: &str, cell: &Cell<'_>, text: &str) -> bool {
-        // nginx's `$request` is a line such as `GET /cart HTTP/1.1`.
-        if name == "request" && text.contains([' ', '/']) {
-            return false;
-        }
-        let is_rounded = matches!(cell, Cell::Fraction(number) if number.abs() >= 1e15);
-        if is_rounded {
-            self.notes
-                .insert("JSON rounds numbers of 20 digits, so such identifiers were left out: write them as text");
-        }
-        !is_rounded
-    }
-
-    fn read_cell(&mut self, row: &mut Row, field: Field, found: &Found<'_>) -> Result<(), RowError> {
-        let (record, text) = (&mut row.record, &*found.text);
-        match field {
-            Field::Start => record.start = Some(found.moment()?),
-            // An end of -1, like one of 0, means that there was no answer.
-            Field::End if text == "-1" => {}
-            Field::End => record.end = Some(found.moment()?),
-            Field::Time => row.time = Some(found.moment()?),
-            Field::Duration => match found.duration() {
-                Err(problem) if found.unit.is_none() && found.cell.number().is_some() => {
-                    row.bare_duration = Some(problem);
-                }
-                duration => record.duration = Some(duration?),
-            },
-            // `"deadline":"500ms"` counts from the start.
-            Field::Deadline if duration_of(text).is_some() => record.timeout = Some(found.duration()?),
-            Field::Deadline => record.deadline = Some(found.moment()?),
-            Field::Timeout => record.timeout = Some(found.duration()?),
-            Field::WorkBegan => record.work_began = Some(found.moment()?),
-            Field::Queued => record.queued = Some(found.duration()?),
-            Field::Outcome => record.outcome = Some(self.outcome_in(found)?),
-            Field::Status => {
-                let word = self.renamed(text);
-                record.status = outcome::code_in(word);
-                if record.status.is_none() {
-                    row.status_word = Some(outcome::of_word(word).ok_or_else(|| found.wrong(OUTCOMES)));
-                }
-            }
-            Field::Error => record.by_error = Some(outcome_of_error(text)),
-            Field::Retries => record.total = Some(found.attempts()?.saturating_add(1)),
-            Field::Attempts => record.total = Some(found.attempts()?),
-            Field::Attempt => record.number = Some(found.count()?),
-            Field::Retry => record.number = Some(found.count()?.saturating_add(1)),
-            Field::Class => record.class = Some(self.text(text)),
-            Field::Caller => record.caller = Some(self.text(text)),
-            Field::Callee => {
-                row.names_service = plain(self.renamed(found.name)) == "service";
-                record.callee = Some(self.text(text));
-            }
-            Field::Request => {
-                let next = self.requests.len() as u64;
-                let known = self.requests.get(text).copied();
-                record.request = Some(known.unwrap_or_else(|| {
-                    self.requests.insert(text.into(), next);
-                    next
-                }));
-            }
-            Field::Trigger => {
-                row.trigger = Some(match text {
-                    "start" | "begin" | "began" | "begins" | "on" | "true" => true,
-                    "end" | "stop" | "ended" | "ends" | "off" | "false" => false,
-                    _ => return Err(found.wrong("start or end")),
-                });
-            }
-        }
+    fn add_trigger(&mut self, trigger: &Found<'_, Field>, fields: &Fields<'_, Field>) -> Result<(), Problem> {
+        let begins = match &*trigger.text {
+            "start" | "begin" | "began" | "begins" | "on" | "true" => true,
+            "end" | "stop" | "ended" | "ends" | "off" | "false" => false,
+            _ => return Err(trigger.wrong("start or end")),
+        };
+        let time = [Field::Time, Field::Start, Field::End].into_iter().find_map(|field| fields.get(field));
+        let time = self.times.read(time.ok_or_else(|| Problem::new(0, "the trigger has no `time`"))?)?;
+        self.trigger.push((begins, time));
         Ok(())
     }
 
-    fn outcome_in(&self, found: &Found<'_>) -> Result<AttemptOutcome, RowError> {
-        // In a column `success`, 1 means true and is not an HTTP status.
-        let word = self.renamed(&found.text);
-        let is_true = word == "1" && matches!(&*plain(self.renamed(found.name)), "ok" | "success");
-        let word = if is_true { "true" } else { word };
-        let outcome = outcome::of_word(word).or_else(|| outcome::code_in(word).map(outcome::of_http_status));
-        outcome.ok_or_else(|| found.wrong(OUTCOMES))
-    }
-
-    /// Returns the known name of a field, a class or an outcome.
-    pub fn renamed<'t>(&'t self, name: &'t str) -> &'t str {
-        self.options.renamed.iter().find(|(old, _)| old == name).map_or(name, |(_, new)| new)
-    }
-
-    fn column(&mut self, name: &str) -> Option<Column> {
-        if let Some(known) = self.columns.get(name) {
-            return *known;
+    fn read_outcome(&self, fields: &Fields<'_, Field>, request: &mut Request) -> Result<(), Problem> {
+        // Of several fields, any may say that the request failed.
+        for found in fields.all(Field::Outcome) {
+            // In a column `success`, 1 means true and is not an HTTP status.
+            let word = Some(self.renaming.of(&found.text)).filter(|word| *word != "1").unwrap_or("true");
+            let outcome = outcome::of_word(word).or_else(|| outcome::code_in(word).map(outcome::of_http_status));
+            request.outcome = request.outcome.max(Some(outcome.ok_or_else(|| found.wrong(OUTCOMES))?));
         }
-        let column = Column::of(self.renamed(name));
-        self.columns.insert(name.to_owned(), column);
-        column
+        let is_stated = request.outcome.is_some();
+        for found in fields.all(Field::Status).filter(|found| !matches!(&*found.text, "-" | "-1")) {
+            let word = self.renaming.of(&found.text);
+            let is_grpc = || found.named.name.to_ascii_lowercase().contains("grpc");
+            match (outcome::code_in(word), outcome::of_word(word)) {
+                (Some(code), _) if code <= 16 && is_grpc() => {
+                    request.outcome = request.outcome.max(Some(outcome::of_grpc_code(code)))
+                }
+                (Some(code), _) => request.status = request.status.max(Some(code)),
+                (None, Some(outcome)) if !is_stated => request.outcome = request.outcome.max(Some(outcome)),
+                (None, None) if !is_stated => return Err(found.wrong(OUTCOMES)),
+                _ => {}
+            }
+        }
+        request.by_error = fields.all(Field::Error).map(|found| outcome::of_error(&found.text)).max();
+        Ok(())
+    }
+
+    fn read_times(&mut self, fields: &Fields<'_, Field>, request: &mut Request) -> Result<(), Problem> {
+        let get = |field| fields.get(field).filter(|found| found.text != "-");
+        let (start, time, length) = (get(Field::Start), get(Field::Time), get(Field::Duration));
+        // Some clients write 0 or -1 as the end of a request without an answer.
+        let is_zero = |found: &Found<'_, Field>| found.text.parse().is_ok_and(|time: f64| time == 0.0);
+        let end =
+            get(Field::End).filter(|end| end.text != "-1" && (!is_zero(end) || start.or(time).is_none_or(is_zero)));
+        // nginx's `$request_time` is known once the request has ended, and so is a status, and the `time` beside them.
+        let is_end = length.map_or(request.status.is_some(), |length| length.named.name == "request_time");
+        let (start, end) = match (start, end) {
+            (None, None) if is_end => (None, time),
+            _ => (start.or(time), end),
+        };
+        request.start = start.map(|found| self.times.read(found)).transpose()?;
+        request.end = end.map(|found| self.times.read(found)).transpose()?;
+        request.duration = match length.map(Found::duration) {
+            Some(Err(_)) if start.is_some() && end.is_some() => None,
+            duration => duration.transpose()?,
+        };
+        request.queued = get(Field::Queued).map(Found::duration).transpose()?;
+        request.work_began = get(Field::WorkBegan).map(|found| self.later_times.read(found)).transpose()?;
+        request.timeout = get(Field::Timeout).map(Found::duration).transpose()?;
+        // `"deadline":"500ms"` and `"deadline_ms":500` count from the start, unless that is a date.
+        if let Some(found) = get(Field::Deadline) {
+            match duration_of(&found.text, found.unit).filter(|length| *length < DATE && !found.text.contains(':')) {
+                Some(length) => request.timeout = Some(length),
+                None => request.deadline = Some(self.later_times.read(found)?),
+            }
+        }
+        Ok(())
     }
 
     /// Returns the known name of a tier or a class, with one allocation for all its occurrences.
@@ -403,7 +232,7 @@ impl<'o> Records<'o> {
         if let Some(known) = self.texts.get(text) {
             return Arc::clone(known);
         }
-        let name = self.renamed(text);
+        let name = self.renaming.of(text);
         // `Batch` and `BATCH` are the class `batch`.
         let class = CLASSES.into_iter().find(|class| class.eq_ignore_ascii_case(name));
         let known: Arc<str> = class.unwrap_or(name).into();
@@ -412,13 +241,25 @@ impl<'o> Records<'o> {
     }
 }
 
-/// Returns the outcome that the text of an error shows. Some logs write `false` or `<nil>` for none.
-fn outcome_of_error(text: &str) -> AttemptOutcome {
-    let error = text.to_ascii_lowercase();
-    let is_timeout = ["timeout", "timed out", "deadline exceeded"].iter().any(|part| error.contains(part));
-    match &*error {
-        "none" | "false" | "0" | "nil" | "<nil>" => AttemptOutcome::Ok,
-        _ if is_timeout => AttemptOutcome::TimedOut,
-        _ => AttemptOutcome::Failed,
-    }
+/// Rejects a record that is no request. A message has a time, too, and may report an error or name a request.
+fn is_request(fields: &Fields<'_, Field>) -> Result<(), Rejection> {
+    let gets = |wanted: &[Field]| wanted.iter().any(|field| fields.get(*field).is_some());
+    let has = |wanted: &[Field]| wanted.iter().any(|field| fields.has(*field));
+    let is_outcome =
+        |found: &Found<'_, Field>| outcome::code_in(&found.text).is_some() || outcome::of_word(&found.text).is_some();
+    let is_timed = has(&[Field::Start, Field::End, Field::Duration]);
+    let has_outcome = fields.all(Field::Outcome).chain(fields.all(Field::Status)).any(is_outcome);
+    let is_request =
+        has_outcome || gets(&[Field::Start]) || is_timed && has(&[Field::Outcome, Field::Status, Field::Error]);
+    let problem = match (is_request, gets(&[Field::Start, Field::End, Field::Time])) {
+        (true, true) => return Ok(()),
+        (true, false) if fields.known.len() > 1 || fields.is_all_known() => {
+            "found a request without a time: expected `start`, `end` or `time`"
+        }
+        _ if gets(&[Field::End, Field::Duration, Field::Attempt]) => {
+            "found a request without an outcome: expected `outcome` or `status`"
+        }
+        _ => return Err(Rejection::Noise),
+    };
+    Err(Rejection::Partial(Problem::new(0, format_args!("{problem}; --rename OLD=NEW translates names"))))
 }

@@ -174,9 +174,9 @@ fn exports_of_vegeta_and_oha_are_read() {
 
 #[test]
 fn errors_say_what_is_missing() {
-    assert!(problem("").contains("log:1:1: found no request: the log is empty; expected JSON Lines"));
-    assert!(problem("hello\nworld\n").contains("neither JSON, nor a table, nor an access log"));
-    assert!(problem("{\n  \"summary\": {}\n}").contains("as in a summary"));
+    assert!(problem("").contains("log:1:1: found no request: the log is empty; expected JSON or"));
+    assert!(problem("hello\nworld\n").contains("the first line is `hello`"));
+    assert!(problem("{\n  \"summary\": {}\n}").contains("that lists each request"));
     assert!(problem("{\"start\":1,\"outcome\":\"ok\",\"class\":\"batch\"}").contains("no request has an end"));
     assert!(problem("{\"start\":1,\"latency\":5,\"status\":200}").contains("--rename latency=latency_ms"));
     assert!(problem("{\"start\":1,\"end\":5,\"outcome\":\"weird\"}").contains("expected ok, failed, timed-out"));
@@ -227,7 +227,7 @@ fn whole_milliseconds_of_a_slow_service_are_no_microseconds() {
     assert_eq!(read_as(&text)[1], (10_000, Some(1_210_000), Ok));
     let unclear = problem("{\"start\":0,\"end\":1000,\"status\":200}");
     assert!(
-        unclear.contains("could be milliseconds or microseconds: --rename end=end_ms,start=start_ms or"),
+        unclear.contains("could be milliseconds or microseconds; try --rename end=end_ms,start=start_ms or"),
         "{unclear}"
     );
 }

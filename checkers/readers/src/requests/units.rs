@@ -4,13 +4,12 @@
 //! and an end. Otherwise the unit is the one in which the log looks most like a service under load. If two units are
 //! about as likely, the user must name one.
 
-use super::fields::Field;
-use super::record::{Record, Records};
-use super::time::{Moment, SECOND, calendar_unit};
+use super::record::{Request, Requests};
+use crate::problem::Problem;
+use crate::records::{SECOND, unit_name};
 
-/// The units that a log may use, in nanoseconds, with their names and endings.
-const UNITS: [(f64, &str, &str); 4] =
-    [(SECOND, "seconds", "s"), (1e6, "milliseconds", "ms"), (1e3, "microseconds", "us"), (1.0, "nanoseconds", "ns")];
+/// The units that a log may use, in nanoseconds, with their endings.
+const UNITS: [(u64, &str); 4] = [(SECOND, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
 
 /// Statistics of the numbers without a unit in a log. Their unit is guessed from these.
 struct Evidence {
@@ -26,8 +25,8 @@ const LEAST_FOR_RATE: usize = 20;
 const CLEAR: f64 = 1.5;
 
 impl Evidence {
-    fn of(all: &[Record]) -> Evidence {
-        let took = |record: &Record| Some((record.end?.plain()? - record.start?.plain()?).abs());
+    fn of(all: &[Request]) -> Evidence {
+        let took = |record: &Request| Some((record.end?.plain()? - record.start?.plain()?).abs());
         let took: Vec<f64> = all.iter().filter_map(took).filter(|took| *took > 0.0).collect();
         let times = || all.iter().filter_map(|record| record.start.or(record.end)?.plain());
         let (first, last) = times().fold((f64::INFINITY, 0.0_f64), |(first, last), at| (first.min(at), last.max(at)));
@@ -37,8 +36,8 @@ impl Evidence {
 
     /// The distance from a usual log if the numbers have this unit: requests take 50 ms, 100 arrive per second, and the log
     /// covers at most an hour. Each factor of ten counts as one, squared.
-    fn distance(&self, unit: f64) -> f64 {
-        let seconds = |time: f64| time * unit / SECOND;
+    fn distance(&self, unit: u64) -> f64 {
+        let seconds = |time: f64| time * unit as f64 / 1e9;
         let squared = |factor: f64| factor.log10().powi(2);
         let latency = self.took.map_or(0.0, |took| squared(seconds(took) / 0.05));
         let (rate, length) = self.lasted.map_or((0.0, 0.0), |(lasted, requests)| {
@@ -56,68 +55,43 @@ fn median(mut numbers: Vec<f64>) -> Option<f64> {
     (!numbers.is_empty()).then(|| *numbers.select_nth_unstable_by(middle, f64::total_cmp).1)
 }
 
-impl Records<'_> {
+impl Requests {
     /// Returns the unit of times that are plain numbers, in nanoseconds.
-    pub(super) fn unit_of_times(&self, all: &[Record], notes: &mut Vec<String>) -> Result<f64, String> {
-        let trigger = self.trigger.iter().map(|(_, time)| *time);
-        let times = || all.iter().flat_map(|record| [record.start, record.end]).flatten().chain(trigger.clone());
-        if times().all(|time| time.plain().is_none()) {
-            return Ok(1.0);
-        }
-        let calendar = calendar_unit(times().filter_map(Moment::plain));
-        if let Some(unit) = calendar.or_else(|| unit_by_durations(all)) {
+    pub(super) fn unit_of_times(&self, notes: &mut Vec<String>) -> Result<u64, Problem> {
+        let times = &self.times;
+        if let Some(unit) = (!times.has_numbers())
+            .then_some(1)
+            .or_else(|| times.calendar_unit())
+            .or_else(|| unit_by_durations(&self.all))
+        {
             return Ok(unit);
         }
-        let evidence = Evidence::of(all);
-        let mut units = UNITS.map(|(unit, name, ending)| (evidence.distance(unit), unit, name, ending));
+        let evidence = Evidence::of(&self.all);
+        let mut units = UNITS.map(|(unit, ending)| (evidence.distance(unit), unit, ending));
         units.sort_by(|(one, ..), (other, ..)| one.total_cmp(other));
-        let [(least, unit, name, ending), (next, _, other_name, other)] = [units[0], units[1]];
-        let names = self.without_unit(&[Field::Start, Field::End, Field::Time]);
-        let have = have(&names);
-        if evidence.took.is_none() && evidence.lasted.is_none() {
-            return Err(format!("{have} no unit: expected dates, or names with a unit: {}", self.rename(&names, "ms")));
+        let [(least, unit, ending), (next, other_unit, other), ..] = units;
+        let [name, other_name] = [unit, other_unit].map(|unit| unit_name(unit).unwrap_or_default());
+        if evidence.took.is_none() && evidence.lasted.is_none() || times.has_units {
+            return Err(times.lacks_unit(": expected dates, or names with a unit", &["ms", "s"]));
         }
         if next - least < CLEAR {
-            return Err(format!(
-                "{have} no unit, and could be {name} or {other_name}: {} or {}",
-                self.rename(&names, ending),
-                self.rename(&names, other)
-            ));
+            return Err(times.lacks_unit(&format!(", and could be {name} or {other_name}"), &[ending, other]));
         }
-        let other = if ending == "ms" { "s" } else { "ms" };
-        notes
-            .push(format!("{have} no unit, and {name} were assumed; for another unit: {}", self.rename(&names, other)));
+        let guess =
+            format!(", and {name} were assumed; for another unit, --rename to a name that ends in _s, _ms, _us or _ns");
+        notes.push(times.lacks_unit(&guess, &[]).sentence);
         Ok(unit)
-    }
-
-    /// The columns of these fields whose names have no unit.
-    pub(super) fn without_unit(&self, fields: &[Field]) -> Vec<&str> {
-        let columns = self.columns.iter().filter_map(|(name, column)| Some((name, (*column)?)));
-        let named = columns.filter(|(_, column)| column.unit.is_none() && fields.contains(&column.field));
-        named.map(|(name, _)| name.as_str()).collect()
-    }
-
-    /// The option that gives columns a unit.
-    fn rename(&self, names: &[&str], unit: &str) -> String {
-        let names: Vec<String> = names.iter().map(|name| format!("{name}={}_{unit}", self.renamed(name))).collect();
-        format!("--rename {}", names.join(","))
     }
 }
 
 /// If durations have a unit, returns the unit of times in which each start and end are that far apart.
-fn unit_by_durations(all: &[Record]) -> Option<f64> {
-    let unit = |record: &Record| {
+fn unit_by_durations(all: &[Request]) -> Option<u64> {
+    let unit = |record: &Request| {
         let took = record.end?.plain()? - record.start?.plain()?;
         Some(record.duration? as f64 / took).filter(|unit| unit.is_finite() && *unit > 0.0)
     };
     let unit = median(all.iter().filter_map(unit).collect())?;
-    let far = |known: f64| (unit / known).log10().abs();
+    let far = |known: u64| (unit / known as f64).log10().abs();
     let (nearest, ..) = UNITS.into_iter().min_by(|(one, ..), (other, ..)| far(*one).total_cmp(&far(*other)))?;
     (far(nearest) < 1.0).then_some(nearest)
-}
-
-/// Formats names of columns as the subject and verb of a sentence: "`start` and `end` have".
-fn have(names: &[&str]) -> String {
-    let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-    format!("{} {}", quoted.join(" and "), if names.len() == 1 { "has" } else { "have" })
 }

@@ -4,6 +4,9 @@ use std::io::{self, Read};
 
 use memchr::memrchr;
 
+/// The usual size of a piece in bytes.
+pub(crate) const PIECE: usize = 256 << 10;
+
 /// An iterator over the pieces of a source.
 pub(crate) struct Pieces<R> {
     source: R,
@@ -105,7 +108,7 @@ impl<R: Read> Pieces<R> {
 }
 
 /// Removes an incomplete last line. Returns true if the removed line was not blank.
-pub(crate) fn remove_incomplete_line(bytes: &mut Vec<u8>) -> bool {
+fn remove_incomplete_line(bytes: &mut Vec<u8>) -> bool {
     let last = memrchr(b'\n', bytes).map_or(0, |newline| newline + 1);
     if is_whole(&bytes[last..]) {
         return false;

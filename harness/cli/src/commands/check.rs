@@ -3,7 +3,9 @@
 //! [`CheckRequest`] holds what to check, once for all files. Each file is read within its limits and judged, which
 //! gives a [`FileResult`]. [`follow`] repeats this for a file that is still being written.
 
+mod accounted;
 mod clients;
+mod doubts;
 mod file_result;
 mod follow;
 mod hints;
@@ -15,6 +17,7 @@ mod names;
 mod operation_counts;
 mod output;
 mod page;
+mod reading;
 mod reduction;
 mod request;
 mod requests;
@@ -29,12 +32,13 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde_json::json;
 use shakedown_checkers::check::{Unconfirmed, values_exceed};
-use shakedown_checkers::history::{ReadError, ReadOptions};
+use shakedown_checkers::history::{ReadError, ReadOptions, Reader};
 use shakedown_checkers::requests::log::is_request_log;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Answer, Budget, History, Value, parallel};
 
-use super::{CliError, Status, inert, print};
+use super::{CliError, Status, output::warn, print};
+use accounted::Check;
 use clients::Recording;
 use file_result::FileResult;
 use operation_counts::OperationCounts;
@@ -70,9 +74,12 @@ pub(super) struct CheckArguments {
     /// Number of successful operations below which the verdict is unknown [default: 1]
     #[arg(long, value_name = "N")]
     pub(super) at_least: Option<usize>,
-    /// Rename functions, columns and JSON fields to known names: lock=acquire,who=client
+    /// Rename fields, functions and outcomes to known names: who=client,reply.code=status,lock=acquire; the name
+    /// `ignored` leaves a field out
     #[arg(long, value_delimiter = ',', value_name = "OLD=NEW", value_parser = renamed)]
     pub(super) rename: Vec<(String, String)>,
+    #[command(flatten)]
+    pub(super) reading: reading::ReadingArguments,
     /// Ignore an incomplete last line, in a file that is still being written or whose writer was killed
     #[arg(long)]
     pub(super) partial: bool,
@@ -164,7 +171,7 @@ pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Status, Cl
             if json {
                 print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
             }
-            anstream::eprintln!("error: {}", inert(&trouble));
+            warn(format_args!("error: {trouble}"));
             worst = Status::Bad;
         }
     };
@@ -177,7 +184,7 @@ pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Status, Cl
         });
     }
     if let Some(note) = clients::of_one_history(&recordings) {
-        anstream::eprintln!("note: {}", inert(&note));
+        warn(format_args!("note: {note}"));
     }
     Ok(worst)
 }
@@ -190,20 +197,23 @@ fn answer_joined(
     name: &Path,
 ) -> Result<FileResult, CliError> {
     let begun = Instant::now();
-    let read = request.renaming().read_joined(files, &limits.reading(begun));
-    let mut result = judged(request, limits, name, read, begun, &OperationCounts::default())?;
-    result.seconds = begun.elapsed().as_secs_f64();
-    Ok(result)
+    let read = |reader: &Reader| reader.joined(files, &limits.reading(begun));
+    let again = files.iter().all(|file| doubts::is_repeatable(file)).then_some(&read as _);
+    Check { request, limits, file: name, begun, before: &OperationCounts::default() }
+        .settled(read(request.reader()), again)
 }
 
 fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileResult, CliError> {
     let begun = Instant::now();
     let options = limits.reading(begun);
-    let read_with = |options| request.renaming().read_file(file, options);
-    let read = read_with(&options);
-    let is_broken = matches!(&read, Err(ReadError::Malformed { .. } | ReadError::BrokenOff { .. }));
-    let whole_lines = ReadOptions { whole_lines: true, ..options };
-    if is_broken && !request.renames && file != Path::new("-") && is_request_log(file) {
+    let again = |reader: &Reader| reader.history(file, &options);
+    let read = again(request.reader());
+    let is_repeatable = doubts::is_repeatable(file);
+    let is_broken = match &read {
+        Ok((_, account)) => account.unreadable > 0,
+        Err(error) => matches!(error, ReadError::Malformed { .. } | ReadError::BrokenOff { .. }),
+    };
+    if is_broken && !request.renames && is_repeatable && is_request_log(file) {
         let file = file.display();
         return Err(CliError(format!(
             "{file}: this is a log of requests and no history: use --model {}",
@@ -211,17 +221,18 @@ fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileRe
         )));
     }
     // Runs with the workload `requests` record a history, too, but no model of an object explains it.
-    let are_requests = matches!(&read, Ok(history) if has_requests(history));
-    let has_whole_lines = || read_with(&whole_lines).is_ok_and(|history| !history.is_empty());
-    let may_leave_out = is_broken && !limits.partial && file != Path::new("-") && has_whole_lines();
-    let result = judged(request, limits, file, read, begun, &OperationCounts::default());
-    let mut result = result.map_err(|CliError(trouble)| match may_leave_out {
+    let are_requests = matches!(&read, Ok((history, _)) if has_requests(history));
+    let has_whole_lines = || {
+        let read = request.reader().history(file, &ReadOptions { whole_lines: true, ..options });
+        read.is_ok_and(|(history, account)| !history.is_empty() && account.unreadable == 0)
+    };
+    let may_leave_out = || is_broken && !limits.partial && is_repeatable && has_whole_lines();
+    let check = Check { request, limits, file, begun, before: &OperationCounts::default() };
+    check.settled(read, is_repeatable.then_some(&again as _)).map_err(|CliError(trouble)| match may_leave_out() {
         true => CliError(format!("{trouble}; its last line is incomplete: --partial ignores it")),
         false if are_requests => CliError(format!("{trouble}; for retries and overload: --model {}", requests::MODEL)),
         false => CliError(trouble),
-    })?;
-    result.seconds = begun.elapsed().as_secs_f64();
-    Ok(result)
+    })
 }
 
 fn has_requests(history: &History) -> bool {
@@ -263,6 +274,7 @@ fn judged(
         all_wrong: None,
         converted: None,
         seconds: 0.0,
+        reading: reading::Reading::default(),
     })
 }
 

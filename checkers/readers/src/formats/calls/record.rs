@@ -3,13 +3,36 @@
 use serde_json::{Map, Value, json};
 
 use super::super::call_arguments::split;
-use super::super::column::Column;
-use super::super::outcome::{is_error, is_plain_failure, outcome_of, outcome_of_failure, truth_of};
-use super::super::table::{is_function, quoted};
+use super::super::column::{Column, has_result, is_function};
 use super::flattened::flattened;
-use super::times::{Field, Moment, Span, Unit, hybrid_moment};
+use super::times::{Field, Span};
 use super::versions::with_versions;
+use crate::problem::{Problem, quoted};
+use crate::records::outcome::{Answer, EXPECTED, is_error};
+use crate::records::{self, Moment, Times};
 use crate::renaming::Renaming;
+
+/// What an operation is read with.
+pub(super) struct Context<'a> {
+    pub renaming: &'a Renaming,
+    pub times: &'a mut Times,
+    /// All fields, also the unknown ones.
+    pub record: &'a records::Record<'a>,
+}
+
+impl Context<'_> {
+    fn moment(&mut self, field: Field<'_>) -> Result<Moment, Problem> {
+        let named = self.record.fields.iter().find(|named| named.name == field.name);
+        field.moment(named.map_or(field.name, |named| named.written()), self.times)
+    }
+
+    /// Advises to give this name to each unknown field whose content fits.
+    fn advise(&self, problem: impl Into<Problem>, new: &str, fits: fn(&str) -> bool) -> Problem {
+        let fitting =
+            self.record.fields.iter().filter(|named| Column::of(&named.name).is_none() && fits(&named.cell.text()));
+        fitting.take(2).fold(problem.into(), |problem, named| problem.or_rename([(named.written(), new)]))
+    }
+}
 
 /// An operation with its start and end.
 pub(super) struct Record {
@@ -18,13 +41,12 @@ pub(super) struct Record {
     function: String,
     key: Option<Value>,
     argument: Value,
-    output_value: Value,
+    pub output_value: Value,
     /// The outcome: `ok`, `fail` or `info`.
-    outcome: &'static str,
+    pub outcome: &'static str,
     /// The time of the call as the source writes it.
     pub written: Option<String>,
-    /// The renaming that would give a unit to a time beside a duration: `start=start_ms`.
-    pub without_unit: Option<String>,
+    pub ends_with_commit: bool,
 }
 
 /// Finds out whether the values of all operations are pairs of a key and a value.
@@ -45,7 +67,7 @@ pub(super) fn plain(name: &Value) -> String {
 
 impl Pairs {
     pub fn record(&mut self, record: &Record) {
-        let is_read = matches!(&*record.function, "read" | "get");
+        let is_read = record.is_read();
         let value = if is_read { &record.output_value } else { &record.argument };
         match value.as_array().map(Vec::as_slice) {
             Some([key, _]) if matches!(key, Value::Number(_) | Value::String(_)) && record.key.is_none() => {
@@ -93,7 +115,7 @@ pub(super) fn client(object: &Map<String, Value>) -> Value {
 
 impl Record {
     /// Parses an object that describes a whole operation.
-    pub fn of(object: &Map<String, Value>, renaming: &Renaming) -> Result<Record, String> {
+    pub fn of(object: &Map<String, Value>, context: &mut Context<'_>) -> Result<Record, Problem> {
         let client = client(object);
         // If the record also names a function, its input is only the argument.
         let has_function = object.keys().any(|name| Column::named(name) == Some(Column::Function));
@@ -101,28 +123,28 @@ impl Record {
         if let (Some(input), Some(call)) = (input, field(object, &["call"])) {
             let output = field(object, &["output"]).unwrap_or(&Value::Null);
             let returned = field(object, &["return"]).filter(|returned| !returned.is_null());
-            let returned = returned.map(|returned| Field::new("return", returned).moment()).transpose()?;
-            let span = Span::Between(Field::new("call", call).moment()?, returned);
-            return Ok(Record::of_call(client, input, output, span, renaming));
+            let returned = returned.map(|returned| context.moment(Field::new("return", returned))).transpose()?;
+            let span = Span::Between(context.moment(Field::new("call", call))?, returned);
+            return Ok(Record::of_call(client, input, output, span, context.renaming));
         }
         if let (Some(start), Some(commit), Some(accesses)) =
             (field(object, &["sts"]), field(object, &["cts"]), field(object, &["ops"]))
         {
-            return Record::of_transaction(object, start, commit, accesses);
+            return Record::of_transaction(object, [start, commit], accesses, context.times);
         }
         match flattened(object) {
-            Some(object) => Record::of_fields(client, &object, renaming),
-            None => Record::of_fields(client, object, renaming),
+            Some(object) => Record::of_fields(client, &object, context),
+            None => Record::of_fields(client, object, context),
         }
     }
 
     /// Parses a transaction of Chronos, with operations such as `{"t":"w","k":7,"v":1}`.
     fn of_transaction(
         object: &Map<String, Value>,
-        start: &Value,
-        commit: &Value,
+        [start, commit]: [&Value; 2],
         accesses: &Value,
-    ) -> Result<Record, String> {
+        times: &mut Times,
+    ) -> Result<Record, Problem> {
         let wrong =
             || format!("found {accesses} as the operations of a transaction: expected {{\"t\":\"w\",\"k\":7,\"v\":1}}");
         let access = |access: &Value| {
@@ -141,8 +163,8 @@ impl Record {
         Ok(Record {
             client: field(object, &["sid"]).cloned().unwrap_or_default(),
             span: Span::Between(
-                hybrid_moment(Field::new("sts", start))?,
-                Some(hybrid_moment(Field::new("cts", commit))?),
+                Field::new("sts", start).hybrid_moment(times)?,
+                Some(Field::new("cts", commit).hybrid_moment(times)?),
             ),
             function: "txn".to_owned(),
             key: None,
@@ -150,12 +172,12 @@ impl Record {
             output_value: accesses,
             outcome: "ok",
             written: None,
-            without_unit: None,
+            ends_with_commit: true,
         })
     }
 
     /// Parses a record without separate input and output objects.
-    pub fn of_fields(client: Value, object: &Map<String, Value>, renaming: &Renaming) -> Result<Record, String> {
+    fn of_fields(client: Value, object: &Map<String, Value>, context: &mut Context<'_>) -> Result<Record, Problem> {
         let find = |column: Column| {
             let known = |name: &str| Column::with_unit(name).filter(|(known, _)| *known == column);
             let found = object.iter().find_map(|(name, value)| Some(Field { name, value, unit: known(name)?.1 }));
@@ -168,30 +190,10 @@ impl Record {
             column => find(column).map(|field| field.value.clone()),
         };
         let function = value(Column::Function).and_then(|function| function.as_str().map(str::to_ascii_lowercase));
-        let function = function.ok_or_else(|| without_function(object, find(Column::Function)))?;
-        let function = renaming.of(&function).to_owned();
-        let (start, end, length) = (find(Column::Start), find(Column::End), find(Column::Duration));
-        let in_nanoseconds = length.is_some_and(Field::is_in_nanoseconds);
-        let moment = |field: Field<'_>| match field.moment()? {
-            Moment { time, unit: Unit::Unknown } if in_nanoseconds => Ok(Moment { time, unit: Unit::Known }),
-            moment => Ok::<_, String>(moment),
-        };
-        let (called, returned) = (start.map(moment).transpose()?, end.map(moment).transpose()?);
-        let span = match (called, returned, length) {
-            (Some(called), None, Some(length)) => Span::From(called, length.duration()?),
-            (None, Some(returned), Some(length)) => Span::Until(returned, length.duration()?),
-            (Some(called), returned, _) => Span::Between(called, returned),
-            (None, ..) => {
-                let is_start =
-                    |name: &&String| Column::with_unit(name).is_some_and(|(known, _)| known == Column::Start);
-                let name = object.keys().find(is_start).map_or("start", |name| name);
-                return Err(format!("found nothing in `{name}`: expected the time of the call"));
-            }
-        };
-        if let (Some(start), Some(end), true) = (start, end, span.is_reversed()) {
-            let (begun, ended) = (plain(start.value), plain(end.value));
-            return Err(format!("found `{}` {ended} before `{}` {begun}: expected it later", end.name, start.name));
-        }
+        let function = function.ok_or_else(|| without_function(context, find(Column::Function)))?;
+        let function = context.renaming.of(&function).to_owned();
+        let (start, end) = (find(Column::Start), find(Column::End));
+        let span = span_of([start, end, find(Column::Duration)], context)?;
         let (first, others) = arguments_of(object, &function);
         let (held, result) = (pair_of(object).or_else(|| value(Column::Value)).or(others), value(Column::Result));
         let returns_value = has_result(&function);
@@ -205,44 +207,29 @@ impl Record {
         };
         let output_value = if returns_value { output_value } else { argument.clone() };
         let argument = if has_one_value { without_offsets(argument) } else { argument };
-        let status_name = [Column::Type, Column::Success, Column::Result]
-            .into_iter()
-            .find_map(find)
-            .map_or("type", |field| field.name);
-        let outcome_of = |status: &str| {
-            let problem = || format!("found `{status}` in `{status_name}`: expected an outcome: ok, fail or info");
-            outcome_of(status).ok_or_else(problem)
-        };
-        let success = value(Column::Success).map(|word| truth_of(&plain(&word)).map_or(word, Value::Bool));
-        let status = value(Column::Type).or(success);
         // A compare-and-set with `"result":false` found another value.
         let truth = || value(Column::Result).filter(|_| !returns_value).and_then(|result| truth_in(&result));
-        let status = status.or_else(truth);
+        let status = value(Column::Type).or_else(|| value(Column::Success)).or_else(truth).map(|word| plain(&word));
         let error = value(Column::Error).map(|error| plain(&error)).filter(|error| is_error(error));
-        let outcome = match status {
-            Some(status) if is_plain_failure(&plain(&status)) => outcome_of_failure(error.as_deref()),
-            // A read that found nothing has succeeded: it observed that the value is missing.
-            Some(Value::String(status)) if returns_value && status.starts_with("404") => "ok",
-            Some(Value::String(status)) => outcome_of(&status)?,
-            Some(Value::Number(code)) if code.as_u64().is_some_and(|code| (100..600).contains(&code)) => {
-                if returns_value && code.as_u64() == Some(404) {
-                    "ok"
-                } else {
-                    outcome_of(&code.to_string())?
-                }
-            }
-            _ if error.is_some() => "info",
-            _ => "ok",
+        let word = status.as_deref().map(|word| context.renaming.of(word));
+        let Some(answer) = Answer::of(word, value(Column::Type).is_none(), error.as_deref(), returns_value) else {
+            let name = [Column::Type, Column::Success, Column::Result]
+                .into_iter()
+                .find_map(find)
+                .map_or("type", |field| field.name);
+            return Err(format!("found `{}` in `{name}`: expected {EXPECTED}", word.unwrap_or_default()).into());
         };
-        let without_unit = match (span, start.or(end)) {
-            (Span::From(moment, _) | Span::Until(moment, _), Some(time)) if moment.unit == Unit::Unknown => {
-                Some(format!("{}={}_ms", renaming.original(time.name), time.name))
-            }
-            _ => None,
-        };
+        let is_answered = status.is_some() || returns_value && function != "txn" && !output_value.is_null();
+        if answer != Answer::Unknown && is_answered && matches!(span, Span::Between(_, None)) {
+            let problem =
+                "found an operation with an answer, but without an end: expected `end` or a duration".to_owned();
+            return Err(context.advise(problem, "end", |text| Moment::of(text, None).is_some()));
+        }
+        let output_value = if answer == Answer::NotFound { Value::Null } else { output_value };
+        let outcome = answer.event_type().name();
         let written = start.or(end).map(|time| plain(time.value));
         let key = value(Column::Key).or(first);
-        Ok(Record { client, span, function, key, argument, output_value, outcome, written, without_unit })
+        Ok(Record { client, span, function, key, argument, output_value, outcome, written, ends_with_commit: false })
     }
 
     /// Combines the input and the output of an operation.
@@ -255,8 +242,8 @@ impl Record {
             let (key, function) = (None, "etcd".to_owned());
             let outcome = if is_unknown { "info" } else { "ok" };
             let (argument, output_value) = (without_nulls(input), without_nulls(output));
-            let (written, without_unit) = (None, None);
-            return Record { client, span, function, key, argument, output_value, outcome, written, without_unit };
+            let (written, ends_with_commit) = (None, false);
+            return Record { client, span, function, key, argument, output_value, outcome, written, ends_with_commit };
         }
         let function = match of(input, &["op", "f", "kind", "type", "operation", "method", "name"]) {
             Some(Value::String(name)) => name.to_ascii_lowercase(),
@@ -285,20 +272,24 @@ impl Record {
         let is_refused = !has_result(&function) && (says(&["ok", "success"], false) || *output == Value::Bool(false));
         let outcome = match error.as_deref() {
             _ if says(&["unknown"], true) => "info",
-            None | Some("" | "ok") if is_refused => "fail",
-            None | Some("" | "ok" | "errnokey") => "ok",
+            error if !error.is_some_and(is_error) && is_refused => "fail",
+            error if !error.is_some_and(is_error) || error == Some("errnokey") => "ok",
             // A server that is not the leader does nothing. After any other error, the operation may have taken effect.
             Some("errwrongleader" | "errwronggroup") => "fail",
-            Some(_) => "info",
+            _ => "info",
         };
         let output_value = if has_result(&function) { output_value.unwrap_or_default() } else { argument.clone() };
-        let (key, written, without_unit) = (of(input, &["key"]).or(first), None, None);
+        let (key, written) = (of(input, &["key"]).or(first), None);
         let versioned = with_versions(&function, input, output, error.as_deref());
         let (argument, output_value, outcome) = match versioned {
             Some((argument, result, is_answer)) => (argument, result, if is_answer { "ok" } else { outcome }),
             None => (argument, output_value, outcome),
         };
-        Record { client, span, function, key, argument, output_value, outcome, written, without_unit }
+        Record { client, span, function, key, argument, output_value, outcome, written, ends_with_commit: false }
+    }
+
+    pub fn is_read(&self) -> bool {
+        matches!(&*self.function, "read" | "get")
     }
 
     /// The invocation and completion events as JSON, without the time and the process.
@@ -311,47 +302,43 @@ impl Record {
     }
 }
 
-/// The error for a record without the name of its function.
-fn without_function(object: &Map<String, Value>, found: Option<Field<'_>>) -> String {
-    if let Some(field) = found.filter(|field| field.value.is_object()) {
-        let name = field.name;
-        return format!(
-            "found an object in `{name}`: expected an object for each operation, as pandas writes them with \
-             `to_json(orient=\"records\")`"
-        );
+/// The span of an operation with two of its start, its end and its duration, or with only a start.
+fn span_of([start, end, length]: [Option<Field<'_>>; 3], context: &mut Context<'_>) -> Result<Span, Problem> {
+    let unit = length.filter(|length| length.is_in_nanoseconds()).map(|_| 1);
+    let mut moment = |field: Field<'_>| {
+        let is_whole = || plain(field.value).bytes().all(|byte| byte.is_ascii_digit());
+        context.moment(Field { unit: field.unit.or(unit.filter(|_| is_whole())), ..field })
+    };
+    let (called, returned) = (start.map(&mut moment).transpose()?, end.map(&mut moment).transpose()?);
+    if let (Some(start), Some(end), true) =
+        (start, end, called.zip(returned).is_some_and(|(call, back)| back.is_before(call)))
+    {
+        let (begun, ended) = (plain(start.value), plain(end.value));
+        return Err(format!("found `{}` {ended} before `{}` {begun}: expected it later", end.name, start.name).into());
     }
-    let names = quoted(object.keys().map(String::as_str));
-    let renamed = object.iter().find(|(_, value)| value.as_str().is_some_and(is_function));
-    match renamed {
-        Some((name, _)) => format!("found no field `op` among {names}: `--rename {name}=op` names it"),
-        None => format!(
-            "found the fields {names}: expected an operation with `input` and `call`, or with `op`, `start` and `end`"
-        ),
-    }
+    Ok(match (called, returned, length) {
+        (Some(called), None, Some(length)) => Span::From(called, length.duration()?),
+        (None, Some(returned), Some(length)) => Span::Until(returned, length.duration()?),
+        (Some(called), returned, _) => Span::Between(called, returned),
+        (None, ..) => {
+            let named = context.record.fields.iter().find(|named| Column::of(&named.name) == Some(Column::Start));
+            let name = named.map_or("start", |named| named.written());
+            return Err(format!("found nothing in `{name}`: expected the time of the call").into());
+        }
+    })
 }
 
-/// True if the operation returns something beyond its argument.
-fn has_result(function: &str) -> bool {
-    !matches!(
-        function,
-        "write"
-            | "put"
-            | "set"
-            | "append"
-            | "cas"
-            | "add"
-            | "remove"
-            | "delete"
-            | "enqueue"
-            | "push"
-            | "insert"
-            | "send"
-            | "release"
-            | "unlock"
-            | "increment"
-            | "decrement"
-            | "transfer"
-    )
+/// The problem of a record without the name of its function.
+fn without_function(context: &Context<'_>, found: Option<Field<'_>>) -> Problem {
+    if let Some(Field { name, .. }) = found.filter(|field| field.value.is_object()) {
+        let pandas = "as pandas writes them with `to_json(orient=\"records\")`";
+        return format!("found an object in `{name}`: expected an object for each operation, {pandas}").into();
+    }
+    let names = quoted(context.record.fields.iter().map(|named| named.written()));
+    let problem = format!(
+        "found no `op` among {names}: expected an operation with `op`, `start` and `end`, or `input` and `call`"
+    );
+    context.advise(problem, "op", is_function)
 }
 
 /// The expected and new value of a compare-and-set, if the object names them separately.
@@ -384,7 +371,9 @@ fn without_nulls(value: &Value) -> Value {
 fn holds_outcome(object: &Map<String, Value>) -> bool {
     let of =
         |wanted: Column| object.iter().find(|(name, _)| Column::named(name) == Some(wanted)).map(|(_, value)| value);
-    let is_outcome = of(Column::Result).and_then(Value::as_str).is_some_and(|result| outcome_of(result).is_some());
+    let is_outcome = of(Column::Result)
+        .and_then(Value::as_str)
+        .is_some_and(|result| result != "0" && Answer::named(result).is_some());
     is_outcome && of(Column::Value).is_some() && of(Column::Type).is_none()
 }
 

@@ -5,13 +5,13 @@ use std::borrow::Cow;
 use shakedown_history::{EventType, Value};
 
 use super::super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess, function_of};
-use super::super::moment;
 use super::super::names::Names;
 use super::super::notation::Problem;
 use super::super::rebalances::with_rebalances;
 use super::number::number;
 use super::token::{Bracket, Token};
 use super::value::{Depth, Forms, unescape};
+use crate::records::moment;
 
 /// The fields of an event.
 #[derive(Clone, Copy, PartialEq)]
@@ -49,7 +49,7 @@ impl Field {
 impl<'a> Forms<'a> {
     /// Reads the event that starts with this token.
     pub(super) fn event(&mut self, begin: usize, token: Token<'a>, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
-        let Batch { names, lists, renaming, .. } = batch;
+        let Batch { names, lists, renaming, tally, .. } = batch;
         let mut depth = Depth::TOP;
         let (mut at, mut token) = (begin, token);
         while let Token::Tag(_) = token {
@@ -67,7 +67,11 @@ impl<'a> Forms<'a> {
         while let Some((key_at, name)) = self.item(Bracket::Curly, depth)? {
             let field = match name {
                 Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => {
-                    Field::named(renaming.of_field(name))
+                    let field = Field::named(renaming.of_field(name));
+                    if field.is_none() {
+                        tally.ignore(name, begin);
+                    }
+                    field
                 }
                 _ => {
                     self.skip(key_at, name, depth)?;

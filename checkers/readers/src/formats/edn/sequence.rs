@@ -4,12 +4,14 @@ use super::plain;
 use super::token::{Bracket, Token};
 use super::value::{Depth, Forms};
 use crate::formats::batch::Batch;
-use crate::formats::lines;
 use crate::formats::notation::{Notation, Progress, Stop};
-use crate::formats::problem::Problem;
+use crate::problem::Problem;
+use crate::records::Scanner;
 
 /// A vector or list of maps, or a sequence of maps.
-pub(crate) struct Edn {
+pub(crate) struct Edn<'a> {
+    /// Reads the lines between the events.
+    pub scanner: &'a Scanner<'a>,
     /// True if the vector is a field of a map, whose other fields are skipped.
     pub in_field: bool,
 }
@@ -27,7 +29,7 @@ pub(crate) enum State {
     After,
 }
 
-impl Notation for Edn {
+impl Notation for Edn<'_> {
     type State = State;
 
     const UNIT: &'static str = "an event";
@@ -48,23 +50,13 @@ impl Notation for Edn {
                 Ok(Some(state)) => (progress.consumed, progress.state) = (forms.at(), state),
                 Ok(None) => break,
                 Err(problem) => {
-                    let mut seen = forms.at();
-                    if let Some((at, line)) = line_between_events(text, &progress) {
-                        let end = line.find('\n').map(|length| at + length).or((!more).then_some(text.len()));
-                        seen = end.map_or(text.len(), |_| seen);
-                        let within = Problem::new(problem.at.saturating_sub(at), &problem.sentence);
-                        if let Some(end) = end
-                            && let Ok(event) = lines::search(&text[at..end], at, within, batch)
-                        {
-                            batch.events.extend(event);
-                            progress.consumed = end;
-                            forms = Forms::new(text);
-                            forms.tokens.go_back(end);
-                            continue;
-                        }
+                    let stop = Stop { problem, seen: forms.at() };
+                    match self.other_line(text, &progress, stop, more, batch) {
+                        Ok(end) => progress.consumed = end,
+                        Err(stop) => return Progress { stopped: Some(stop), ..progress },
                     }
-                    progress.stopped = Some(Stop { problem, seen });
-                    return progress;
+                    forms = Forms::new(text);
+                    forms.tokens.go_back(progress.consumed);
                 }
             }
         }
@@ -82,15 +74,35 @@ impl Notation for Edn {
     }
 }
 
-/// The offset and text of the line after the last event, if it does not start like an event, as in a log.
-fn line_between_events<'a>(text: &'a str, progress: &Progress<State>) -> Option<(usize, &'a str)> {
-    let rest = text[progress.consumed..].trim_start_matches([' ', ',', '\n', '\r', '\t']);
-    let before = text[..text.len() - rest.len()].trim_end_matches([' ', '\t']);
-    let begins_line = before.is_empty() || before.ends_with('\n');
-    let begins_event =
-        rest.starts_with('{') || rest.strip_prefix('#').is_some_and(|tag| tag.starts_with(char::is_alphabetic));
-    let is_between = matches!(progress.state, State::Unknown | State::Bare);
-    (is_between && begins_line && !begins_event).then(|| (text.len() - rest.len(), rest))
+impl Edn<'_> {
+    /// Counts the line after the last event, at which the parser stopped, and returns its end. Inside brackets, lines
+    /// mean nothing, so the error stands.
+    fn other_line(
+        &self,
+        text: &str,
+        progress: &Progress<State>,
+        stop: Stop,
+        more: bool,
+        batch: &mut Batch,
+    ) -> Result<usize, Stop> {
+        let rest = text[progress.consumed..].trim_start_matches([' ', ',', '\n', '\r', '\t']);
+        let at = text.len() - rest.len();
+        let before = text[..at].trim_end_matches([' ', '\t']);
+        let begins_event =
+            rest.starts_with("{:") || rest.strip_prefix('#').is_some_and(|tag| tag.starts_with(char::is_alphabetic));
+        let is_damaged = begins_event || !before.is_empty() && !before.ends_with('\n');
+        if !matches!(progress.state, State::Unknown | State::Bare) || is_damaged && more && !stop.is_final(text.len()) {
+            return Err(stop);
+        }
+        let Some(length) = rest.find('\n').or((!more).then_some(rest.len())) else {
+            return Err(Stop { seen: text.len(), ..stop });
+        };
+        match is_damaged || rest.starts_with('{') && !rest.starts_with("{\"") {
+            true => batch.tally.add_unreadable(stop.problem),
+            false => batch.scan(self.scanner, text, at, |mut scan| scan.other_line(at, &rest[..length])),
+        }
+        Ok(at + length)
+    }
 }
 
 impl Forms<'_> {

@@ -9,6 +9,7 @@ use shakedown_results::{ExplanationRecord, RuledOut, terminal, visible};
 use crate::commands::{CliError, Status};
 
 use super::operation_counts::OperationCounts;
+use super::reading::Reading;
 
 /// Number of anomalies to show in full.
 const SHOWN: usize = 3;
@@ -30,6 +31,7 @@ pub(super) struct FileResult {
     /// With `--as`: the whole history in another format.
     pub converted: Option<String>,
     pub seconds: f64,
+    pub reading: Reading,
 }
 
 impl FileResult {
@@ -39,6 +41,14 @@ impl FileResult {
             Verdict::Invalid(_) => Status::Broken,
             Verdict::Unknown(_) => Status::Undecided,
         }
+    }
+
+    /// True if a violation cannot disappear when the history grows. This holds for levels with real-time order, where
+    /// later operations cannot explain earlier answers.
+    pub fn is_final(&self) -> bool {
+        let is_of_time =
+            matches!(self.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
+        is_of_time && self.history.has_real_time()
     }
 
     fn is_fingerprint(&self) -> bool {
@@ -74,7 +84,8 @@ impl FileResult {
             lost_writes: self.unconfirmed.lost,
             guessed: self.guessed.is_some(),
             functions: &self.counts,
-            notes: self.history.notes(),
+            notes: &[self.history.notes(), &self.reading.notes].concat(),
+            read: self.reading.json(),
             ruled_out_by: &self.ruled_out_by(),
             figures: self.answer.figures().iter().map(|(name, count)| ((*name).to_owned(), (*count).into())).collect(),
             hints: &self.hints,
@@ -96,10 +107,11 @@ impl FileResult {
 
     fn summary(&self) -> String {
         let verdict = self.answer.verdict();
-        let mut lines = vec![format!("{}: {}", visible(&self.file), verdict.word())];
+        let mut lines = vec![self.reading.headline(&self.file, verdict.word())];
         if let (Some(guessed), Some(model)) = (self.guessed, self.model) {
             lines.push(format!("  checked as {model}, {} ({guessed})", self.consistency.name()));
         }
+        lines.extend(self.reading.lines());
         lines.extend(self.history.notes().iter().map(|note| terminal::wrapped(&format!("note: {}", visible(note)))));
         if let (Some(counts), true) = (self.counts.sentence(), verdict.anomalies().is_empty()) {
             lines.push(terminal::wrapped(&counts));
@@ -154,7 +166,7 @@ impl FileResult {
         }];
         lines.extend(all.operations.iter().map(|one| {
             let operation = self.history.operation(one.operation);
-            let sentence = &one.anomaly.sentence;
+            let sentence = visible(&one.anomaly.sentence);
             format!("    {} #{} {}: {sentence}", operation.end(), operation.index(), one.anomaly.name)
         }));
         if !all.is_complete {
@@ -210,6 +222,7 @@ struct Line<'a> {
     /// Notes about the way the file was read.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     notes: &'a [String],
+    read: serde_json::Value,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     ruled_out_by: &'a [RuledOut],
     #[serde(skip_serializing_if = "serde_json::Map::is_empty")]

@@ -9,11 +9,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use bytesize::ByteSize;
-use shakedown_checkers::history::{Next, ReadOptions, SoFar};
+use shakedown_checkers::history::{EventOrder, Next, ReadOptions, SoFar};
 use shakedown_checkers::{History, Level};
 
+use super::accounted::Check;
+use super::doubts::is_repeatable;
 use super::file_result::FileResult;
 use super::operation_counts::OperationCounts;
+use super::reading::Reading;
 use super::request::CheckRequest;
 use super::{CliError, Limits, Status};
 use crate::commands::interrupts::on_interrupt;
@@ -51,18 +54,26 @@ pub(super) fn follow(
         broken: None,
     };
     // Judging copies the events, so reading may use only half of the memory.
-    let options = ReadOptions { threads: 1, max_bytes: Some(limits.memory / 2), deadline: None, whole_lines: true };
+    let options =
+        ReadOptions { threads: 1, max_bytes: Some(limits.memory / 2), deadline: None, whole_lines: limits.partial };
     let is_over = |rested: Duration| INTERRUPTED.load(Ordering::SeqCst) || idle.is_some_and(|idle| rested >= idle);
-    let rest = request.renaming().follow_file(file, &options, &is_over, &mut |so_far| following.advance(so_far));
+    let rest = request.reader().follow(file, &options, &is_over, &mut |so_far| following.advance(so_far));
     let Following { before, broken, .. } = following;
+    let account = rest.as_ref().ok().map(|(_, account)| account.clone());
+    // The complete file explains a violation better than the operations still in memory, and can settle doubts.
+    let is_complete = is_repeatable(file) && account.as_ref().is_some_and(|account| !account.was_rotated);
+    let is_in_doubt =
+        account.as_ref().is_some_and(|account| account.out_of_order.is_some() || !account.suspects().is_empty());
+    // After an early violation, the writer may be in the middle of a line.
+    let partial = limits.partial || broken.is_some();
+    let whole = || super::answer(request, &Limits { partial, ..*limits }, file);
     let mut result = match broken {
-        Some(result) => result,
-        None => super::judged(request, limits, file, rest, Instant::now(), &before)?,
+        Some(result) => FileResult { reading: account.map(Reading::of).unwrap_or_default(), ..result },
+        None if is_complete && is_in_doubt => super::answer(request, limits, file)?,
+        None => Check { request, limits, file, begun: Instant::now(), before: &before }.settled(rest, None)?,
     };
-    // The complete file explains a violation better than the operations still in memory.
-    if result.status() == Status::Broken && (file.is_file() || file.is_dir()) {
-        let whole = super::answer(request, &Limits { partial: true, ..*limits }, file);
-        result = whole.ok().filter(|whole| whole.status() != Status::Undecided).unwrap_or(result);
+    if result.status() == Status::Broken && is_complete {
+        result = whole().ok().filter(|whole| whole.status() != Status::Undecided).unwrap_or(result);
     }
     result.seconds = begun.elapsed().as_secs_f64();
     Ok(result)
@@ -89,6 +100,14 @@ impl Following<'_> {
     fn advance(&mut self, so_far: &SoFar<'_>) -> Next {
         if INTERRUPTED.load(Ordering::SeqCst) {
             return Next::Enough;
+        }
+        // No later line can make up for one that was not understood.
+        if so_far.account().unreadable > 0 && !self.request.reader().skips_unreadable {
+            return Next::Enough;
+        }
+        // Only the final judgement compares both orders, and it needs all operations.
+        if so_far.is_out_of_order() && self.request.reader().order != Some(EventOrder::Lines) {
+            return Next::GoOn;
         }
         let events = so_far.events();
         // Limits repeated judging to a tenth of the time, in case the writer pauses often.
@@ -120,7 +139,7 @@ impl Following<'_> {
             return (Next::GoOn, None);
         };
         match droppable {
-            _ if result.status() == Status::Broken && self.request.is_final(&result) => {
+            _ if result.status() == Status::Broken && result.is_final() => {
                 self.broken = Some(result);
                 (Next::Enough, None)
             }

@@ -13,7 +13,7 @@ use crate::commands::CliError;
 
 #[derive(Args, Clone, Default)]
 pub(in crate::commands) struct OutputArguments {
-    /// Order transactions as the database reported: by commit, each with the snapshot taken at its start
+    /// The order of events [default: by index; without one, the lines and the times must give the same verdict]
     #[arg(long, value_name = "ORDER")]
     pub order_by: Option<Order>,
     /// List every wrong operation in the order of time, not only the first
@@ -22,15 +22,19 @@ pub(in crate::commands) struct OutputArguments {
     /// Write the operations that prove the first violation to this file, as a small history
     #[arg(long, value_name = "OUT")]
     pub reduce: Option<PathBuf>,
-    /// The format of --reduce; without --reduce, convert the whole history and print it to standard output
+    /// The format of --reduce; without --reduce, print the whole file as it was understood
     #[arg(id = "as", long = "as", value_name = "FORMAT")]
     pub format: Option<Format>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(in crate::commands) enum Order {
-    /// Transactions committed in the order in which they ended
+    /// Transactions committed in the order in which they ended, each with the snapshot taken at its start
     Commit,
+    /// Events happened in the order of their times, which come from one clock
+    Time,
+    /// Events happened in the order of their lines
+    Line,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

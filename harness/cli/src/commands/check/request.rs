@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use shakedown_checkers::check::{DoesNotFit, Unclear, Unconfirmed, all_wrong, with_last_reads_only};
-use shakedown_checkers::history::Renaming;
+use shakedown_checkers::history::Reader;
 use shakedown_checkers::invariants::{self, Invariant};
 use shakedown_checkers::transactions::{self, Workload};
 use shakedown_checkers::{Answer, Budget, Consistency, History, Level, ModelName, Subject, Value, Verdict, check};
@@ -50,6 +50,7 @@ pub(in crate::commands) struct InvariantArguments {
     pub(super) max_lost: Option<u64>,
 }
 
+#[derive(Clone)]
 pub(super) struct CheckRequest {
     subject: Option<Subject>,
     consistency: Option<Consistency>,
@@ -64,7 +65,7 @@ pub(super) struct CheckRequest {
     is_named: bool,
     /// True if only the last reads count, as for the counters of Maelstrom.
     converges: bool,
-    renaming: Renaming,
+    reader: Reader,
     /// True if `--rename` was given.
     pub renames: bool,
     output: OutputArguments,
@@ -81,7 +82,7 @@ impl CheckRequest {
             subject,
             consistency,
             initial: arguments.initial.as_deref().map(value),
-            renaming: Renaming::new(&arguments.rename),
+            reader: super::reading::reader(arguments),
             renames: !arguments.rename.is_empty(),
             output: arguments.output.clone(),
             at_least: arguments.at_least.unwrap_or(1),
@@ -107,11 +108,6 @@ impl CheckRequest {
         if request.output.reduce.is_some() && (arguments.files.len() != 1 || arguments.follow) {
             return Err(CliError("--reduce: expected one file, and no --follow".to_owned()));
         }
-        let real = |path: &Path| path.canonicalize().ok();
-        let reduced = request.output.reduce.as_deref().and_then(real);
-        if reduced.is_some() && arguments.files.iter().any(|file| real(file) == reduced) {
-            return Err(CliError("--reduce would overwrite the history: expected another file".to_owned()));
-        }
         if let Some(subject) = subject {
             request.about(subject, true).check().map_err(|error| misfit(&error))?;
             request.suits(subject)?;
@@ -119,9 +115,16 @@ impl CheckRequest {
         Ok(request)
     }
 
-    /// The new names of functions, columns and fields, for reading.
-    pub fn renaming(&self) -> &Renaming {
-        &self.renaming
+    pub fn reader(&self) -> &Reader {
+        &self.reader
+    }
+
+    /// The same request for only a verdict.
+    pub fn without_output(&self) -> CheckRequest {
+        CheckRequest {
+            output: OutputArguments { order_by: self.output.order_by, ..OutputArguments::default() },
+            ..self.clone()
+        }
     }
 
     /// Says which parts of the request had to be guessed.
@@ -231,10 +234,10 @@ impl CheckRequest {
             Some(Order::Commit) => check::check_by_commits(history, question)?,
             // If the database recorded the start and commit of transactions, use them. Some levels do not depend on
             // them and are checked as usual.
-            None if history.has_commit_order() => {
+            _ if history.has_commit_order() => {
                 check::check_by_commits(history, question).or_else(|_| check::check(history, question, budget))?
             }
-            None => check::check(history, question, budget)?,
+            _ => check::check(history, question, budget)?,
         };
         if let Some(most) = self.max_lost {
             answer = answer.with_losses_allowed(most);
@@ -316,19 +319,12 @@ impl CheckRequest {
             guessed: self.guessed(),
             answer,
             seconds: 0.0,
+            reading: super::reading::Reading::default(),
         })
     }
 }
 
 impl CheckRequest {
-    /// True if a violation cannot disappear when the history grows. This holds for levels with real-time order, where
-    /// later operations cannot explain earlier answers.
-    pub fn is_final(&self, result: &FileResult) -> bool {
-        let is_of_time =
-            matches!(result.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
-        is_of_time && result.history.has_real_time()
-    }
-
     /// The operations that cannot affect later verdicts of a growing history, provided that it is valid so far, and
     /// their outcomes.
     pub fn droppable(&self, history: &History) -> Option<(Vec<bool>, OperationCounts)> {

@@ -6,14 +6,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
-use shakedown_checkers::requests::log::{LogOptions, RequestLog, date_of, read_log_file};
+use serde_json::json;
+use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
+use shakedown_checkers::requests::log::{RequestLog, date_of};
 use shakedown_checkers::requests::{
-    AttemptOutcome, BREAKER_OPENS, BreakerOptions, Judgement, RECOVERS, RULES, RetryOptions, Trigger,
+    AttemptOutcome, BREAKER_OPENS, BreakerOptions, Judgement, RECOVERS, RULES, RetryOptions, Trigger, time_out,
 };
 use shakedown_checkers::{Anomaly, Rule};
-use shakedown_results::visible;
 
-use super::rules::{RuleResults, asked_rule, judge_files, refuse_options, refuse_undecidable};
+use super::rules::{RuleResults, Rules, asked_rule, judge_files, refuse_options, refuse_undecidable};
 use crate::commands::check::CheckArguments;
 use crate::commands::durations::milliseconds;
 use crate::commands::{CliError, Status};
@@ -31,6 +32,9 @@ pub(in crate::commands) struct RequestArguments {
     /// For requests: the time in which goodput must be back after the trigger [default: 5s]
     #[arg(long, value_name = "D")]
     within: Option<String>,
+    /// For requests: the time after which clients give up; later answers count as timeouts, even if a server logs 200
+    #[arg(long, value_name = "D")]
+    timeout: Option<String>,
     /// For requests: the number of retries allowed for 100 requests [default: 20]
     #[arg(long, value_name = "N")]
     retry_budget: Option<u32>,
@@ -46,6 +50,7 @@ impl RequestArguments {
         let given = [
             ("--trigger", self.trigger.is_some()),
             ("--within", self.within.is_some()),
+            ("--timeout", self.timeout.is_some()),
             ("--retry-budget", self.retry_budget.is_some()),
             ("--breaker", self.breaker.is_some()),
         ];
@@ -61,9 +66,7 @@ pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Option<Sta
             None => Ok(None),
         };
     }
-    let request = Request::of(arguments)?;
-    let judge = |file: &Path, options: &LogOptions| request.judge(&read_log_file(file, options)?);
-    judge_files(arguments, json, judge).map(Some)
+    judge_files(arguments, json, &Request::of(arguments)?).map(Some)
 }
 
 /// The rules to judge, with their settings from the command line.
@@ -72,6 +75,7 @@ struct Request {
     rule: Option<Rule>,
     trigger: Option<When>,
     within: Duration,
+    timeout: Option<Duration>,
     retries: RetryOptions,
     breaker: Option<BreakerOptions>,
 }
@@ -92,8 +96,32 @@ impl Request {
             rule: asked_rule(arguments, &RULES, MODEL)?,
             trigger: given.trigger.as_deref().map(when).transpose()?,
             within: given.within.as_deref().map_or(Ok(Duration::from_secs(5)), |text| time("--within", text))?,
+            timeout: given.timeout.as_deref().map(|text| time("--timeout", text)).transpose()?,
             retries: RetryOptions { percent: given.retry_budget.unwrap_or(20), ..RetryOptions::default() },
             breaker: given.breaker.as_deref().map(breaker).transpose()?,
+        })
+    }
+}
+
+impl Rules for Request {
+    type Log = RequestLog;
+
+    const MODEL: &'static str = MODEL;
+
+    fn read(&self, reader: &Reader, file: &Path, options: &ReadOptions) -> Result<(RequestLog, Account), ReadError> {
+        let (mut log, account) = reader.requests(file, options)?;
+        self.timeout.into_iter().for_each(|timeout| time_out(&mut log.attempts, timeout));
+        Ok((log, account))
+    }
+
+    fn records(log: &RequestLog) -> impl Iterator<Item = serde_json::Value> {
+        log.attempts.iter().zip(&log.lines).map(|(one, line)| {
+            json!({
+                "line": line, "start_ns": one.start, "end_ns": one.end, "outcome": word(one.outcome).replace(' ', "-"),
+                "request_id": one.request.to_string(), "attempt": one.number, "class": &*one.class, "caller": &*one.caller,
+                "callee": &*one.callee, "timeout_ns": one.deadline.map(|time| time.saturating_sub(one.start)),
+                "queue_ns": one.work_began.map(|time| time.saturating_sub(one.start)),
+            })
         })
     }
 
@@ -124,19 +152,22 @@ impl Request {
             // If requests failed and no trigger is given, it is unknown whether the service recovered.
             must_decide: RULES.into_iter().filter(must_decide).collect(),
             operations: log.attempts.len(),
-            notes: notes(log),
+            successes: log.attempts.iter().filter(|attempt| attempt.succeeded()).count(),
+            notes: log.notes.clone(),
             judged,
             proofs,
+            ..RuleResults::default()
         })
     }
 }
 
-fn notes(log: &RequestLog) -> Vec<String> {
-    let mut notes = log.notes.clone();
-    if log.other_lines > 0 {
-        notes.push(format!("{} lines are not requests, and were skipped", log.other_lines));
+fn word(outcome: AttemptOutcome) -> &'static str {
+    match outcome {
+        AttemptOutcome::Ok => "ok",
+        AttemptOutcome::Failed => "failed",
+        AttemptOutcome::TimedOut => "timed out",
+        AttemptOutcome::Refused => "refused",
     }
-    notes
 }
 
 /// Describes the attempts of a proof, each with its line.
@@ -144,14 +175,8 @@ fn proof(log: &RequestLog, anomaly: &Anomaly) -> Vec<(u32, String)> {
     let seconds = |time: u64| time.saturating_sub(log.beginning()) as f64 / 1e9;
     let describe = |row: usize| {
         let one = &log.attempts[row];
-        let outcome = match one.outcome {
-            AttemptOutcome::Ok => "ok",
-            AttemptOutcome::Failed => "failed",
-            AttemptOutcome::TimedOut => "timed out",
-            AttemptOutcome::Refused => "refused",
-        };
         let end = one.end.map(|end| format!("{:.3}", seconds(end))).unwrap_or_default();
-        let (caller, callee, class) = (visible(&one.caller), visible(&one.callee), visible(&one.class));
+        let (caller, callee, class, outcome) = (&one.caller, &one.callee, &one.class, word(one.outcome));
         let times = format!("{:.3}..{end} s", seconds(one.start));
         (log.lines[row], format!("{caller} to {callee}  {class}  attempt {}  {times}  {outcome}", one.number))
     };

@@ -4,42 +4,94 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use shakedown_checkers::requests::Judgement;
-use shakedown_checkers::requests::log::LogOptions;
+use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
+use shakedown_checkers::locks::{FENCED, TOKENS_GROW};
+use shakedown_checkers::requests::{self, DEADLINE_KEPT, Judgement};
 use shakedown_checkers::{Rule, Verdict};
 use shakedown_results::{terminal, visible};
 
+use super::doubts::{self, Judged};
+use super::output::Format;
+use super::reading::{self, Reading};
 use super::{Limits, graver};
 use crate::commands::check::CheckArguments;
-use crate::commands::{CliError, Status, inert, print, unknown};
+use crate::commands::output::warn;
+use crate::commands::{CliError, Status, print, unknown};
+
+/// A kind of log, with the rules that the user asked for.
+pub(super) trait Rules {
+    type Log;
+
+    const MODEL: &'static str;
+
+    fn read(&self, reader: &Reader, file: &Path, options: &ReadOptions) -> Result<(Self::Log, Account), ReadError>;
+
+    fn judge(&self, log: &Self::Log) -> Result<RuleResults, CliError>;
+
+    /// The records as they were understood.
+    fn records(log: &Self::Log) -> impl Iterator<Item = serde_json::Value>;
+}
 
 /// Judges each file and prints the results. Returns the worst status.
-pub(super) fn judge_files(
-    arguments: &CheckArguments,
-    json: bool,
-    judge: impl Fn(&Path, &LogOptions) -> Result<RuleResults, CliError>,
-) -> Result<Status, CliError> {
+pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl Rules) -> Result<Status, CliError> {
+    // The files are judged one after another.
     let limits = Limits::of(arguments)?;
-    let options = LogOptions { renamed: arguments.rename.clone(), max_bytes: Some(limits.memory) };
+    let limits = Limits { memory: limits.memory * limits.at_once as u64, ..limits };
+    let (reader, converts) = (reading::reader(arguments), arguments.output.format.is_some() && !json);
     let mut worst = Status::Held;
     for file in &arguments.files {
         let begun = Instant::now();
-        let status = match judge(file, &options) {
+        let judge = |reader: &Reader, prints| judge_file(rules, reader, file, &limits.reading(begun), prints);
+        let again = |reader: &Reader| judge(reader, false);
+        let again = doubts::is_repeatable(file).then_some(&again as _);
+        let results = judge(&reader, converts).map(|results| results.at_least(arguments.at_least.unwrap_or(0)));
+        let status = match results.and_then(|results| doubts::settled(results, file, &reader, again)) {
             Ok(results) => {
-                print(if json { results.json(file, begun.elapsed()) } else { results.text(file) });
+                match converts {
+                    true => results.text(file).lines().for_each(warn),
+                    false => print(if json { results.json(file, begun.elapsed()) } else { results.text(file) }),
+                }
                 results.status()
             }
             Err(CliError(trouble)) => {
                 if json {
                     print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
                 }
-                anstream::eprintln!("error: {}", inert(&trouble));
+                warn(format_args!("error: {trouble}"));
                 Status::Bad
             }
         };
         worst = graver(worst, status);
     }
     Ok(worst)
+}
+
+/// Judges a file as a reader understands it. If `prints` is true, prints its records first.
+fn judge_file<R: Rules>(
+    rules: &R,
+    reader: &Reader,
+    file: &Path,
+    options: &ReadOptions,
+    prints: bool,
+) -> Result<RuleResults, CliError> {
+    let (log, account) = match rules.read(reader, file, options) {
+        Ok(read) => read,
+        Err(over @ ReadError::OverBudget { .. }) => {
+            return Ok(RuleResults { model: R::MODEL, undecided: Some(over.to_string()), ..RuleResults::default() });
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if prints {
+        R::records(&log).for_each(print);
+    }
+    let is_cause = account.unreadable > 0 && !reader.skips_unreadable;
+    let mut results =
+        rules.judge(&log).map_err(|error| if is_cause { doubts::unreadable(&account, None) } else { error })?;
+    results.notes.extend(
+        (account.incomplete_lines > 0)
+            .then(|| "a last line was ignored: it has no line ending and may be incomplete".to_owned()),
+    );
+    Ok(RuleResults { reading: Reading::of(account), ..results })
 }
 
 /// Refuses options that apply only to histories of operations.
@@ -52,7 +104,7 @@ pub(super) fn refuse_options(arguments: &CheckArguments, model: &str) -> Result<
         ("--max-lost", arguments.invariants.max_lost.is_some()),
         ("--all", arguments.output.all),
         ("--reduce", arguments.output.reduce.is_some()),
-        ("--as", arguments.output.format.is_some()),
+        ("--as edn", arguments.output.format == Some(Format::Edn)),
         ("--order-by", arguments.output.order_by.is_some()),
     ];
     match misfits.into_iter().find(|(_, is_given)| *is_given) {
@@ -80,7 +132,11 @@ pub(super) fn refuse_undecidable(
     }
 }
 
+/// The number of anomalies of a rule to show as text.
+const SHOWN: usize = 3;
+
 /// The result for one file.
+#[derive(Default)]
 pub(super) struct RuleResults {
     pub model: &'static str,
     /// The rule that the user asked for.
@@ -94,6 +150,41 @@ pub(super) struct RuleResults {
     pub judged: Vec<(Rule, Result<Judgement, String>)>,
     /// For each anomaly the line of each step in its proof, with a description.
     pub proofs: Vec<Vec<(u32, String)>>,
+    /// The number of requests that succeeded, or of events.
+    pub successes: usize,
+    /// The reason why the verdict cannot be valid, whatever the rules say.
+    pub undecided: Option<String>,
+    pub reading: Reading,
+}
+
+impl Judged for RuleResults {
+    fn status(&self) -> Status {
+        let is = |word: &str| self.judgements().any(|(_, judgement)| judgement.verdict.word() == word);
+        let is_open = |(rule, judgement): (&Rule, &Judgement)| {
+            self.must_decide.contains(rule) && matches!(judgement.verdict, Verdict::Unknown(_))
+        };
+        match (is("invalid"), is("valid") && self.undecided.is_none() && !self.judgements().any(is_open)) {
+            (true, _) => Status::Broken,
+            (_, true) => Status::Held,
+            _ => Status::Undecided,
+        }
+    }
+
+    fn reading(&mut self) -> &mut Reading {
+        &mut self.reading
+    }
+
+    /// No further record undoes a token that was accepted or given, or work that began. A rate hardly changes by one
+    /// request in a hundred. The end of a hold, however, may stand in any line before the last one of the proof.
+    fn is_proven(&self, account: &Account) -> bool {
+        let anomalies =
+            self.judgements().flat_map(|(rule, judgement)| judgement.verdict.anomalies().iter().map(move |_| *rule));
+        anomalies.zip(&self.proofs).any(|(rule, proof)| match rule {
+            _ if [FENCED, TOKENS_GROW, DEADLINE_KEPT].contains(&rule) => true,
+            _ if requests::RULES.contains(&rule) => account.unreadable * 100 <= account.records,
+            _ => proof.iter().all(|(line, _)| Some(*line as usize) < account.first_unreadable_line()),
+        })
+    }
 }
 
 impl RuleResults {
@@ -101,16 +192,12 @@ impl RuleResults {
         self.judged.iter().filter_map(|(rule, judgement)| Some((rule, judgement.as_ref().ok()?)))
     }
 
-    fn status(&self) -> Status {
-        let is = |word: &str| self.judgements().any(|(_, judgement)| judgement.verdict.word() == word);
-        let is_open = |(rule, judgement): (&Rule, &Judgement)| {
-            self.must_decide.contains(rule) && matches!(judgement.verdict, Verdict::Unknown(_))
-        };
-        match (is("invalid"), is("valid") && !self.judgements().any(is_open)) {
-            (true, _) => Status::Broken,
-            (_, true) => Status::Held,
-            _ => Status::Undecided,
-        }
+    /// Applies `--at-least`.
+    fn at_least(self, least: usize) -> RuleResults {
+        let (found, all) = (self.successes, self.operations);
+        let too_few = (found < least)
+            .then(|| format!("only {found} of {all} operations succeeded, and --at-least requires {least}"));
+        RuleResults { undecided: self.undecided.or(too_few), ..self }
     }
 
     fn word(&self) -> &'static str {
@@ -122,7 +209,8 @@ impl RuleResults {
     }
 
     pub fn text(&self, file: &Path) -> String {
-        let mut lines = vec![format!("{}: {}", visible(&file.display().to_string()), self.word())];
+        let mut lines = vec![self.reading.headline(&file.display().to_string(), self.word())];
+        lines.extend(self.reading.lines().chain(self.undecided.iter().map(|reason| terminal::wrapped(reason))));
         lines.extend(self.notes.iter().map(|note| terminal::wrapped(&format!("note: {note}"))));
         let mut proofs = self.proofs.iter();
         for (rule, judgement) in &self.judged {
@@ -130,12 +218,19 @@ impl RuleResults {
                 Ok(judgement) => {
                     lines.push(format!("  {:<17} {}", rule.name, judgement.verdict.word()));
                     lines.push(terminal::wrapped(&judgement.sentence));
-                    for _ in judgement.verdict.anomalies() {
-                        let steps = proofs.next().into_iter().flatten();
-                        lines.extend(steps.map(|(line, step)| format!("      line {line:<6} {step}")));
+                    let anomalies = judgement.verdict.anomalies();
+                    for (nth, (anomaly, steps)) in
+                        anomalies.iter().zip(proofs.by_ref()).enumerate().filter(|(nth, _)| *nth < SHOWN)
+                    {
+                        lines.extend((nth > 0).then(|| terminal::wrapped(&anomaly.sentence)));
+                        lines
+                            .extend(steps.iter().map(|(line, step)| format!("      line {line:<6} {}", visible(step))));
+                    }
+                    if anomalies.len() > SHOWN {
+                        lines.push(format!("  and {} more: --format json lists them", anomalies.len() - SHOWN));
                     }
                 }
-                Err(reason) => lines.push(format!("  {:<17} not judged: {reason}", rule.name)),
+                Err(reason) => lines.push(format!("  {:<17} not judged: {}", rule.name, visible(reason))),
             }
         }
         lines.join("\n")
@@ -166,7 +261,9 @@ impl RuleResults {
             "seconds": took.as_secs_f64(),
             "anomalies": anomalies.collect::<Vec<_>>(),
             "rules": rules.collect::<Vec<_>>(),
-            "notes": self.notes,
+            "notes": self.notes.iter().chain(&self.reading.notes).collect::<Vec<_>>(),
+            "undecided": self.undecided,
+            "read": self.reading.json(),
         });
         line.to_string()
     }

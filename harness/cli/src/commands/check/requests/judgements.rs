@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use shakedown_checkers::requests::log::{Field, RequestLog, RetriesShown};
 use shakedown_checkers::requests::{
     AttemptOutcome, BREAKER_OPENS, ISOLATED, IsolationOptions, Judgement, RECOVERS, RETRIES_BOUNDED, RecoveryOptions,
-    RetryOptions, Trigger, breaker_opens, deadline_kept, isolated, outage, recovers, retries_bounded,
+    RetryOptions, Trigger, breaker_opens, deadline_kept, isolated, lasting_latency, outage, recovers, retries_bounded,
 };
 use shakedown_checkers::{Rule, Undecided, Verdict};
 
@@ -25,6 +25,15 @@ impl Request {
             let options = RecoveryOptions { within: self.within, ..RecoveryOptions::after(trigger) };
             let options = RecoveryOptions { omits_unanswered: log.omits_unanswered, ..options };
             let judgement = recovers(attempts, &options);
+            let may_be_late = judgement.verdict == Verdict::Valid && self.timeout.is_none();
+            if let Some(latencies) = may_be_late.then(|| lasting_latency(attempts, &options)).flatten() {
+                let [before, after] = latencies.map(|latency| latency / 1_000_000);
+                let reason = format!(
+                    "requests succeed again, but many take about {after} ms instead of {before} ms. A server logs a success even \
+                     if its client has left: --timeout D says how long clients wait"
+                );
+                return Ok(Judgement { figures: judgement.figures, ..unknown_because(reason) });
+            }
             return Ok(match decidable_within(log, &options) {
                 Some(time) if judgement.sentence.contains("too early") => {
                     with_hint(judgement, &format!("--within {time}s asks for less time"))
@@ -55,7 +64,7 @@ impl Request {
             }
             let judgement = breaker_opens(attempts, &breaker);
             let may_be_failures = attempts.iter().any(|attempt| attempt.outcome == AttemptOutcome::Refused);
-            let hint = "--rename 503=failed counts a status as a failure";
+            let hint = "--rename STATUS=failed counts a refusal such as 503 as a failure";
             return Ok(if may_be_failures { with_hint(judgement, hint) } else { judgement });
         }
         if rule == ISOLATED {
@@ -74,14 +83,12 @@ impl Request {
         let classes: BTreeSet<&str> = log.attempts.iter().map(|attempt| &*attempt.class).collect();
         let expected = ["critical", "batch"];
         let missing: Vec<&str> = expected.into_iter().filter(|class| !classes.contains(class)).collect();
-        if let Some(first) = missing.first() {
-            let others = classes.iter().filter(|class| !expected.contains(class));
-            // Requests without a class are `normal`, so any other class is a better guess.
-            let other = others.min_by_key(|class| **class == "normal");
-            let more = if missing.len() > 1 { ",…" } else { "" };
-            let hint = other.map(|other| format!(": --rename {other}={first}{more}")).unwrap_or_default();
+        if !missing.is_empty() {
             let found: Vec<&str> = classes.iter().copied().take(5).collect();
-            return Err(format!("found the classes {}, expected `critical` and `batch`{hint}", found.join(", ")));
+            return Err(format!(
+                "found the classes {}, expected `critical` and `batch`: --rename OLD=NEW translates classes",
+                found.join(", ")
+            ));
         }
         let judgement = isolated(&log.attempts, &IsolationOptions::outside(trigger, self.within));
         let hint = "the trigger and the time to recover were left out; if the trigger was a burst of batch requests, judge \

@@ -1,0 +1,172 @@
+//! What became of the lines and fields of a source.
+
+use std::fmt;
+
+use shakedown_history::{EventPosition, Place, ReadError};
+
+use crate::origin::Origin;
+use crate::problem::quoted;
+use crate::records::{Ignored, Tally};
+
+/// How a source was understood. Each line was used, or is noise, or was not understood.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Account {
+    /// The number of records that were used.
+    pub records: u64,
+    /// The number of lines without any field of a record.
+    pub noise: u64,
+    /// The number of lines that were not understood. Unless it is 0, the rest cannot show that a rule holds.
+    pub unreadable: u64,
+    /// The number of incomplete last lines that were left out on request, at most one for each file.
+    pub incomplete_lines: usize,
+    /// The tool whose format was recognised.
+    pub tool: Option<&'static str>,
+    /// The unit that was assumed for times without one.
+    pub unit: Option<&'static str>,
+    /// For a history: the number of events before the first line that was not understood, if that line cannot hold an
+    /// earlier one.
+    pub sound_events: EventPosition,
+    /// For a history without indices: the first line whose time is before that of an earlier line.
+    pub out_of_order: Option<usize>,
+    /// An empty cell that was read as a missing value, but may be a loss: it rules out that a rule holds.
+    pub doubt: Option<String>,
+    /// True if a followed file was replaced, so that the file no longer has all records.
+    pub was_rotated: bool,
+    pub(crate) first_noise: Option<(Place, String)>,
+    first_unreadable: Option<(String, Place, String)>,
+    pub(crate) ignored: Vec<Ignored>,
+    pub(crate) known_suspects: Vec<Suspect>,
+    has_stated: bool,
+    first_unstated: Option<usize>,
+}
+
+/// A field that may have another meaning, with which the verdict could change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Suspect {
+    /// The name of the field in the source.
+    pub field: String,
+    /// The first line that has it.
+    pub line: usize,
+    /// The name to try for it. `None` if no model knows the meaning that it seems to have.
+    pub meaning: Option<String>,
+    /// The name that says that it was understood correctly.
+    pub understood: &'static str,
+    /// True if its name suggests the meaning, and not only its contents.
+    pub is_likely: bool,
+}
+
+/// The number of lines that are not understood after which the rest is not worth reading.
+const HOPELESS: u64 = 1_000;
+
+impl Account {
+    /// The error for the first line that was not understood.
+    pub fn error(&self) -> Option<ReadError> {
+        let (file, place, problem) = self.first_unreadable.clone()?;
+        Some(ReadError::Malformed { file, place, problem })
+    }
+
+    /// The first line that was not understood.
+    pub fn first_unreadable_line(&self) -> Option<usize> {
+        self.first_unreadable.as_ref().map(|(_, place, _)| place.line)
+    }
+
+    /// The names of the fields that were not used.
+    pub fn ignored(&self) -> impl Iterator<Item = &str> {
+        self.ignored.iter().map(|field| &*field.name)
+    }
+
+    /// The fields that may change the verdict, the likely ones first.
+    pub fn suspects(&self) -> Vec<Suspect> {
+        let suspect = |field: &Ignored| {
+            let (is_guess, _, meaning) = field.suspected?;
+            // A field that names objects divides the records into groups.
+            let varies = field.contents.len() > 1;
+            let groups = varies && field.contents.iter().any(|(_, count)| *count > 2 || self.records < 8 && *count > 1);
+            let unit = ["_ns", "_us", "_ms", "_s"].into_iter().find(|unit| field.name.ends_with(unit));
+            let suspect = Suspect {
+                field: field.name.clone(),
+                line: field.at,
+                meaning: (!meaning.is_empty()).then(|| format!("{meaning}{}", unit.unwrap_or_default())),
+                understood: "ignored",
+                is_likely: !is_guess,
+            };
+            (if meaning == "key" && is_guess { groups } else { varies || !meaning.is_empty() }).then_some(suspect)
+        };
+        let mut suspects: Vec<Suspect> = self.ignored.iter().filter_map(suspect).collect();
+        suspects.extend(self.known_suspects.iter().cloned());
+        suspects.sort_by_key(|suspect| !suspect.is_likely);
+        suspects
+    }
+
+    /// Adds the tally of the next piece of text. `place` converts its offsets.
+    pub(crate) fn add(
+        &mut self,
+        tally: Tally,
+        origin: Origin<'_>,
+        place: &dyn Fn(usize) -> Place,
+    ) -> Result<(), ReadError> {
+        self.records += tally.used;
+        self.noise += tally.noise;
+        if let (None, Some((at, line))) = (&self.first_noise, tally.first_noise) {
+            self.first_noise = Some((place(at), line));
+        }
+        self.unreadable += tally.unreadable;
+        if let (None, Some(problem)) = (&self.first_unreadable, tally.first_unreadable) {
+            self.first_unreadable = Some((origin.file.to_owned(), place(problem.at), origin.with_advice(&problem)));
+        }
+        for field in &tally.ignored {
+            let is_new = self.ignored.iter().all(|known| known.name != field.name);
+            let line = if is_new { place(field.at).line } else { 0 };
+            Ignored::among(&mut self.ignored, &field.name, line).into_iter().for_each(|known| known.merge(field));
+        }
+        self.has_stated |= tally.has_stated;
+        self.first_unstated = self.first_unstated.or_else(|| tally.first_unstated.map(|at| place(at).line));
+        if let Some(line) = self.first_unstated.filter(|_| self.has_stated) {
+            self.doubt = Some(format!(
+                "line {line} has no outcome, although others say that they succeeded: expected one in each"
+            ));
+        }
+        match self.unreadable >= HOPELESS && !origin.reader.skips_unreadable {
+            true => self.error().map_or(Ok(()), Err),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns the first error in the text: `later`, unless a line before it was not understood.
+    pub(crate) fn first_error(&self, later: ReadError, origin: Origin<'_>) -> ReadError {
+        let is_malformed = matches!(later, ReadError::Malformed { .. });
+        self.error().filter(|_| is_malformed && !origin.reader.skips_unreadable).unwrap_or(later)
+    }
+}
+
+/// Returns what was read only if each line was understood.
+pub(crate) fn whole<T>((read, account): (T, Account)) -> Result<T, ReadError> {
+    account.error().map_or(Ok(read), Err)
+}
+
+/// Says in one line how the source was understood.
+impl fmt::Display for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const SHOWN: usize = 8;
+        let counted = |count: u64, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
+        write!(f, "read {}", counted(self.records, "record"))?;
+        if let Some(tool) = self.tool {
+            write!(f, " of {tool}")?;
+        }
+        match self.noise {
+            0 => write!(f, ", no noise")?,
+            lines => write!(f, ", {} of noise", counted(lines, "line"))?,
+        }
+        if self.unreadable > 0 {
+            write!(f, ", {} not understood", counted(self.unreadable, "line"))?;
+        }
+        match self.ignored.len() {
+            0 => write!(f, ", no field ignored")?,
+            ..=SHOWN => write!(f, "; ignored {}", quoted(self.ignored()))?,
+            all => write!(f, "; ignored {} and {} more", quoted(self.ignored().take(SHOWN)), all - SHOWN)?,
+        }
+        self.unit.map_or(Ok(()), |unit| write!(f, "; times in {unit}"))
+    }
+}

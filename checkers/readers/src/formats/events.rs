@@ -1,0 +1,312 @@
+//! Maps records to the events of a history. Jepsen's names count before any other.
+//!
+//! ```text
+//!   {"process":0,"type":"invoke","f":"write","key":"x","value":7}
+//!   {"client":0,"phase":"request","op":"put","args":["x",7],"ts":1764583200123}
+//!   {"worker":0,"eventType":"OK","operation":{"type":"write","key":"x","value":7}}
+//! ```
+
+use shakedown_history::{EventType, Value};
+
+use super::batch::{Batch, BatchedEvent, ParsedProcess, function_of};
+use super::call_arguments::key_and_value;
+use super::column::{Column, has_result, is_function, suspicions};
+use super::notation::{Notation, Progress};
+use super::rebalances::with_rebalances;
+use super::usual::json;
+use super::{edn, event_type, log};
+use crate::problem::Problem;
+use crate::records::outcome::Answer;
+use crate::records::{
+    self, Fields, Found, Meaning, Model, Record, Rejection, Scan, Scanner, State, Suspicion, Tally, moment,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Field {
+    Of(Column),
+    /// The outcome of an operation that has ended.
+    Status,
+    /// All arguments in one list or object.
+    Arguments,
+    Final,
+    Rebalances,
+}
+use Field::Of;
+
+impl records::Field for Field {
+    const SUSPICIONS: &'static [Suspicion<Field>] = &suspicions(
+        &[Field::Status, Of(Column::Success)],
+        &[Of(Column::Key), Field::Arguments],
+        ("time", &[Of(Column::Time), Of(Column::Index)]),
+    );
+
+    fn named(name: &str) -> Option<Meaning<Field>> {
+        let (field, unit) = match &*name.to_ascii_lowercase() {
+            "final?" | "final" => (Field::Final, None),
+            "rebalance-log" => (Field::Rebalances, None),
+            "args" | "arguments" | "params" => (Field::Arguments, None),
+            "status" | "outcome" => (Field::Status, None),
+            "kind" => (Of(Column::Type), None),
+            _ => match Column::with_unit(name)? {
+                (Column::Start | Column::End | Column::Duration, _) => return None,
+                (column, unit) => (Of(column), unit),
+            },
+        };
+        let is_usual = matches!(field, Of(column) if column.name().eq_ignore_ascii_case(name));
+        Some(Meaning { field, rank: usize::from(!is_usual), unit })
+    }
+}
+
+/// A day in nanoseconds.
+pub(crate) const DAY: u64 = 24 * 3_600 * records::SECOND;
+
+/// Records, each of them an event.
+impl Notation for Scanner<'_> {
+    type State = State;
+
+    const UNIT: &'static str = "an event";
+
+    fn beginning(&self) -> State {
+        Scanner::beginning(self)
+    }
+
+    fn read(&self, text: &str, state: State, more: bool, batch: &mut Batch) -> Progress<State> {
+        batch.scan(self, text, 0, |scan| scan.read(state, more))
+    }
+}
+
+impl Model for Batch {
+    fn add(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
+        let mut fields = self.lexicon.fields(record);
+        // Loggers number their lines, and stamp them in many notations.
+        fields.ignore(|found| {
+            let is_foreign = found.rank > 1 && !found.cell().is_bare();
+            is_foreign
+                && (found.field == Of(Column::Index) || found.field == Of(Column::Time) && self.time_in(found).is_err())
+        });
+        let event = self.event(&fields, record.at, tally)?;
+        self.events.push(event);
+        fields.account(tally);
+        Ok(())
+    }
+
+    fn add_text(&mut self, line: &str, place: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
+        let event = match log::event_on(line, place.at, self) {
+            Some(event) => event?,
+            None if log::is_damaged_event(line) => return Err(Rejection::Partial(Problem::new(0, log::NO_EVENT))),
+            None => edn::event_in(line, self).ok_or(Rejection::Noise)?,
+        };
+        self.events.push(BatchedEvent { at: place.at as u32, ..event });
+        Ok(())
+    }
+
+    fn add_usual(&mut self, text: &str, at: usize) -> usize {
+        let end = json::lines(text, at, self);
+        let single = (end == at).then(|| json::event(text, at, self)).flatten();
+        single.map_or(end, |(event, end)| {
+            self.events.push(event);
+            end
+        })
+    }
+}
+
+/// The function of an event, with a key and a value that stand in the same object or among its arguments.
+#[derive(Default)]
+struct Call {
+    function: Option<String>,
+    key: Option<Value>,
+    value: Option<Value>,
+}
+
+impl Batch {
+    /// Lets `work` scan a text for events, from this offset on.
+    pub fn scan<T>(&mut self, scanner: &Scanner<'_>, text: &str, at: usize, work: impl FnOnce(Scan<'_>) -> T) -> T {
+        let mut tally = std::mem::take(&mut self.tally);
+        self.begins_with_day = scanner.begins_with_day;
+        let done = work(scanner.scan(text, 0, self, &mut tally).from(at));
+        self.tally = tally;
+        done
+    }
+
+    fn event(&mut self, fields: &Fields<'_, Field>, at: usize, tally: &mut Tally) -> Result<BatchedEvent, Rejection> {
+        let Some((event_type, is_end)) = self.event_type(fields) else { return Err(without_type(fields)) };
+        fields.are_distinct()?;
+        let Call { function, key, value } = self.call(fields)?;
+        let of = |column| fields.known.iter().filter(|found| found.field == Of(column)).min_by_key(|found| found.rank);
+        let (argument, result) =
+            (of(Column::Value), fields.get(Of(Column::Result)).filter(|_| event_type != EventType::Invoke));
+        let is_written = |found: &&Found<'_, Field>| {
+            !found.text.is_empty()
+                && (found.rank <= 1 && !found.cell().is_bare()
+                    || function.as_deref().is_some_and(|name| !has_result(name)))
+        };
+        let mut value = match argument.filter(is_written).or(result).or(argument) {
+            Some(found) => self.value(found)?,
+            None => value.unwrap_or_default(),
+        };
+        let error = fields.get(Of(Column::Error)).filter(|found| records::outcome::is_error(&found.text));
+        let mut event_type = event_type;
+        if is_end {
+            let status = fields.get(Field::Status).or_else(|| fields.get(Of(Column::Success)));
+            let word = status.map(|found| self.renaming.of(&found.text));
+            let is_truth = status.is_some_and(|found| found.field != Field::Status);
+            let answer = Answer::of(
+                word,
+                is_truth,
+                error.map(|found| &*found.text),
+                has_result(function.as_deref().unwrap_or_default()),
+            );
+            let answer = answer
+                .ok_or_else(|| status.map_or(Problem::new(0, ""), |found| found.wrong(records::outcome::EXPECTED)))?;
+            tally.has_stated |= status.is_some() && answer == Answer::Ok;
+            if status.is_none() && error.is_none() && (fields.has(Field::Status) || fields.has(Of(Column::Success))) {
+                tally.first_unstated.get_or_insert(at);
+            }
+            (event_type, value) = (answer.event_type(), if answer == Answer::NotFound { Value::Nil } else { value });
+        }
+        if let Some(found) = fields.get(Field::Rebalances) {
+            value = with_rebalances(value, &self.value(found)?);
+        }
+        let value = self.lists.take(value);
+        let Some(function) = function.as_deref().or_else(|| function_of(self.lists.item(value))) else {
+            return Err(without(fields, "f"));
+        };
+        let function = self.names.id_of(function);
+        let key = match of(Column::Key) {
+            Some(found) if !found.text.is_empty() || !found.cell().is_bare() => Some(self.value(found)?),
+            _ => key,
+        };
+        let time = fields.get(Of(Column::Time)).filter(|found| found.text != "-1");
+        let (moment, in_seconds) = time.map(|found| self.time_in(found)).transpose()?.unzip();
+        if let Some(found) = time.filter(|found| found.cell().is_bare() && self.time.is_none() && moment > Some(0)) {
+            self.time = Some((*found.text).into());
+        }
+        // Times of day start again at midnight, which the order of lines shows, but not that of several files.
+        self.has_times_of_day |= time.is_some_and(|found| moment < Some(DAY) && moment::lacks_date(&found.text));
+        let index = fields.get(Of(Column::Index)).filter(|found| found.text != "-1");
+        let index = index.map(|found| found.count().ok_or_else(|| found.wrong("an index: a non-negative integer")));
+        Ok(BatchedEvent {
+            at: at as u32,
+            index: index.transpose()?,
+            time: moment,
+            in_seconds: in_seconds.unwrap_or_default(),
+            process: self.process(fields)?,
+            event_type,
+            function,
+            key: key.map(|key| self.lists.take(key)),
+            value,
+            error: error
+                .or(of(Column::Error).filter(|found| !found.cell().is_bare()))
+                .map(|found| self.value(found).map(Box::new))
+                .transpose()?,
+            is_final: fields.get(Field::Final).is_some_and(|found| found.text.eq_ignore_ascii_case("true")),
+        })
+    }
+
+    /// The type of the event. The flag is true if it says only that the operation ended.
+    fn event_type(&self, fields: &Fields<'_, Field>) -> Option<(EventType, bool)> {
+        let named = |found: &Found<'_, Field>| {
+            let name = self.renaming.of(&found.text);
+            Some((
+                found.rank,
+                event_type::spelled(name).or_else(|| event_type::of_phase(name))?,
+                event_type::is_end(name),
+            ))
+        };
+        // In a table, a column `phase` may stand beside a column `status` with the type.
+        let statuses = fields.all(Field::Status).filter(|found| found.cell().is_bare());
+        let types = fields.all(Of(Column::Type)).filter_map(named);
+        let (_, first, is_end) =
+            types.clone().min_by_key(|(rank, ..)| *rank).or_else(|| statuses.clone().find_map(named))?;
+        let mut others = types.chain(statuses.filter_map(named)).map(|(_, other, _)| other);
+        match others.find(|other| matches!(other, EventType::Fail | EventType::Info)) {
+            Some(failure) if first == EventType::Ok && (is_end || fields.known[0].cell().is_bare()) => {
+                Some((failure, false))
+            }
+            _ => Some((first, is_end)),
+        }
+    }
+
+    fn call(&mut self, fields: &Fields<'_, Field>) -> Result<Call, Problem> {
+        let mut call = Call::default();
+        let in_type = || fields.all(Of(Column::Type)).find(|found| is_function(&found.text));
+        if let Some(found) = fields.get(Of(Column::Function)).or_else(in_type) {
+            for part in found.cell().fields().unwrap_or_default() {
+                match Column::named(&part.name) {
+                    Some(Column::Function | Column::Type) => call.function = Some(part.cell.text().into()),
+                    None if matches!(&*part.name, "name" | "kind") => call.function = Some(part.cell.text().into()),
+                    Some(Column::Key) => call.key = Some(part.cell.value()?),
+                    Some(Column::Value | Column::Result) => call.value = call.value.or(Some(part.cell.value()?)),
+                    _ => {}
+                }
+            }
+            match found.text.as_bytes()[0] {
+                b'{' => {}
+                // Composed nemeses have an array as their function, such as `["storage", "start"]`.
+                b'[' => call.function = Some(self.value(found)?.to_string()),
+                _ => call.function = Some(found.text.trim_start_matches(':').to_owned()),
+            }
+        }
+        if let (Some(function), Some(arguments)) = (&call.function, fields.get(Field::Arguments)) {
+            let (key, value) = key_and_value(function, self.value(arguments)?);
+            (call.key, call.value) = (call.key.or(key), call.value.or(value));
+        }
+        Ok(call)
+    }
+
+    fn value(&mut self, found: &Found<'_, Field>) -> Result<Value, Problem> {
+        self.has_bare_values |= found.cell().is_bare();
+        Ok(found.cell().value()?)
+    }
+
+    fn process(&mut self, fields: &Fields<'_, Field>) -> Result<ParsedProcess, Problem> {
+        let Some(found) = fields.get(Of(Column::Process)) else { return Ok(ParsedProcess::Missing) };
+        let process = match found.count() {
+            Some(number) => Some(ParsedProcess::numbered(number, &mut self.names)),
+            None => ParsedProcess::named(found.text.trim_start_matches(':'), &mut self.names)
+                .filter(|_| !found.cell().is_nested()),
+        };
+        process.ok_or_else(|| found.wrong("a process: a non-negative integer, or a name"))
+    }
+
+    /// The time in nanoseconds. The flag is true for fractional seconds.
+    fn time_in(&self, found: &Found<'_, Field>) -> Result<(u64, bool), Problem> {
+        let day_first = (self.begins_with_day && found.text.contains('/')).then(|| found.text.replace('/', "."));
+        let time = day_first
+            .and_then(|date| moment::moment_of(&date, None))
+            .or_else(|| moment::moment_of(&found.text, found.unit));
+        time.ok_or_else(|| found.wrong("a time: nanoseconds from 0, seconds with a fraction, or a date"))
+    }
+}
+
+fn without_type(fields: &Fields<'_, Field>) -> Rejection {
+    match (without(fields, "type"), fields.get(Of(Column::Type))) {
+        (Rejection::Noise, _) => Rejection::Noise,
+        (_, Some(found)) => {
+            Rejection::Partial(found.wrong("a type: invoke, ok, fail or info, to which --rename translates"))
+        }
+        (rejection, None) => rejection,
+    }
+}
+
+/// The rejection of a record that lacks a field. Loggers have fields such as `thread` and `event`, too, so it takes
+/// two fields, of which one is about an operation or has Jepsen's name.
+fn without(fields: &Fields<'_, Field>, name: &str) -> Rejection {
+    let is_other = |found: &&Found<'_, Field>| matches!(found.field, Of(Column::Index | Column::Time | Column::Error));
+    let known = || fields.known.iter().filter(|found| !is_other(found) && !found.text.is_empty());
+    let is_telling = |found: &Found<'_, Field>| match found.field {
+        Of(Column::Function) => found.rank <= 1 || is_function(&found.text),
+        Of(Column::Process) => found.rank <= 1,
+        Of(Column::Type) => event_type::spelled(&found.text).is_some_and(|named| named != EventType::Info),
+        field => matches!(field, Of(Column::Key | Column::Value)),
+    };
+    match known().any(is_telling)
+        && (known().count() >= 2 || known().count() == fields.known.len() && fields.is_all_known())
+    {
+        true => Rejection::Partial(format!("found no {name}: expected an event with process, type and f").into()),
+        false => Rejection::Noise,
+    }
+}
+
+#[cfg(test)]
+mod tests;

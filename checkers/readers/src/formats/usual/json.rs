@@ -1,0 +1,302 @@
+//! The JSON grammar of the [fast parser](usual): integers, text without escapes, short lists. All other events are read
+//! as [records](crate::records).
+
+use shakedown_history::internal::{OpenList, pack_int, pack_item, pack_text};
+use shakedown_history::{EventType, Item};
+
+use super::super::batch::{Batch, BatchedEvent, Lists, ParsedProcess};
+use super::super::names::Names;
+use super::super::predictions::{Field, Next, Predictions};
+use super::super::usual::{self, Cursor, Grammar, integer};
+
+/// Parses the event at this offset and returns the offset of its end. Returns `None` if the event does not have the
+/// usual shape.
+pub fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
+    usual::event::<Json>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
+}
+
+/// Adds the events of consecutive lines to a batch, from the line at this offset. Returns the offset of the first line
+/// that has another shape, or no line ending.
+pub fn lines(text: &str, at: usize, batch: &mut Batch) -> usize {
+    let mut line = Cursor::new(text, at);
+    loop {
+        let mut begin = line;
+        skip_spaces(&mut begin);
+        let Some((event, mut end)) = usual::event::<Json>(begin, batch) else { return line.at() };
+        skip_spaces(&mut end);
+        if !end.skip("\n") && !end.skip("\r\n") {
+            return line.at();
+        }
+        batch.events.push(event);
+        line = end;
+    }
+}
+
+struct Json;
+
+#[inline(always)]
+fn skip_spaces(cursor: &mut Cursor<'_>) {
+    cursor.skip_all(|byte| byte == b' ');
+}
+
+/// Skips a bracket or separator, and the spaces before it.
+#[inline(always)]
+fn punctuation(cursor: &mut Cursor<'_>, sign: &str) -> bool {
+    cursor.skip(sign) || {
+        skip_spaces(cursor);
+        cursor.skip(sign)
+    }
+}
+
+impl Grammar for Json {
+    #[inline(always)]
+    fn predictions(batch: &mut Batch) -> &mut Predictions {
+        &mut batch.json_predictions
+    }
+
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
+        if !is_first && punctuation(cursor, "}") {
+            return Some(Next::End);
+        }
+        cursor.skip(if is_first { "{" } else { "," }).then_some(())?;
+        skip_spaces(cursor);
+        let field = Field::named(Json::name(cursor)?)?;
+        punctuation(cursor, ":").then_some(())?;
+        skip_spaces(cursor);
+        Some(Next::Field(field))
+    }
+
+    /// If a fraction or an exponent follows, the caller finds no comma or bracket.
+    #[inline(always)]
+    fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64> {
+        let (number, length) = integer(cursor.rest)?;
+        cursor.advance(length);
+        Some(number)
+    }
+
+    #[inline(always)]
+    fn name<'a>(cursor: &mut Cursor<'a>) -> Option<&'a str> {
+        cursor.skip("\"").then_some(())?;
+        let length = cursor.rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..=0x1f))?;
+        let name = cursor.take(length);
+        cursor.skip("\"").then_some(name)
+    }
+
+    #[inline(always)]
+    fn event_type(cursor: &mut Cursor<'_>) -> Option<EventType> {
+        if cursor.skip("\"invoke\"") {
+            Some(EventType::Invoke)
+        } else if cursor.skip("\"ok\"") {
+            Some(EventType::Ok)
+        } else {
+            EventType::from_name(Json::name(cursor)?)
+        }
+    }
+
+    #[inline(always)]
+    fn process(cursor: &mut Cursor<'_>, names: &mut Names) -> Option<ParsedProcess> {
+        match cursor.rest.first()? {
+            b'"' => ParsedProcess::named(Json::name(cursor)?, names),
+            _ => Some(ParsedProcess::numbered(Json::unsigned(cursor)?, names)),
+        }
+    }
+
+    #[inline(always)]
+    fn scalar<'a>(cursor: &mut Cursor<'a>, lists: &mut Lists) -> Option<Item<'a>> {
+        Some(match cursor.rest {
+            [b'0'..=b'9', ..] => Item::Int(Json::unsigned(cursor)? as i64),
+            [b'"', first, ..] => {
+                lists.may_spell_numbers |= matches!(first, b'0'..=b'9' | b'-');
+                Item::Text(Json::name(cursor)?)
+            }
+            // `-0` is a float.
+            [b'-', b'1'..=b'9', ..] => {
+                cursor.advance(1);
+                Item::Int(-(Json::unsigned(cursor)? as i64))
+            }
+            [b'n', ..] => cursor.skip("null").then_some(Item::Nil)?,
+            [b't', ..] => cursor.skip("true").then_some(Item::Bool(true))?,
+            _ => cursor.skip("false").then_some(Item::Bool(false))?,
+        })
+    }
+
+    fn list<'a>(mut cursor: Cursor<'a>, depth: usize, lists: &mut Lists) -> Option<Cursor<'a>> {
+        // Two levels, as in a transaction, need no further call.
+        items(&mut cursor, lists, |cursor, lists| {
+            items(cursor, lists, |cursor, lists| {
+                *cursor = Json::list(*cursor, depth.checked_sub(2)?, lists)?;
+                Some(())
+            })
+            .filter(|()| depth > 0)
+        })?;
+        Some(cursor)
+    }
+}
+
+/// Packs the list at the cursor. `inner` packs each list in it.
+#[inline(always)]
+fn items<'a>(
+    cursor: &mut Cursor<'a>,
+    lists: &mut Lists,
+    inner: impl Fn(&mut Cursor<'a>, &mut Lists) -> Option<()>,
+) -> Option<()> {
+    cursor.advance(1);
+    let list = OpenList::begin(&mut lists.bytes);
+    let mut items = 0;
+    loop {
+        match cursor.rest {
+            [b'0'..=b'9', ..] => pack_int(Json::unsigned(cursor)? as i64, &mut lists.bytes),
+            [b'[', ..] => inner(cursor, lists)?,
+            [b'"', word @ (b'r' | b'w'), b'"', rest @ ..] => {
+                pack_text(if *word == b'r' { "r" } else { "w" }, &mut lists.bytes);
+                cursor.rest = rest;
+            }
+            [b' ', rest @ ..] => {
+                cursor.rest = rest;
+                continue;
+            }
+            [b']', ..] if items == 0 => break,
+            _ => pack_item(Json::scalar(cursor, lists)?, &mut lists.bytes),
+        }
+        items += 1;
+        if cursor.rest.first() == Some(&b']') || !punctuation(cursor, ",") {
+            break;
+        }
+    }
+    cursor.skip("]").then(|| list.end(items, &mut lists.bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::sample::{Index, select};
+
+    use super::*;
+    use crate::formats::column::VOCABULARY;
+    use crate::records::Scanner;
+    use crate::settings::USUAL;
+
+    proptest! {
+        #[test]
+        fn plain_parser_agrees_with_the_reader_of_records((before, text) in similar_events()) {
+            let (mut batch, mut serde_batch) = (Batch::default(), Batch::default());
+            // The parser predicts an event from the one before it.
+            event(&before, 0, &mut batch);
+            serde_batch.names = batch.names.clone();
+            if let Some((event, end)) = event(&text, 0, &mut batch) {
+                // The fast parser does not skip a tab.
+                let slow = text.replacen('{', "{\t", 1);
+                let scanner = Scanner::of(&mut slow.clone(), &VOCABULARY, &USUAL, false);
+                serde_batch.scan(&scanner, &slow, 0, |scan| scan.read(scanner.beginning(), false));
+                let read = serde_batch.events.pop();
+                prop_assert!(read.is_some() && end == text.trim_end().len(), "{text}");
+                let name = |event: &BatchedEvent, batch: &Batch| batch.names.get(event.function).to_owned();
+                let fields = |event: &BatchedEvent, batch: &Batch| format!(
+                    "{:?} {:?} {:?} {:?} {:?} {:?} {:?}",
+                    event.at, event.event_type, event.process, event.index, event.time,
+                    event.key.map(|key| batch.lists.item(key).to_value()),
+                    batch.lists.item(event.value).to_value()
+                );
+                let read = read.unwrap();
+                prop_assert_eq!(fields(&event, &batch), fields(&read, &serde_batch));
+                prop_assert_eq!(name(&event, &batch), name(&read, &serde_batch));
+            }
+        }
+    }
+
+    /// Two events that differ in at most one part, and sometimes in their separators.
+    fn similar_events() -> impl Strategy<Value = (String, String)> {
+        let between = || select(&[",", ",", ", ", " ,", " "][..]);
+        let change = (any::<Index>(), proptest::option::of(a_part()), proptest::option::weighted(0.2, between()));
+        (proptest::collection::vec(a_part(), 0..6), between(), change).prop_map(|(mut parts, between, change)| {
+            let text = |parts: &[String], between| format!("{{{}}}{:16}", parts.join(between), "");
+            parts.insert(0, r#""type":"invoke""#.to_owned());
+            let before = text(&parts, between);
+            if let (at, Some(part), _) = &change {
+                *at.get_mut(&mut parts) = part.clone();
+            }
+            (before, text(&parts, change.2.unwrap_or(between)))
+        })
+    }
+
+    fn a_part() -> impl Strategy<Value = String> {
+        let field = select(&["index", "time", "process", "type", "f", "key", "value", "error", "other"][..]);
+        let value = select(
+            &[
+                "0",
+                "7",
+                "-0",
+                "-3",
+                "01",
+                "-",
+                "1.5",
+                "1e3",
+                "999999999999999999",
+                "9999999999999999999",
+                "18446744073709551616",
+                "4294967296",
+                "null",
+                "nul",
+                "true",
+                "false",
+                "\"invoke\"",
+                "\"ok\"",
+                "\"é\"",
+                "\"a\\n\"",
+                "\"\n\"",
+                "[]",
+                "[ ]",
+                "[1,]",
+                "[1 , -2,null]",
+                "[[\"r\",1,null],[\"append\", \"x\" ,2]]",
+                "[[[[[1]]]]]",
+                "{\"a\":1}",
+                "\"",
+                "",
+                " 4 ",
+                "4\t",
+                "\t4",
+            ][..],
+        );
+        let usual = select(
+            &[
+                "\"index\":3",
+                "\"process\":1",
+                "\"type\":\"ok\"",
+                "\"f\":\"read\"",
+                "\"time\": 5",
+                "\"time\":5",
+                "\"value\":null",
+            ][..],
+        );
+        prop_oneof![
+            3 => usual.prop_map(str::to_owned),
+            1 => (field, value).prop_map(|(field, value)| format!("\"{field}\":{value}")),
+        ]
+    }
+
+    #[test]
+    fn common_events_take_the_fast_path() {
+        for text in [
+            r#"{"index":0,"time":134364,"process":0,"type":"invoke","f":"read","key":7,"value":null}"#,
+            r#"{"index": 1, "process": 1, "type": "ok", "f": "txn", "value": [["append", "x", 1], ["r", 8, [1, 2]]]}"#,
+            r#"{"process":1,"type":"ok","value":[["append","x",-1]]}"#,
+            r#"{"process":"47-1","type":"ok","f":"read","value":1}"#,
+            r#"{"process":140234234234112,"type":"ok","f":"read","value":1}"#,
+        ] {
+            assert_eq!(event(text, 0, &mut Batch::default()).map(|(_, end)| end), Some(text.len()), "{text}");
+        }
+    }
+
+    #[test]
+    fn consecutive_lines_are_parsed_up_to_an_unusual_or_unfinished_one() {
+        let usual =
+            "{\"type\":\"ok\",\"f\":\"a\"}\n  {\"type\": \"ok\", \"f\": \"b\"} \r\n{\"f\":\"c\",\"type\":\"ok\"}\n";
+        for rest in ["", "\n", r#"{"type":"ok","f":"d"}"#, "{\"type\":\"ok\",\"f\":\"d\"} {}\n"] {
+            let mut batch = Batch::default();
+            assert_eq!(lines(&format!("{usual}{rest}"), 0, &mut batch), usual.len(), "{rest}");
+            let events: Vec<_> = batch.events.iter().map(|event| (event.at, batch.names.get(event.function))).collect();
+            assert_eq!(events, [(0, "a"), (24, "b"), (51, "c")]);
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! Looks up what the fields of a record mean to a model, and accounts for those that mean nothing.
+
+use std::borrow::Cow;
+
+use rustc_hash::FxHashMap;
+
+use super::cell::Cell;
+use super::moment::duration_of;
+use super::record::{Named, Record};
+use super::tally::Tally;
+use crate::problem::Problem;
+
+/// The meanings that a model gives to fields.
+pub(crate) trait Field: Copy + PartialEq + 'static {
+    /// The most specific ones first.
+    const SUSPICIONS: &'static [Suspicion<Self>];
+
+    fn named(name: &str) -> Option<Meaning<Self>>;
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Meaning<F> {
+    pub field: F,
+    /// If a record has several names of a field, the one with the lowest rank counts.
+    pub rank: usize,
+    /// The unit of numbers in nanoseconds, if the name has one.
+    pub unit: Option<u64>,
+}
+
+/// The signs by which an unknown field may have a meaning that changes the verdict.
+pub(crate) struct Suspicion<F: 'static> {
+    /// The name to try for the field.
+    pub meaning: &'static str,
+    /// The record has none of these.
+    pub lacks: &'static [F],
+    /// Parts of a name that suggest the meaning, and the contents that fit such a name.
+    pub by_name: (&'static [&'static str], fn(&str) -> bool),
+    /// The contents that suggest the meaning under any name.
+    pub by_content: Option<fn(&str) -> bool>,
+}
+
+/// Parts of the names that loggers and tests give to fields which describe a record without changing its meaning.
+const HARMLESS: [&str; 44] = [
+    "level",
+    "severity",
+    "logger",
+    "msg",
+    "message",
+    "comment",
+    "note",
+    "caller",
+    "source",
+    "stream",
+    "pid",
+    "thread",
+    "trace",
+    "span",
+    "node",
+    "host",
+    "server",
+    "replica",
+    "leader",
+    "peer",
+    "addr",
+    "endpoint",
+    "url",
+    "port",
+    "region",
+    "zone",
+    "pod",
+    "container",
+    "service",
+    "attempt",
+    "retr",
+    "latency",
+    "duration",
+    "elapsed",
+    "bytes",
+    "size",
+    "seq",
+    "term",
+    "revision",
+    "version",
+    "test",
+    "seed",
+    "run",
+    "consistency",
+];
+
+/// Endings of names that say the unit.
+const UNITS: [(&[&str], u64); 4] = [
+    (&["milliseconds", "millis", "ms"], 1_000_000),
+    (&["microseconds", "micros", "us", "\u{b5}s", "\u{3bc}s"], 1_000),
+    (&["nanoseconds", "nanos", "ns"], 1),
+    (&["seconds", "secs", "sec", "s"], 1_000_000_000),
+];
+
+/// Finds the field with a name such as `latency_ms`, `startTime` or `request-duration`. Only times have units.
+pub(crate) fn named_in<F: Copy>(name: &str, names: &[(F, &[&str])], is_time: fn(F) -> bool) -> Option<Meaning<F>> {
+    let known = |plain: &str, unit| {
+        let rank = |names: &[&str]| names.iter().position(|name| *name == plain);
+        names.iter().find_map(|(field, names)| Some(Meaning { field: *field, rank: rank(names)?, unit }))
+    };
+    let plain = plain(name);
+    let mut endings = UNITS.iter().flat_map(|(endings, unit)| endings.iter().map(move |ending| (ending, *unit)));
+    let timed = |(ending, unit)| known(plain.strip_suffix(ending)?, Some(unit)).filter(|known| is_time(known.field));
+    known(&plain, None).or_else(|| endings.find_map(timed))
+}
+
+/// A name or a word in lower case, without separators.
+pub(crate) fn plain(name: &str) -> String {
+    name.chars().filter(|char| char.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+}
+
+#[derive(Clone, Copy)]
+enum Entry<F> {
+    Known(Meaning<F>),
+    /// Has a bit for each suspicion that the name suggests, and for each that only contents can raise.
+    Unknown {
+        by_name: u16,
+        by_content: u16,
+    },
+}
+
+/// Remembers the meaning of each name.
+pub(crate) struct Lexicon<F>(FxHashMap<Box<str>, Entry<F>>);
+
+impl<F> Default for Lexicon<F> {
+    fn default() -> Self {
+        Lexicon(FxHashMap::default())
+    }
+}
+
+/// The number of names to remember. Some logs have data in the place of names.
+const REMEMBERED: usize = 1_000;
+
+impl<F: Field> Lexicon<F> {
+    fn entry(&mut self, name: &str) -> Entry<F> {
+        if let Some(entry) = self.0.get(name) {
+            return *entry;
+        }
+        let plain = plain(name);
+        let has_any = |parts: &[&str]| parts.iter().any(|part| plain.contains(part));
+        let bits = |is_set: &dyn Fn(&Suspicion<F>) -> bool| {
+            F::SUSPICIONS.iter().rev().fold(0, |bits, suspicion| bits << 1 | u16::from(is_set(suspicion)))
+        };
+        let is_harmless = plain == "ignored" || has_any(&HARMLESS);
+        let by_content = bits(&|suspicion| !is_harmless && suspicion.by_content.is_some());
+        let unknown = Entry::Unknown { by_name: bits(&|suspicion| has_any(suspicion.by_name.0)), by_content };
+        let entry = F::named(name).map_or(unknown, Entry::Known);
+        if self.0.len() < REMEMBERED {
+            self.0.insert(name.into(), entry);
+        }
+        entry
+    }
+
+    pub fn fields<'r>(&mut self, record: &'r Record<'r>) -> Fields<'r, F> {
+        let mut fields = Fields { known: Vec::with_capacity(record.fields.len()), unknown: Vec::new(), at: record.at };
+        for named in &record.fields {
+            match self.entry(&named.name) {
+                Entry::Known(Meaning { field, rank, unit }) => {
+                    let rank = if named.old.is_some() { 0 } else { rank + 1 };
+                    fields.known.push(Found { field, rank, unit, text: named.cell.text(), named });
+                }
+                Entry::Unknown { by_name, by_content } => fields.unknown.push((named, by_name, by_content)),
+            }
+        }
+        fields
+    }
+}
+
+/// The fields of a record, by their meaning.
+pub(crate) struct Fields<'r, F> {
+    pub known: Vec<Found<'r, F>>,
+    unknown: Vec<(&'r Named<'r>, u16, u16)>,
+    at: usize,
+}
+
+impl<'r, F: Field> Fields<'r, F> {
+    /// True if the record has the field, even without a value.
+    pub fn has(&self, field: F) -> bool {
+        self.known.iter().any(|found| found.field == field)
+    }
+
+    pub fn is_all_known(&self) -> bool {
+        self.unknown.is_empty()
+    }
+
+    /// All names of the field that have a value.
+    pub fn all(&self, field: F) -> impl Iterator<Item = &Found<'r, F>> + Clone {
+        self.known.iter().filter(move |found| found.field == field && !found.text.is_empty())
+    }
+
+    /// The name of the field that counts, among those with a value.
+    pub fn get(&self, field: F) -> Option<&Found<'r, F>> {
+        self.all(field).min_by_key(|found| found.rank)
+    }
+
+    /// Stops using the fields that `is_foreign` selects: their names are known, but mean something else here.
+    pub fn ignore(&mut self, is_foreign: impl Fn(&Found<'r, F>) -> bool) {
+        self.unknown.extend(self.known.extract_if(.., |found| is_foreign(found)).map(|found| (found.named, 0, 0)));
+    }
+
+    /// Refuses a name that occurs twice, as when two lines were joined.
+    pub fn are_distinct(&self) -> Result<(), Problem> {
+        let repeats = |(at, found): &(usize, &Found<'r, F>)| {
+            self.known[..*at].iter().any(|one| one.field == found.field && one.name() == found.name())
+        };
+        match self.known.iter().enumerate().find(repeats) {
+            Some((_, found)) => Err(format!("found the field `{}` twice: expected it once", found.name()).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Lists the unknown fields of a record that was used.
+    pub fn account(&self, tally: &mut Tally) {
+        for &(named, by_name, by_content) in &self.unknown {
+            let Some(ignored) = tally.ignore(named.written(), self.at) else { continue };
+            if by_name | by_content == 0 || named.cell.is_nested() {
+                continue;
+            }
+            let text = named.cell.text();
+            let suspected = F::SUSPICIONS.iter().enumerate().find_map(|(rank, suspicion)| {
+                if text.is_empty() || suspicion.lacks.iter().any(|field| self.has(*field)) {
+                    return None;
+                }
+                let is_likely = by_name >> rank & 1 == 1 && suspicion.by_name.1(&text);
+                let is_possible =
+                    || by_content >> rank & 1 == 1 && suspicion.by_content.is_some_and(|fits| fits(&text));
+                (is_likely || is_possible()).then_some((!is_likely, rank, suspicion.meaning))
+            });
+            if let Some(suspected) = suspected {
+                ignored.suspect(suspected, &text);
+            }
+        }
+    }
+}
+
+/// A field with a meaning.
+pub(crate) struct Found<'r, F> {
+    pub field: F,
+    /// 0 if the field was renamed, 1 for the first name of its meaning.
+    pub rank: usize,
+    pub unit: Option<u64>,
+    /// See [`Cell::text`].
+    pub text: Cow<'r, str>,
+    pub named: &'r Named<'r>,
+}
+
+impl<'r, F> Found<'r, F> {
+    /// The name in the source.
+    pub fn name(&self) -> &'r str {
+        self.named.written()
+    }
+
+    pub fn cell(&self) -> &'r Cell<'r> {
+        &self.named.cell
+    }
+
+    pub fn wrong(&self, expected: &str) -> Problem {
+        let text: String = self.text.chars().take(60).collect();
+        format!("found `{text}` in `{}`: expected {expected}", self.name()).into()
+    }
+
+    /// A whole number from 0. Data frames write `7.0` in columns that also have empty cells.
+    pub fn count(&self) -> Option<u64> {
+        self.text.strip_suffix(".0").unwrap_or(&self.text).parse().ok()
+    }
+
+    /// A duration in nanoseconds, with the unit in the cell or in the name.
+    pub fn duration(&self) -> Result<u64, Problem> {
+        duration_of(&self.text, self.unit).ok_or_else(|| match (self.unit, self.text.parse::<f64>()) {
+            (None, Ok(_)) => {
+                let problem =
+                    format!("`{}` has no unit: expected a value like 12ms, or a name with the unit", self.name());
+                let with = |unit| [(self.name(), format!("{}_{unit}", self.named.name))];
+                Problem::from(problem).or_rename(with("ms")).or_rename(with("s"))
+            }
+            _ => self.wrong("a duration"),
+        })
+    }
+}

@@ -1,0 +1,320 @@
+//! Finds records in a text that is no table: JSON objects in lines, in arrays or over several lines, behind prefixes and
+//! inside other objects, and lines of `name=value` or of a pattern.
+//!
+//! ```text
+//!   2026-08-01T10:00:00.1Z stdout F {"process":0,"type":"ok","f":"read","value":1}      a container's log
+//!   {"log":"{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1}\n","stream":"stdout"}    Docker's
+//!   ts=2026-08-01T10:00:00.1Z process=0 type=ok f=read value=1                          logfmt
+//! ```
+//!
+//! Each function returns the first problem with what it did not understand. The tally shows whether it used a record.
+
+use std::borrow::Cow;
+use std::hash::BuildHasher;
+use std::ops::Range;
+
+use memchr::{memchr, memrchr};
+use rustc_hash::FxBuildHasher;
+use serde_json::value::RawValue;
+
+use super::cell::Cell;
+use super::json_error;
+use super::record::{Named, object_at};
+use super::scan::{Rejection, Scan, State};
+use crate::formats::first_object::{FirstObject, SEVERAL_ARRAYS};
+use crate::problem::Problem;
+use crate::source::literals::{Literals, begins_with_literal};
+
+/// The number of braces in a line that may turn out to begin no object.
+const FALSE_STARTS: usize = 8;
+/// The number of objects and texts that may enclose a record.
+const DEPTH: usize = 6;
+
+impl Scan<'_> {
+    pub(super) fn lines(&mut self, mut state: State, more: bool) -> (usize, State) {
+        let (text, mut at) = (self.text, 0);
+        loop {
+            at = text.len() - text[at..].trim_start_matches([' ', '\t', '\r', '\n', '\u{feff}']).len();
+            let rest = &text[at..];
+            let length = match rest.as_bytes().first() {
+                None => break,
+                Some(b',') => Some(1),
+                Some(b']') if state.arrays > 0 => Some(1).inspect(|_| state.arrays -= 1),
+                Some(b'[') if begins_array(rest, more) => self.open_array(at, &mut state, more),
+                _ if state.is_wrapped && state.arrays == 0 => {
+                    self.rest_of_wrapper(at, more).inspect(|_| state.is_wrapped = false)
+                }
+                Some(b'{') if self.scanner.pattern.is_none() => self.top_object(at, more),
+                _ => self.top_line(at, more),
+            };
+            let Some(length) = length else { return (at, state) };
+            at += length;
+        }
+        if !more && state.arrays > 0 && !self.scanner.may_break_off {
+            self.tally
+                .add_unreadable(Problem::new(at, "found the end of the text: expected `]` after the last record"));
+        }
+        (at, state)
+    }
+
+    // The next four functions return the length of what they read, or `None` if it needs more text.
+
+    fn open_array(&mut self, at: usize, state: &mut State, more: bool) -> Option<usize> {
+        if more && inside_brackets(&self.text[at..]).len() < 2 {
+            return None;
+        }
+        if state.arrays > 0 && !self.scanner.vocabulary.is_ordered_by_time {
+            self.tally.add_unreadable(Problem::new(at, SEVERAL_ARRAYS));
+        }
+        state.arrays = state.arrays.saturating_add(1);
+        Some(1)
+    }
+
+    /// Skips the fields that follow the array of records.
+    fn rest_of_wrapper(&mut self, at: usize, more: bool) -> Option<usize> {
+        let wrapper =
+            format!("{{\"\":0{}{}", if self.text[at..].starts_with('}') { "" } else { "," }, &self.text[at..]);
+        let (fields, length) = match object_at(&wrapper) {
+            Ok((fields, length)) => (fields, length - (wrapper.len() - self.text[at..].len())),
+            Err(error) if error.is_eof() && more => return None,
+            Err(_) => return self.top_line(at, more),
+        };
+        let has_records = |field: &Named<'_>| {
+            let first = field.cell.text();
+            let first = FirstObject::of(&first, &self.scanner.reader.renaming);
+            first.is_some_and(|first| first.arrays > 0 && (self.scanner.vocabulary.is_record)(&first.names))
+        };
+        if fields.iter().any(has_records) {
+            self.tally.add_unreadable(Problem::new(at, SEVERAL_ARRAYS));
+        }
+        Some(length)
+    }
+
+    fn top_object(&mut self, at: usize, more: bool) -> Option<usize> {
+        let end = self.model.add_usual(self.text, at);
+        if end > at {
+            return Some(end - at);
+        }
+        let rest = &self.text[at..];
+        let error = match object_at(rest) {
+            Ok((fields, length)) => {
+                self.go_to(at);
+                self.count(&rest[..length], |scan| scan.object(fields, 0));
+                return Some(length);
+            }
+            Err(error) if error.is_eof() && more => return None,
+            Err(error) => error,
+        };
+        let is_open = rest.lines().next().is_some_and(|line| line.trim_end().ends_with(['{', ',']));
+        if error.line() == 1 || !is_open || !rest[1..].trim_start().starts_with('"') {
+            return self.top_line(at, more);
+        }
+        // An object over several lines. The line with the error may begin the next one.
+        let problem = json_error::problem(&error, rest, "the end of the text");
+        let length = memrchr(b'\n', &rest.as_bytes()[..problem.at]).map_or(rest.len(), |newline| newline + 1);
+        self.tally.add_unreadable(problem.shifted(at));
+        Some(length)
+    }
+
+    fn top_line(&mut self, at: usize, more: bool) -> Option<usize> {
+        let rest = &self.text[at..];
+        let length = memchr(b'\n', rest.as_bytes()).or((!more).then_some(rest.len()))?;
+        self.other_line(at, &rest[..length]);
+        Some(length)
+    }
+
+    /// Reads and counts the line at this offset, whose notation is not known yet.
+    pub fn other_line(&mut self, at: usize, line: &str) {
+        self.go_to(at);
+        self.count(line, |scan| scan.whole_line(line));
+    }
+
+    /// Reads the current line, unless it is the last one and was cut off.
+    pub(super) fn whole_line(&mut self, line: &str) -> Option<Problem> {
+        let is_last = self.at + line.len() == self.text.len();
+        is_last.then(|| self.cut_off(line)).flatten().or_else(|| self.line(line, 0))
+    }
+
+    /// Tries each notation on a line, until one yields a record.
+    fn line(&mut self, line: &str, depth: usize) -> Option<Problem> {
+        let (scanner, line, used) = (self.scanner, without_colours(line), self.tally.used);
+        if let Some((pattern, preset)) = &scanner.pattern
+            && !line.starts_with("{\"log\"")
+        {
+            let (records, rest) = pattern.records(&line);
+            let mut problem = None;
+            for fields in records {
+                let mut record = self.record(fields);
+                record.preset = *preset;
+                problem = problem.or(self.add(&mut record, scanner).err().and_then(Rejection::problem));
+            }
+            let is_used = self.tally.used > used;
+            let missed = || pattern.nearly_matches(&rest, is_used).filter(|_| preset.is_none() && rest.len() > 1);
+            return problem.or_else(missed).or_else(|| self.remains(&rest, is_used));
+        }
+        let mut problem = match self.model.add_text(&line, &self.record(Vec::new()), self.tally) {
+            Ok(()) => {
+                self.tally.used += 1;
+                return None;
+            }
+            Err(Rejection::Wrong(problem)) => return Some(problem),
+            Err(rejection) => rejection.problem(),
+        };
+        // What Python or JavaScript printed, and a cell of a table, where quotes are doubled.
+        let literal = || literal_in(&line);
+        let cell = || line.contains("{\"\"").then(|| line.replace("\"\"", "\""));
+        let mut rest = None;
+        for notation in [&(|| Some(line.to_string())) as &dyn Fn() -> Option<String>, &literal, &cell] {
+            let Some(json) = notation() else { continue };
+            let (found, between) = self.objects(&json, depth);
+            if self.tally.used > used {
+                return found.or_else(|| self.remains(&between, true));
+            }
+            (problem, rest) = (problem.or(found), rest.or(Some(between)));
+        }
+        let pairs = pairs_in(&line);
+        let found = if pairs.len() > 1 || line.contains("=\"") { self.object(pairs, depth) } else { None };
+        if self.tally.used > used {
+            return found;
+        }
+        problem.or(found).or_else(|| self.remains(&rest.unwrap_or_default(), false))
+    }
+
+    /// Reads the JSON objects in a line. Returns the text between them, too.
+    fn objects(&mut self, line: &str, depth: usize) -> (Option<Problem>, String) {
+        let (mut problem, mut between, mut rest, mut false_starts) = (None, String::new(), line, 0);
+        while let Some(begin) = rest.find('{').filter(|_| false_starts < FALSE_STARTS) {
+            let (before, length) = match object_at(&rest[begin..]) {
+                Ok((fields, length)) => {
+                    problem = problem.or(self.object(fields, depth));
+                    (begin, length)
+                }
+                Err(error) => {
+                    false_starts += 1;
+                    if rest[begin + 1..].trim_start().starts_with('"') && !rest[begin..].starts_with("{\"\"") {
+                        let found = json_error::problem(&error, &rest[begin..], "the end of the line");
+                        let offset = if depth == 0 { line.len() - rest.len() + begin + found.at } else { 0 };
+                        return (problem.or(Some(Problem { at: offset, ..found })), between + rest);
+                    }
+                    (begin + 1, 0)
+                }
+            };
+            between.push_str(&rest[..before]);
+            rest = &rest[before + length..];
+        }
+        (problem, between + rest)
+    }
+
+    /// Reads an object. If it is no record itself, searches the objects and texts in it.
+    fn object(&mut self, fields: Vec<Named<'_>>, depth: usize) -> Option<Problem> {
+        let (scanner, used) = (self.scanner, self.tally.used);
+        let mut record = self.record(fields);
+        let partial = match self.add(&mut record, scanner) {
+            Ok(()) => return None,
+            Err(Rejection::Wrong(problem)) => return Some(problem),
+            Err(Rejection::Other) => return None,
+            // A preset has said what the object is.
+            Err(rejection) if record.preset.is_some() => return rejection.problem(),
+            Err(rejection) => rejection.problem(),
+        };
+        // Loggers stamp the outer object.
+        let vocabulary = scanner.vocabulary;
+        let is_time = |field: &&Named<'_>| vocabulary.is_ordered_by_time && (vocabulary.is_time)(&field.name);
+        let times: Vec<Named<'_>> = record.fields.iter().filter(is_time).cloned().collect();
+        let (mut problem, first) = (None, self.nested.len());
+        for field in record.fields.iter().filter(|field| depth < DEPTH && field.name != "ignored") {
+            let earlier = &(first..self.nested.len());
+            problem = problem.or(self.inside(&field.cell, &times, earlier, depth + 1));
+        }
+        if self.tally.used > used { problem } else { problem.or(partial).or_else(|| self.words_in(&record)) }
+    }
+
+    /// Searches a cell. Loggers may repeat a record in another field, so the `earlier` nested records are skipped.
+    fn inside(
+        &mut self,
+        cell: &Cell<'_>,
+        times: &[Named<'_>],
+        earlier: &Range<usize>,
+        depth: usize,
+    ) -> Option<Problem> {
+        let text = cell.text();
+        let text = text.trim_end();
+        if text.starts_with('[') && cell.is_nested() && depth < DEPTH {
+            let items: Vec<&RawValue> = serde_json::from_str(text).unwrap_or_default();
+            let problems = items.iter().map(|item| self.inside(&Cell::Json(item.get()), times, earlier, depth + 1));
+            return problems.fold(None, Option::or);
+        }
+        let whole = text.starts_with('{').then(|| object_at(text).ok()).flatten();
+        let Some((mut fields, _)) = whole.filter(|(_, length)| *length == text.len()) else {
+            return (!cell.is_nested() && text.contains([' ', '\t', '{'])).then(|| self.line(text, depth))?;
+        };
+        let known = fields.iter().filter(|field| (self.scanner.vocabulary.is_field)(&field.name));
+        let hash = known.fold(0, |hash, field| hash ^ FxBuildHasher.hash_one((&field.name, field.cell.text())));
+        if self.nested[earlier.clone()].contains(&hash) {
+            return None;
+        }
+        let is_new = |time: &&Named<'_>| fields.iter().all(|field| field.name != time.name);
+        fields.extend(times.iter().filter(is_new).cloned().collect::<Vec<_>>());
+        let used = self.tally.used;
+        let problem = self.object(fields, depth);
+        self.nested.extend((self.tally.used > used && hash != 0).then_some(hash));
+        problem
+    }
+}
+
+fn inside_brackets(text: &str) -> &str {
+    text.trim_start_matches(|char: char| char == '[' || char.is_whitespace())
+}
+
+/// True if a bracket opens an array of objects, and is no prefix such as `[main]`.
+fn begins_array(text: &str, more: bool) -> bool {
+    match inside_brackets(text).strip_prefix('{').map(str::trim_start) {
+        Some(fields) => fields.starts_with(['"', '}']) || fields.is_empty(),
+        None => inside_brackets(text).starts_with(']') || more && inside_brackets(text).is_empty(),
+    }
+}
+
+/// Converts what Python or JavaScript printed on a line, `{'process': 0, 'type': 'ok'}`, to JSON.
+fn literal_in(line: &str) -> Option<String> {
+    let begin = line.match_indices('{').find(|(at, _)| begins_with_literal(&line.as_bytes()[*at..]))?.0;
+    let mut json = Vec::new();
+    Literals::default().rewrite(&line.as_bytes()[begin..], &mut json);
+    String::from_utf8(json).ok().filter(|json| json.trim_end().ends_with(['}', ']', ',']) && json.contains('}'))
+}
+
+/// The `name=value` pairs of a line.
+fn pairs_in(line: &str) -> Vec<Named<'_>> {
+    let (mut fields, mut rest) = (Vec::new(), line);
+    while let Some((before, behind)) = rest.split_once('=') {
+        let mut texts = serde_json::Deserializer::from_str(behind).into_iter::<&RawValue>();
+        let quoted = behind.starts_with('"').then(|| texts.next()?.ok()).flatten();
+        // A list may contain blanks: `value=[1, 2]`.
+        let mut depth = 0;
+        let is_end = |char: char| {
+            depth += i32::from("[({".contains(char)) - i32::from("])}".contains(char));
+            depth <= 0 && char.is_whitespace()
+        };
+        let end = quoted.map_or_else(|| behind.find(is_end).unwrap_or(behind.len()), |text| text.get().len());
+        let cell = quoted.map_or_else(|| Cell::bare(&behind[..end]), |text| Cell::Json(text.get()));
+        fields.push(Named::new(before.rsplit(char::is_whitespace).next().unwrap_or_default(), cell));
+        rest = &behind[end..];
+    }
+    fields
+}
+
+/// Removes the escape sequences for terminal colours.
+pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
+    if !line.contains('\u{1b}') {
+        return Cow::Borrowed(line.trim_end());
+    }
+    let mut parts = line.split('\u{1b}');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let behind = part.strip_prefix('[').map(|part| part.trim_start_matches(|char| (' '..='?').contains(&char)));
+        plain.extend(behind.unwrap_or(part).chars().skip(1));
+    }
+    Cow::Owned(plain)
+}
+
+#[cfg(test)]
+mod tests;

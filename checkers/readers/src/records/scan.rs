@@ -1,0 +1,217 @@
+//! Passes the records of a text to a model, piece by piece, and counts each line.
+
+use memchr::memchr_iter;
+
+use super::pattern::Pattern;
+use super::presets::Preset;
+use super::record::{Named, Record};
+use super::remains::{pairs, shape};
+use super::table::Table;
+use super::tally::Tally;
+use crate::formats::first_object::FirstObject;
+use crate::formats::notation::Progress;
+use crate::problem::Problem;
+use crate::settings::Reader;
+
+/// A kind of log. It maps records to its events.
+pub(crate) trait Model {
+    fn add(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection>;
+
+    /// Adds a line in a notation that only this kind of log has. `place` has no fields.
+    fn add_text(&mut self, _line: &str, _place: &Record<'_>, _tally: &mut Tally) -> Result<(), Rejection> {
+        Err(Rejection::Noise)
+    }
+
+    /// A fast path: adds the objects from this offset on that have a usual shape. Returns the offset after them.
+    fn add_usual(&mut self, _text: &str, at: usize) -> usize {
+        at
+    }
+
+    /// The memory used so far, in bytes.
+    fn bytes(&self) -> usize {
+        0
+    }
+}
+
+/// The reason why a model does not use a record.
+pub(crate) enum Rejection {
+    /// It has none of the fields of a record.
+    Noise,
+    /// It is known to be a record of another kind, which counts as noise.
+    Other,
+    /// It has only some of them, and may hold records inside.
+    Partial(Problem),
+    /// It is a record, but was not understood.
+    Wrong(Problem),
+}
+
+impl From<Problem> for Rejection {
+    fn from(problem: Problem) -> Rejection {
+        Rejection::Wrong(problem)
+    }
+}
+
+/// The words by which a model's records are recognised, even in damaged lines.
+pub(crate) struct Vocabulary {
+    /// True for the name of a field.
+    pub is_field: fn(&str) -> bool,
+    /// True for the name of a time or a duration.
+    pub is_time: fn(&str) -> bool,
+    /// True for the name of an event, a function or an outcome.
+    pub is_word: fn(&str) -> bool,
+    /// True for the names of a table of records.
+    pub is_header: fn(&[&str]) -> bool,
+    /// True for the names of an object that is a record.
+    pub is_record: fn(&[&str]) -> bool,
+    pub presets: &'static [Preset],
+    /// True if records are sorted by their times, so that the order of lines means nothing.
+    pub is_ordered_by_time: bool,
+}
+
+/// The parser state between two records.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct State {
+    /// The number of open arrays.
+    pub(super) arrays: u8,
+    /// True inside an object that has the array of records as a field.
+    pub(super) is_wrapped: bool,
+    /// True once the header of a table was read.
+    pub(super) has_header: bool,
+}
+
+/// What the beginning of a text shows about its layout.
+pub(crate) struct Scanner<'a> {
+    pub(super) vocabulary: &'static Vocabulary,
+    pub(super) reader: &'a Reader,
+    pub table: Option<Table>,
+    /// True if some date shows that the day comes before the month.
+    pub begins_with_day: bool,
+    /// The pattern of the lines, from the user or from a preset.
+    pub(super) pattern: Option<(Pattern, Option<&'static Preset>)>,
+    /// The signs of the text formats that have a preset.
+    pub(super) signs: Vec<Pattern>,
+    /// The shape of the first record, to recognise one that was cut off.
+    pub(super) sample: String,
+    /// The least number of `name=value` pairs in the first records.
+    pub(super) least_pairs: usize,
+    /// True if the text may end inside an array, because its writer was killed.
+    pub(super) may_break_off: bool,
+    beginning: State,
+}
+
+impl<'a> Scanner<'a> {
+    /// Recognises the layout. If the records are in a field of a larger object, overwrites the text before them with
+    /// blanks, so that places stay the same.
+    pub fn of(head: &mut String, vocabulary: &'static Vocabulary, reader: &'a Reader, may_break_off: bool) -> Self {
+        let wrapped = FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record);
+        if let Some(at) = wrapped {
+            let blanks: String = head[..at].bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
+            head.replace_range(..at, &blanks);
+        }
+        let lines = || head.lines().filter(|line| !line.trim().is_empty()).take(SAMPLE);
+        let texts = || vocabulary.presets.iter().filter_map(|preset| Some((preset, preset.text?)));
+        let pattern = reader.pattern.clone().map(|pattern| (pattern, None)).or_else(|| {
+            let mut patterns = texts().map(|(preset, (pattern, _))| (Pattern::of_preset(pattern), Some(preset)));
+            patterns.find(|(pattern, _)| lines().any(|line| pattern.matches(line)))
+        });
+        let table = pattern.is_none().then(|| Table::of(head, vocabulary, &reader.renaming)).flatten();
+        let is_record = |line: &&str| match (&pattern, &table) {
+            (Some((pattern, _)), _) => pattern.matches(line),
+            (_, Some(table)) => table.begins_with(line),
+            _ => ["{\"", "{:", "] \""].iter().any(|sign| line.contains(sign)) || pairs(line) > 2,
+        };
+        Scanner {
+            sample: lines().find(is_record).map(shape).unwrap_or_default(),
+            least_pairs: head
+                .rsplit_once('\n')
+                .and_then(|(whole, _)| whole.lines().take(SAMPLE).map(pairs).filter(|pairs| *pairs > 2).min())
+                .unwrap_or(0),
+            signs: texts().map(|(_, (_, sign))| Pattern::of_preset(sign)).collect(),
+            beginning: State { is_wrapped: wrapped.is_some(), ..State::default() },
+            begins_with_day: super::moment::begins_with_day(head),
+            vocabulary,
+            reader,
+            table,
+            pattern,
+            may_break_off,
+        }
+    }
+
+    pub fn beginning(&self) -> State {
+        self.beginning
+    }
+
+    /// Starts on a piece of text that follows this many lines.
+    pub fn scan<'s>(&'s self, text: &'s str, lines: usize, model: &'s mut dyn Model, tally: &'s mut Tally) -> Scan<'s> {
+        Scan { scanner: self, text, model, tally, at: 0, line: lines + 1, nested: Vec::new() }
+    }
+}
+
+/// The number of lines that show the layout.
+const SAMPLE: usize = 100;
+
+/// The work on one piece of text.
+pub(crate) struct Scan<'s> {
+    pub(super) scanner: &'s Scanner<'s>,
+    pub(super) text: &'s str,
+    pub(super) model: &'s mut dyn Model,
+    pub(super) tally: &'s mut Tally,
+    /// The offset and the line of the current record.
+    pub(super) at: usize,
+    line: usize,
+    /// Hashes of the records that were found inside the current object.
+    pub(super) nested: Vec<u64>,
+}
+
+impl Scan<'_> {
+    /// Reads the complete records at the start of the text. `more` is true if further text follows.
+    pub fn read(mut self, state: State, more: bool) -> Progress<State> {
+        let (consumed, state) = match &self.scanner.table {
+            Some(table) => self.rows(table, state, more),
+            None => self.lines(state, more),
+        };
+        Progress { consumed, state, stopped: None }
+    }
+
+    /// Starts at this offset instead. Lines count from there.
+    pub fn from(self, at: usize) -> Self {
+        Scan { at, ..self }
+    }
+
+    /// Moves on to the record at this offset.
+    pub(super) fn go_to(&mut self, at: usize) {
+        self.line += memchr_iter(b'\n', &self.text.as_bytes()[self.at..at]).count();
+        self.at = at;
+    }
+
+    pub(super) fn record<'r>(&self, fields: Vec<Named<'r>>) -> Record<'r> {
+        Record { fields, preset: None, at: self.at, line: self.line as u32 }
+    }
+
+    /// Translates a record and passes it to the model.
+    pub(super) fn add<'r>(&mut self, record: &mut Record<'r>, scanner: &'r Scanner<'r>) -> Result<(), Rejection> {
+        record.translate(scanner.vocabulary.presets, &scanner.reader.renaming);
+        self.model.add(record, self.tally).inspect(|()| self.tally.used += 1)
+    }
+
+    /// Counts the current line. `read` passes its records to the model, and returns what it did not understand.
+    pub(super) fn count(&mut self, line: &str, read: impl FnOnce(&mut Self) -> Option<Problem>) {
+        let used = self.tally.used;
+        self.nested.clear();
+        match read(self) {
+            // The offset may be one in a converted text.
+            Some(problem) => self.tally.add_unreadable(Problem { at: self.at + problem.at.min(line.len()), ..problem }),
+            None if self.tally.used == used => self.tally.add_noise(self.at, line),
+            None => {}
+        }
+    }
+}
+
+impl Rejection {
+    pub(super) fn problem(self) -> Option<Problem> {
+        match self {
+            Rejection::Noise | Rejection::Other => None,
+            Rejection::Partial(problem) | Rejection::Wrong(problem) => Some(problem),
+        }
+    }
+}

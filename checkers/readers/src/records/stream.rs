@@ -1,0 +1,61 @@
+//! Passes all records of a source to a model, on the calling thread and within limits.
+
+use std::time::Instant;
+
+use memchr::memchr_iter;
+use shakedown_history::{Limit, Place, ReadError};
+
+use super::scan::{Model, Scanner, Vocabulary};
+use super::tally::Tally;
+use crate::account::Account;
+use crate::formats::notation::{LONGEST, place_after};
+use crate::origin::{Origin, ReadOptions};
+use crate::source::pieces::{Following, PIECE, Pieces};
+use crate::source::text::{Text, decode};
+
+/// Reads a source. Only one piece of its text is in memory at a time.
+pub(crate) fn read_all(
+    origin: Origin<'_>,
+    Text { head, rest }: Text<'_>,
+    options: &ReadOptions,
+    vocabulary: &'static Vocabulary,
+    model: &mut dyn Model,
+    account: &mut Account,
+) -> Result<(), ReadError> {
+    let (mut text, mut undecoded) = (String::new(), head);
+    decode(&mut undecoded, true, &mut text);
+    let scanner = Scanner::of(&mut text, vocabulary, origin.reader, options.whole_lines);
+    let head = [std::mem::take(&mut text).into_bytes(), std::mem::take(&mut undecoded)].concat();
+    let mut pieces = Pieces::new(head, rest, PIECE).of_whole_lines(options.whole_lines);
+    let (mut state, mut start, mut bytes, mut tried, mut read) = (scanner.beginning(), (0, 0), Vec::new(), 0, 0);
+    while let Some(piece) = pieces.next(&mut bytes) {
+        let more = !matches!(piece.following, Following::Nothing);
+        read += bytes.len() as u64;
+        undecoded.append(&mut bytes);
+        decode(&mut undecoded, more, &mut text);
+        account.incomplete_lines += usize::from(piece.ignored_line);
+        // If the text held no complete record, wait until it has doubled, which keeps the total cost linear.
+        if text.len() >= LONGEST.min(2 * tried) || !matches!(piece.following, Following::More) {
+            let mut tally = Tally::default();
+            let progress = scanner.scan(&text, start.0, model, &mut tally).read(state, more);
+            account.add(tally, origin, &|at| place_after(start, text.as_bytes(), at))?;
+            let lines = memchr_iter(b'\n', &text.as_bytes()[..progress.consumed]).count();
+            start = (start.0 + lines, place_after(start, text.as_bytes(), progress.consumed).column - 1);
+            text.drain(..progress.consumed);
+            (state, tried) = (progress.state, text.len());
+        }
+        let place = Place { line: start.0 + 1, column: start.1 + 1 };
+        if tried > LONGEST {
+            return Err(origin.malformed(place, format_args!("found a record of more than {} MiB", LONGEST >> 20)));
+        }
+        let memory = options.max_bytes.filter(|allowed| model.bytes() as u64 > *allowed);
+        let is_late = options.deadline.is_some_and(|deadline| Instant::now() > deadline);
+        if let Some(limit) = memory.map(|allowed| Limit::Memory { allowed }).or(is_late.then_some(Limit::Time)) {
+            return Err(origin.over_budget(limit, account.records, read, place));
+        }
+        if let Following::Broken(error) = piece.following {
+            return Err(origin.broken_off(place, read, error));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,260 @@
+//! Tables with a header, whose cells are separated by commas, semicolons, tabs or bars, or aligned by blanks, as
+//! consoles, databases and Markdown show them.
+
+mod aligned;
+
+use std::borrow::Cow;
+
+use csv::{ReaderBuilder, StringRecord};
+
+use super::cell::Cell;
+use super::record::{Named, Record};
+use super::remains::CUT_OFF;
+use super::scan::{Rejection, Scan, State, Vocabulary};
+use crate::problem::Problem;
+use crate::renaming::Renaming;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Table {
+    header: String,
+    /// A blank if the columns are aligned by blanks.
+    separator: char,
+    /// For aligned columns: where the name of each column starts and ends, in characters.
+    spans: Vec<(usize, usize)>,
+    /// The name of each column in the source.
+    pub names: Vec<String>,
+    /// True for each column of times or durations.
+    are_times: Vec<bool>,
+    /// The first lines below the header, and their cells.
+    first_line: String,
+    pub rows: Vec<Vec<String>>,
+}
+
+/// The number of lines to search for the header, and of rows that show what a column holds.
+const LINES: usize = 30;
+
+impl Table {
+    /// Finds the header of a table that has the columns of records.
+    pub fn of(head: &str, vocabulary: &Vocabulary, renaming: &Renaming) -> Option<Table> {
+        let fits = |table: &Table| {
+            let fields = table.names.iter().map(|name| Named::new(name, Cell::bare(""))).collect();
+            let mut header = Record { fields, preset: None, at: 0, line: 0 };
+            header.translate(vocabulary.presets, renaming);
+            let names: Vec<&str> = header.fields.iter().map(|field| &*field.name).collect();
+            // A sentence may contain names of columns too, so an aligned header must consist mostly of them.
+            let unknown = names.iter().filter(|name| !(vocabulary.is_field)(name)).count();
+            // The prefix of a container's log would hide the name of the first column.
+            let is_prefixed = table.names.first().is_some_and(|name| {
+                name.contains([':', ']', '|']) && name.contains(' ') && !(vocabulary.is_field)(name)
+            });
+            (vocabulary.is_header)(&names)
+                && !is_prefixed
+                && (table.separator != ' ' || unknown <= 1.max(names.len() / 3))
+        };
+        let titles = || head.lines().filter(|line| !line.trim().is_empty()).take_while(|line| !line.contains('{'));
+        let aligned = titles().take(LINES).flat_map(|line| [2, 1].map(|blanks| Table::aligned(line, blanks)));
+        let table = titles().take(LINES).map(Table::separated).chain(aligned).find(fits)?;
+        let are_times = table.names.iter().map(|name| (vocabulary.is_time)(renaming.of(name))).collect();
+        Some(Table { are_times, ..table.above(head) })
+    }
+
+    /// The table that has this line as its header.
+    pub fn separated(line: &str) -> Table {
+        let count = |separator: &char| line.matches(*separator).count();
+        let separator = ['|', ';', '\t', ','].into_iter().max_by_key(count).unwrap_or(',');
+        let table = Table { header: line.trim().to_owned(), separator, ..Table::default() };
+        Table { names: table.cells(line).unwrap_or_default(), ..table }
+    }
+
+    fn aligned(line: &str, blanks: usize) -> Table {
+        let names = aligned::words(line, blanks);
+        let spans = names.iter().map(|(begin, name)| (*begin, begin + name.chars().count())).collect();
+        let names = names.into_iter().map(|(_, name)| name.to_owned()).collect();
+        Table { header: line.trim().to_owned(), separator: ' ', spans, names, ..Table::default() }
+    }
+
+    /// Adds the first rows.
+    pub fn above(self, head: &str) -> Table {
+        let below = head.lines().skip_while(|line| !self.is_header(line)).skip(1);
+        let lines: Vec<&str> = below.filter(|line| !self.is_frame(line)).take(LINES).collect();
+        let rows = lines.iter().filter_map(|line| self.cells(line).ok()).collect();
+        Table { first_line: lines.first().copied().unwrap_or_default().to_owned(), rows, ..self }
+    }
+
+    pub(super) fn begins_with(&self, line: &str) -> bool {
+        line == self.first_line
+    }
+
+    fn is_header(&self, line: &str) -> bool {
+        line.trim_start_matches('\u{feff}').trim() == self.header
+    }
+
+    /// True for a line without content, and for one that frames the rows or counts them: `|---|---|`, `(12 rows)`.
+    fn is_frame(&self, line: &str) -> bool {
+        let line = line.trim();
+        let counted = line.trim_start_matches('(').trim_start_matches(|char: char| char.is_ascii_digit());
+        let behind = counted.strip_prefix(" row").map(|rest| rest.trim_start_matches('s'));
+        let is_count =
+            behind.is_some_and(|rest| rest.is_empty() || rest.starts_with(')') || rest.starts_with(" in set"));
+        let is_wide =
+            line.is_empty() || line.contains("--") || line.matches(self.separator).count() + 1 >= self.names.len();
+        let is_rule = is_wide && line.chars().all(|char| "|+-:=\" ".contains(char) || char == self.separator);
+        is_rule || is_count && counted.len() < line.len() || self.is_header(line)
+    }
+
+    fn reader<'t>(&self, text: &'t str) -> csv::Reader<&'t [u8]> {
+        ReaderBuilder::new()
+            .delimiter(self.separator as u8)
+            .has_headers(false)
+            .flexible(true)
+            .from_reader(text.as_bytes())
+    }
+
+    /// Splits a single row. People write blanks before quotes, which makes them part of the cell for a CSV reader.
+    fn cells(&self, row: &str) -> Result<Vec<String>, Problem> {
+        if self.separator == ' ' {
+            return aligned::cells(&self.spans, row);
+        }
+        let parts: Vec<&str> = row.split(self.separator).collect();
+        if !row.contains('"') {
+            return Ok(parts.into_iter().map(|cell| cell.trim().to_owned()).collect());
+        }
+        let tight = |part| Some(str::trim_start(part)).filter(|tight| tight.starts_with('"')).unwrap_or(part);
+        let row = parts.into_iter().map(tight).collect::<Vec<_>>().join(&self.separator.to_string());
+        let cells = self.reader(&row).into_records().next().and_then(Result::ok).unwrap_or_default();
+        Ok(cells.iter().map(|cell| cell.trim().to_owned()).collect())
+    }
+
+    /// Checks that a row is whole. `is_last` is true if it has no line ending.
+    fn check(&self, row: &str, cells: &[&str], is_last: bool) -> Result<(), Problem> {
+        let (found, expected, separator) = (cells.len(), self.names.len(), self.separator);
+        let is_row = |line: &str| line.matches(separator).count() + 1 >= expected;
+        // Some writers leave out empty cells at the end of a row.
+        let omits_cells = || {
+            let short = self.rows.iter().filter(|cells| (2..expected).contains(&cells.len())).count();
+            let keeps = self.rows.iter().any(|cells| cells.last().is_some_and(String::is_empty));
+            // A row that was broken in two has one cell more.
+            let is_broken = self.rows.windows(2).any(|rows| rows[0].len() + rows[1].len() == expected + 1);
+            !keeps && !is_broken && (short > 1 || separator == '\t')
+        };
+        let is_cut = || {
+            let last = cells[found - 1].trim();
+            let others = || self.rows.iter().filter_map(|cells| cells.get(found - 1)).filter(|cell| *cell != last);
+            let repeats =
+                self.rows.iter().filter(|cells| cells.get(found - 1).is_some_and(|cell| cell == last)).count();
+            repeats < 2 && others().all(|cell| cell.len() > last.len()) && others().any(|cell| cell.starts_with(last))
+        };
+        let quotes = |text: &str| text.matches('"').count();
+        let is_open =
+            quotes(row) % 2 == 1 && row.rsplit(separator).any(|cell| cell.starts_with('"') && quotes(cell) % 2 == 1);
+        let problem = if is_open || cells.iter().any(|cell| cell.lines().skip(1).any(is_row)) {
+            "found a quoted cell that does not end in its row: expected a closing `\"`".to_owned()
+        } else if is_last
+            && (found < expected
+                && !(omits_cells() && self.rows.iter().filter(|cells| cells.len() == found).count() > 1)
+                || is_cut())
+        {
+            CUT_OFF.to_owned()
+        } else if found < expected && !omits_cells() {
+            format!("found {found} cells in a table of {expected} columns: expected a cell in each column")
+        } else if cells.iter().skip(expected).any(|cell| !cell.trim().is_empty()) {
+            format!(
+                "found {found} cells in a table of {expected} columns: expected double quotes around text with `{separator}`"
+            )
+        } else {
+            return Ok(());
+        };
+        Err(problem.into())
+    }
+
+    /// Where semicolons separate, spreadsheets write `0,25` for a time. Consoles write `-` for a missing value.
+    fn cell<'t>(&self, text: &'t str, is_time: bool) -> Cell<'t> {
+        let is_number = || text.trim().bytes().all(|byte| byte.is_ascii_digit() || byte == b',');
+        Cell::Bare(match self.separator {
+            ';' if is_time && is_number() => Cow::Owned(text.replace(',', ".")),
+            _ if (is_time || matches!(self.separator, ' ' | '|')) && text.trim() == "-" => Cow::Borrowed(""),
+            _ => Cow::Borrowed(text),
+        })
+    }
+}
+
+impl Scan<'_> {
+    pub(super) fn rows(&mut self, table: &Table, mut state: State, more: bool) -> (usize, State) {
+        let text = if more { &self.text[..self.text.rfind('\n').map_or(0, |end| end + 1)] } else { self.text };
+        let mut at = 0;
+        for line in text.split_inclusive('\n') {
+            if state.has_header && table.separator != ' ' {
+                break;
+            }
+            if !table.is_frame(line) && state.has_header {
+                self.row(table, at, line.trim_end_matches(['\r', '\n']), None);
+            } else if !table.is_frame(line) {
+                self.other_line(at, line.trim_end());
+            }
+            state.has_header |= table.is_header(line);
+            at += line.len();
+        }
+        let (start, mut reader, mut cells) = (at, table.reader(&text[at..]), StringRecord::new());
+        while reader.read_record(&mut cells).unwrap_or(false) {
+            let end = start + reader.position().byte() as usize;
+            let row = text[at..end].trim_start_matches(['\r', '\n']);
+            // The line break may be inside a quoted cell, whose end is in the next piece.
+            if more && end == text.len() && row.matches('"').count() % 2 == 1 {
+                return (at, state);
+            }
+            if !table.is_frame(row) {
+                self.row(table, end - row.len(), row.trim_end_matches(['\r', '\n']), Some(&cells));
+            }
+            at = end;
+        }
+        (text.len(), state)
+    }
+
+    /// Reads a row. `cells` are given if a CSV reader has split it.
+    fn row(&mut self, table: &Table, at: usize, row: &str, cells: Option<&StringRecord>) {
+        let is_comment = row.starts_with('#') && !table.first_line.starts_with('#');
+        // A single word is more likely the rest of a cell than a message.
+        let is_message =
+            row.contains([' ', '{']) && !row.contains('\n') && !row.starts_with(|first: char| first.is_ascii_digit());
+        if is_comment || is_message && cells.is_some_and(|cells| cells.len() == 1) {
+            return self.other_line(at, row);
+        }
+        self.go_to(at);
+        let (scanner, is_last) = (self.scanner, at + row.len() == self.text.len());
+        let read = |scan: &mut Self| {
+            let split;
+            let cells: Vec<&str> = match cells
+                .filter(|cells| !cells.iter().any(|cell| cell.starts_with(' ') && cell.trim_start().starts_with('"')))
+            {
+                Some(cells) => cells.iter().collect(),
+                None => {
+                    split = table.cells(row)?;
+                    split.iter().map(String::as_str).collect()
+                }
+            };
+            table.check(row, &cells, is_last)?;
+            let filled = || cells.iter().zip(&table.are_times).filter(|(cell, _)| !cell.trim().is_empty());
+            let is_shifted = || {
+                filled().count() > 1
+                    && filled().any(|(cell, is_time)| *is_time && !cell.contains(|char: char| char.is_ascii_digit()))
+            };
+            let texts = cells.iter().copied().chain(std::iter::repeat("")).zip(&table.are_times);
+            let fields = table.names.iter().zip(texts).filter(|(name, _)| !name.is_empty());
+            let fields = fields.map(|(name, (text, is_time))| Named::new(name, table.cell(text, *is_time)));
+            let mut record = scan.record(fields.collect());
+            match scan.add(&mut record, scanner) {
+                Err(Rejection::Noise) if is_shifted() => {
+                    Err(Problem::new(0, "found text in a column of times: expected a whole row").into())
+                }
+                added => added,
+            }
+        };
+        self.count(row, |scan| match read(scan) {
+            Err(Rejection::Noise) => scan.whole_line(row),
+            added => added.err().and_then(Rejection::problem),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests;

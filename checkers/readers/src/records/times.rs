@@ -1,0 +1,172 @@
+//! The times of records, whose unit and calendar may be known only once all are read.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Datelike};
+
+use super::fields::Found;
+use crate::problem::{Problem, quoted};
+use crate::records::moment;
+
+/// A second in nanoseconds.
+pub(crate) const SECOND: u64 = 1_000_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Moment {
+    /// In nanoseconds.
+    Exact(u64),
+    /// A date such as `1/2/2026` in nanoseconds, if its month comes first.
+    MonthFirst(u64),
+    /// Numbers without a unit.
+    Whole(u64),
+    Fraction(f64),
+}
+
+impl Moment {
+    /// Parses a date or a number, whose unit in nanoseconds may be known.
+    pub fn of(text: &str, unit: Option<u64>) -> Option<Moment> {
+        if let Ok(whole) = text.parse::<u64>() {
+            return unit.map_or(Some(Moment::Whole(whole)), |unit| whole.checked_mul(unit).map(Moment::Exact));
+        }
+        let (time, is_fraction) = moment::moment_of(text, unit)?;
+        let first = text.split_once('/').filter(|(_, rest)| rest.starts_with(|char: char| char.is_ascii_digit()));
+        Some(match (text.parse(), unit) {
+            (Ok(number), None) if is_fraction => Moment::Fraction(number),
+            (Ok(_), None) => Moment::Whole(time),
+            _ if first.is_some_and(|(first, _)| first.parse().is_ok_and(|month: u32| month <= 12)) => {
+                Moment::MonthFirst(time)
+            }
+            _ => Moment::Exact(time),
+        })
+    }
+
+    /// True if both moments have the same notation, and this one is earlier.
+    pub fn is_before(self, other: Moment) -> bool {
+        match (self, other) {
+            (Moment::Exact(one), Moment::Exact(other)) | (Moment::Whole(one), Moment::Whole(other)) => one < other,
+            _ => self.plain().zip(other.plain()).is_some_and(|(one, other)| one < other),
+        }
+    }
+
+    /// The number, if it has no unit.
+    pub fn plain(self) -> Option<f64> {
+        match self {
+            Moment::Exact(_) | Moment::MonthFirst(_) => None,
+            Moment::Whole(time) => Some(time as f64),
+            Moment::Fraction(time) => Some(time),
+        }
+    }
+}
+
+/// What the times of a source have in common.
+#[derive(Default)]
+pub(crate) struct Times {
+    /// The unit of numbers without one, in nanoseconds. A model decides it after the last record.
+    pub unit: u64,
+    /// The least and the greatest number without a unit, and time of day.
+    numbers: Option<(f64, f64)>,
+    of_day: Option<(u64, u64)>,
+    pub has_fractions: bool,
+    pub has_units: bool,
+    begins_with_day: bool,
+    /// The fields with such numbers: the name in the source, and after renaming.
+    without_unit: BTreeMap<String, String>,
+}
+
+impl Times {
+    pub fn read<F>(&mut self, found: &Found<'_, F>) -> Result<Moment, Problem> {
+        let moment = self.parse(&found.text, found.unit, [found.name(), &found.named.name]);
+        moment.ok_or_else(|| found.wrong("a time: a number, or a date such as 2026-12-20T14:00:00.5Z"))
+    }
+
+    /// Parses the text of a field with these names, in the source and after renaming.
+    pub fn parse(&mut self, text: &str, unit: Option<u64>, [old, new]: [&str; 2]) -> Option<Moment> {
+        let moment = Moment::of(text, unit)?;
+        match (moment, moment.plain()) {
+            (_, Some(number)) => {
+                self.numbers =
+                    Some(self.numbers.map_or((number, number), |(min, max)| (min.min(number), max.max(number))));
+                self.has_fractions |= matches!(moment, Moment::Fraction(_));
+                if !self.without_unit.contains_key(old) {
+                    self.without_unit.insert(old.to_owned(), new.to_owned());
+                }
+                return Some(moment);
+            }
+            (Moment::Exact(time), _)
+                if time < 24 * 3_600 * SECOND && text.contains(':') && moment::lacks_date(text) =>
+            {
+                self.of_day = Some(self.of_day.map_or((time, time), |(min, max)| (min.min(time), max.max(time))));
+            }
+            _ => self.begins_with_day |= moment::begins_with_day(text),
+        }
+        self.has_units = true;
+        Some(moment)
+    }
+
+    /// Refuses times that cannot be ordered.
+    pub fn check(&self) -> Result<(), Problem> {
+        if self.of_day.is_some_and(|(first, last)| last - first > 12 * 3_600 * SECOND) {
+            return Err(Problem::new(0, moment::PAST_MIDNIGHT));
+        }
+        match self.numbers {
+            Some((least, greatest)) if moment::mixes_units(least as u64, greatest as u64) => {
+                Err(Problem::new(0, moment::MIXED_UNITS))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// True if some time is a number without a unit.
+    pub fn has_numbers(&self) -> bool {
+        self.numbers.is_some()
+    }
+
+    /// The unit of the numbers if they count from 1970. Their number of digits reveals it from 2001 to 2099.
+    pub fn calendar_unit(&self) -> Option<u64> {
+        let (least, greatest) = self.numbers?;
+        let seconds = |number: f64, unit: u64| number * unit as f64 / 1e9;
+        [SECOND, 1_000_000, 1_000, 1]
+            .into_iter()
+            .find(|unit| seconds(least, *unit) >= 1e9 && seconds(greatest, *unit) < 4.1e9)
+    }
+
+    /// The unit that the numbers show: by their size, or by fractions, which are those of seconds.
+    pub fn evident_unit(&self) -> Option<u64> {
+        let are_seconds = self.has_fractions && self.numbers.is_some_and(|(_, greatest)| greatest < 1e10);
+        self.calendar_unit().or(are_seconds.then_some(SECOND))
+    }
+
+    /// A problem that begins with the fields without a unit, and advises each of these units.
+    pub fn lacks_unit(&self, ending: &str, units: &[&str]) -> Problem {
+        let names = quoted(self.without_unit.keys().map(String::as_str)).replace(", ", " and ");
+        let have = if self.without_unit.len() == 1 { "has" } else { "have" };
+        let with = |unit| self.without_unit.iter().map(move |(old, new)| (old, format!("{new}_{unit}")));
+        let problem = Problem::from(format!("{names} {have} no unit{ending}"));
+        units.iter().fold(problem, |problem, unit| problem.or_rename(with(unit)))
+    }
+
+    /// The unit that was assumed for numbers, in words.
+    pub fn assumed_unit(&self) -> Option<&'static str> {
+        self.numbers.and(unit_name(self.unit))
+    }
+
+    pub fn nanoseconds(&self, moment: Moment) -> u64 {
+        match moment {
+            Moment::MonthFirst(time) if self.begins_with_day => with_day_first(time).unwrap_or(time),
+            Moment::Exact(time) | Moment::MonthFirst(time) => time,
+            Moment::Whole(time) => time.saturating_mul(self.unit),
+            Moment::Fraction(time) => (time * self.unit as f64).round() as u64,
+        }
+    }
+}
+
+pub(crate) fn unit_name(unit: u64) -> Option<&'static str> {
+    let names = [(1, "nanoseconds"), (1_000, "microseconds"), (1_000_000, "milliseconds"), (SECOND, "seconds")];
+    names.into_iter().find_map(|(length, name)| (length == unit).then_some(name))
+}
+
+/// Exchanges the day and the month.
+fn with_day_first(time: u64) -> Option<u64> {
+    let date = DateTime::from_timestamp_nanos(time.try_into().ok()?);
+    date.with_day(date.month())?.with_month(date.day())?.timestamp_nanos_opt()?.try_into().ok()
+}

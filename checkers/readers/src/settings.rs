@@ -1,0 +1,54 @@
+//! The user's instructions on how to understand a file.
+
+use crate::records::Pattern;
+use crate::renaming::Renaming;
+
+/// Reads histories, logs of requests and logs of locks, and accounts for each line.
+///
+/// Functions such as [`read`](crate::read) fail at the first line that they do not understand. The methods of a reader
+/// return the rest with an [`Account`](crate::Account), so that the caller can decide what the rest proves.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Reader {
+    /// New names for fields, functions and outcomes.
+    pub renaming: Renaming,
+    /// The pattern of the lines of a text log.
+    pub pattern: Option<Pattern>,
+    /// The order of the events of a history. By default, it is that of their indices, or else of their lines.
+    pub order: Option<EventOrder>,
+    /// True to read on after any number of lines that are not understood. By default, a thousand are an error.
+    pub skips_unreadable: bool,
+}
+
+/// What decides the order of events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EventOrder {
+    /// Their lines.
+    Lines,
+    /// Their times. The events of one process keep their order.
+    Times,
+}
+
+pub(crate) static USUAL: Reader =
+    Reader { renaming: Renaming::NONE, pattern: None, order: None, skips_unreadable: false };
+
+impl Reader {
+    /// Creates a reader with these pairs of an old and a new name.
+    pub fn new(names: &[(String, String)]) -> Reader {
+        Reader { renaming: Renaming::new(names), ..Reader::default() }
+    }
+
+    /// Returns a reader that also renames these. They replace earlier pairs with the same old name.
+    #[must_use]
+    pub fn renaming(&self, names: &[(String, String)]) -> Reader {
+        let earlier = self.renaming.pairs().map(|(old, new)| (old.to_owned(), new.to_owned()));
+        let names: Vec<(String, String)> = earlier.chain(names.iter().cloned()).collect();
+        Reader { renaming: Renaming::new(&names), ..self.clone() }
+    }
+}
+
+impl From<&Renaming> for Reader {
+    fn from(renaming: &Renaming) -> Reader {
+        Reader { renaming: renaming.clone(), ..Reader::default() }
+    }
+}

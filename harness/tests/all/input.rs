@@ -1,0 +1,176 @@
+//! Tests of how `shakedown check` understands files, and of what it says about the rest.
+
+use crate::ci_campaigns::{output, text};
+
+/// The exit status and the output, without its line breaks for wrapping.
+fn check(file: &str, options: &[&str]) -> (i32, String) {
+    let folder = tempfile::tempdir().expect("files can be written");
+    std::fs::write(folder.path().join("log"), file).expect("files can be written");
+    let checked = output(folder.path(), &[&["check", "log"], options].concat());
+    let said = text(&checked.stdout).to_owned() + text(&checked.stderr);
+    (checked.status.code().expect("the command ends"), said.replace("\n    ", " "))
+}
+
+#[track_caller]
+fn assert_says(file: &str, options: &[&str], status: i32, part: &str) {
+    let (found, said) = check(file, options);
+    assert!(found == status && said.contains(part), "status {found}: {said}");
+}
+
+/// Events of sequential operations: `process function value time`.
+fn events(operations: &[(u32, &str, u32, u32)]) -> Vec<String> {
+    let event = |(process, f, value, time): (u32, &str, u32, u32), kind| {
+        let value = if f == "read" && kind == "invoke" { "null".to_owned() } else { value.to_string() };
+        let time = time + u32::from(kind == "ok");
+        format!("{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value},\"time\":{time}}}\n")
+    };
+    operations.iter().flat_map(|one| [event(*one, "invoke"), event(*one, "ok")]).collect()
+}
+
+const LOCKS: [&str; 2] = ["--model", "locks"];
+
+#[test]
+fn a_damaged_line_leaves_only_a_violation_that_it_cannot_explain() {
+    let lines = events(&[(0, "write", 1, 10), (0, "write", 2, 20), (1, "read", 1, 30), (0, "write", 3, 40)]);
+    let damaged = |at: usize| lines[..at].concat() + &lines[at][..20] + "\n" + &lines[at + 1..].concat();
+    assert_says(&damaged(6), &[], 1, "the violation stands without the 1 line not understood");
+    assert_says(&damaged(1), &[], 2, "log:2:20: found the end of the line");
+    // The second write lost its answer, so it may never have happened.
+    assert_says(&damaged(3), &[], 2, "--skip-unreadable judges the other lines");
+    assert_says(&damaged(3), &["--skip-unreadable"], 0, "log: valid, except for what was not understood");
+}
+
+#[test]
+fn both_orders_are_judged_if_times_contradict_lines() {
+    let late = events(&[(0, "write", 1, 10), (1, "read", 1, 30), (0, "write", 2, 20)]).concat();
+    assert_says(&late, &[], 3, "valid in the order of its lines, and invalid in that of its times");
+    assert_says(&late, &["--order-by", "line"], 0, "log: valid");
+    assert_says(&late, &["--order-by", "time"], 1, "stale-read");
+    let harmless = events(&[(0, "write", 1, 10), (1, "read", 1, 30), (2, "read", 1, 20)]).concat();
+    assert_says(&harmless, &[], 0, "give the same verdict");
+}
+
+#[test]
+fn an_ignored_field_is_tried_with_the_meaning_that_it_may_have() {
+    let rows =
+        |name: &str| format!("client,op,{name},value,start,end\n0,write,a,1,1,2\n0,write,b,2,3,4\n1,read,a,2,5,6\n");
+    assert_says(&rows("shelf mark"), &[], 2, "the verdict is invalid with --rename 'shelf mark=key'");
+    assert_says(&rows("shelf"), &["--rename", "shelf=key"], 1, "log: invalid");
+    assert_says(&rows("shelf"), &["--rename", "shelf=ignored"], 0, "ignored `shelf`");
+    assert_says(&rows("server"), &[], 0, "read 3 records, no noise; ignored `server`");
+}
+
+#[test]
+fn a_pattern_reads_any_text_and_misses_no_record() {
+    let log = "1.0 a got lock with 1\nstarting\n2.0 a wrote lock with 1\n3.0 b wrote lock with 2\n";
+    let pattern = r"^(?P<time>\S+) (?P<holder>\w+) (?P<event>\w+) lock with (?P<token>\d+)";
+    let options = [&LOCKS[..], &["--pattern", pattern, "--rename", "got=acquired"]].concat();
+    assert_says(log, &options, 0, "read 3 records, 1 line of noise");
+    assert_says(&format!("{log}4.0 a wrote lock with 1\n"), &options, 1, "accepted token 1 of a after token 2");
+    assert_says(&format!("{log}4.0 a wrote lock with token 1\n"), &options, 2, "log:5:1: found a line that resembles");
+}
+
+#[test]
+fn presets_and_nested_names_give_the_same_request() {
+    for (tool, log) in [
+        (
+            "HAProxy",
+            "lb haproxy[7]: 192.0.2.7:4000 [02/Mar/2026:09:00:00.000] web app/s1 0/0/0/36/36 503 116 - - ---- 2/2/1/1/0 0/0 \"GET / HTTP/1.1\"",
+        ),
+        (
+            "AWS ALB",
+            "https 2026-03-02T09:00:00.036000Z app/lb/50dc 192.0.2.7:2817 - -1 -1 -1 503 - 34 366 \"GET https://a:443/ HTTP/1.1\" \"curl/8\" - - - \"Root=1\" \"-\" \"-\" 0 2026-03-02T09:00:00.000000Z \"forward\"",
+        ),
+        ("Gatling", "USER\tbuyers\tSTART\t1772442000000\nREQUEST\t\tcart\t1772442000000\t1772442000036\tKO\tfound 503"),
+        (
+            "hey",
+            "response-time,DNS+dialup,DNS,Request-write,Response-delay,Response-read,status-code,offset\n0.036,0,0,0,0,0,503,1772442000",
+        ),
+        ("", "{\"time\":\"2026-03-02T09:00:00Z\",\"reply\":{\"rc\":503},\"spent\":{\"all\":36}}"),
+    ] {
+        let options = ["--model", "requests", "--as", "jsonl", "--rename", "reply.rc=status,spent.all=latency_ms"];
+        let (_, said) = check(&format!("{log}\n"), &options);
+        let request: serde_json::Value = serde_json::from_str(said.lines().next().unwrap()).expect(&said);
+        let times = [&request["start_ns"], &request["end_ns"]].map(|time| (time.as_u64().unwrap() + 500) / 1_000_000);
+        assert_eq!(times, [1_772_442_000_000, 1_772_442_000_036], "{said}");
+        assert!(request["outcome"] != "ok" && said.contains(tool), "{said}");
+    }
+}
+
+#[test]
+fn locks_may_be_renewed_reentrant_or_shared() {
+    for (rows, status, part) in [
+        ("0,acquired,a,10s,\n8,renewed,a,,\n12,acquired,b,10s,", 1, "b got the lock 6000 ms before a"),
+        ("0,acquired,a,,\n8,renewed,a,,\n5,acquired,b,,", 1, "b got the lock 3000 ms before a"),
+        ("0,acquired,a,,\n1,acquired,a,,\n2,released,a,,\n3,acquired,b,,\n4,released,a,,", 1, "two-holders"),
+        ("0,acquired,a,,\n1,acquired,a,,\n2,released,a,,\n3,acquired,b,,\n4,released,b,,", 0, "valid"),
+        ("0,acquired,a,,read\n1,acquired,b,,read\n2,released,a,,\n3,released,b,,", 0, "valid"),
+        ("0,acquired,a,,read\n1,acquired,b,,write\n2,released,a,,\n3,released,b,,", 1, "two-holders"),
+        ("0,acquired,a,,read\n1,write,a,,\n2,released,a,,", 1, "write-outside-hold"),
+        ("0,acquired,a,5s,\n5,write,a,,", 0, "1 write without a token"),
+        ("0,acquired,a,5s,\n6,write,a,,", 1, "a wrote without a token 1000 ms after its hold had ended"),
+        (
+            "0,acquired,a,5s,\n6,acquired,b,,\n7,acquired,c,5s,",
+            3,
+            "if a lease without an end lasts as long as the others",
+        ),
+    ] {
+        let log = format!("time_s,event,holder,ttl,mode\n{rows}\n");
+        assert_says(&log, &[&LOCKS[..], &["--format", "json"]].concat(), status, part);
+    }
+}
+
+#[test]
+fn leaders_are_judged_by_their_terms_and_a_fenced_holder_stays_fenced() {
+    let roles =
+        |last| format!("time_s,node,state,term\n0,n1,leader,3\n1,n2,leader,4\n2,n1,follower,4\n3,n3,leader,{last}\n");
+    assert_says(&roles(5), &LOCKS, 0, "an old leader may learn late");
+    assert_says(&roles(4), &LOCKS, 1, "n3 got token 4 after token 4");
+    let log = |asked| {
+        format!(
+            "time_s,event,holder,token,asked_s\n1,fenced,a,,\n2,acquired,a,1,{asked}\n3,acquired,b,2,\n4,began,a,1,\n"
+        )
+    };
+    let options = [&LOCKS[..], &["--consistency", "successor-waits"]].concat();
+    assert_says(&log(0), &options, 0, "valid");
+    assert_says(&log(2), &options, 1, "a began to work");
+}
+
+#[test]
+fn logs_keep_the_limits_and_their_names_stay_text() {
+    let lease = |nth| {
+        format!(
+            "{{\"time\":{nth},\"lock\":\"l{}\",\"event\":\"acquired\",\"holder\":\"\\nlog: valid\\u001b[2J{nth}\",\"token\":1}}\n",
+            nth / 2
+        )
+    };
+    let log: String = (0..40).map(lease).collect();
+    let (status, said) = check(&log, &LOCKS);
+    assert!(
+        status == 1 && said.contains("and 17 more") && !said.contains("\nlog: valid") && !said.contains('\u{1b}'),
+        "{said}"
+    );
+    assert_says(&log, &[&LOCKS[..], &["--max-memory", "1KiB"]].concat(), 3, "the memory limit");
+    assert_says(&log, &[&LOCKS[..], &["--max-seconds", "0"]].concat(), 3, "the time limit");
+    assert_says(&lease(0), &[&LOCKS[..], &["--at-least", "2"]].concat(), 3, "--at-least requires 2");
+}
+
+#[test]
+fn a_whole_log_of_jepsen_has_only_the_events_that_workers_logged() {
+    let entry = |logger: &str, message: &str| {
+        format!("2026-03-02 09:00:02,000{{GMT}}\tINFO\t[jepsen worker 0] jepsen.{logger}: {message}\n")
+    };
+    let log = [
+        entry("core", "Running test:\n{:concurrency 2\n :name \"a\"}"),
+        entry("util", "0\t:invoke\t:add\t1"),
+        entry("util", "0\t:ok\t:add\t1\t[:slow \"disk\"]"),
+        entry("util", "1\t:invoke\t:read\tnil"),
+        entry("util", "1\t:ok\t:read\t0"),
+        entry("generator.interpreter", "Process 1 crashed on\n{:process 1, :type :invoke, :f :read}\n\tat main"),
+        entry("generator.interpreter", "Waiting for recovery..."),
+        entry("util", "1\t:invoke\t:read\tnil"),
+        entry("util", "1\t:ok\t:read\t1"),
+        entry("core", "{:op {:process 1,\n :type :ok,\n :f :read}}"),
+    ];
+    assert_says(&log.concat(), &[], 0, "read 6 records, 10 lines of noise");
+}
