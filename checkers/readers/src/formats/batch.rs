@@ -157,8 +157,7 @@ impl Batch {
     pub fn clear(&mut self) {
         self.events.clear();
         self.names.clear();
-        self.json_predictions.forget_names();
-        self.edn_predictions.forget_names();
+        (self.json_predictions, self.edn_predictions) = Default::default();
         self.lists.bytes.clear();
         self.lists.plain.clear();
         self.lists.may_spell_numbers = false;

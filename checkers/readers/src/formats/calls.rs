@@ -53,6 +53,10 @@ impl records::Field for Field {
         ("end", &[Field::Of(Column::End), Field::Of(Column::Duration), Field::Other]),
     );
 
+    fn number(self) -> u32 {
+        if let Field::Of(column) = self { 1 + column as u32 } else { 0 }
+    }
+
     fn named(name: &str) -> Option<Meaning<Field>> {
         const OTHERS: [&str; 21] = [
             "id",

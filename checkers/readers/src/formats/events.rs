@@ -6,6 +6,8 @@
 //!   {"worker":0,"eventType":"OK","operation":{"type":"write","key":"x","value":7}}
 //! ```
 
+use std::borrow::Cow;
+
 use shakedown_history::{EventType, Value};
 
 use super::batch::{Batch, BatchedEvent, ParsedProcess, function_of};
@@ -39,6 +41,16 @@ impl records::Field for Field {
         &[Of(Column::Key), Field::Arguments],
         ("time", &[Of(Column::Time), Of(Column::Index)]),
     );
+
+    fn number(self) -> u32 {
+        match self {
+            Field::Status => 0,
+            Field::Arguments => 1,
+            Field::Final => 2,
+            Field::Rebalances => 3,
+            Of(column) => 4 + column as u32,
+        }
+    }
 
     fn named(name: &str) -> Option<Meaning<Field>> {
         let (field, unit) = match &*name.to_ascii_lowercase() {
@@ -86,7 +98,11 @@ impl Model for Batch {
         });
         let event = self.event(&fields, record.at, tally)?;
         self.events.push(event);
+        let listed = tally.ignored.len();
         fields.account(tally);
+        if tally.ignored.len() > listed && self.renaming.is_empty() {
+            self.json_predictions.harmless.extend(fields.harmless().map(Box::from));
+        }
         Ok(())
     }
 
@@ -101,19 +117,14 @@ impl Model for Batch {
     }
 
     fn add_usual(&mut self, text: &str, at: usize) -> usize {
-        let end = json::lines(text, at, self);
-        let single = (end == at).then(|| json::event(text, at, self)).flatten();
-        single.map_or(end, |(event, end)| {
-            self.events.push(event);
-            end
-        })
+        json::events(text, at, self)
     }
 }
 
 /// The function of an event, with a key and a value that stand in the same object or among its arguments.
 #[derive(Default)]
-struct Call {
-    function: Option<String>,
+struct Call<'r> {
+    function: Option<Cow<'r, str>>,
     key: Option<Value>,
     value: Option<Value>,
 }
@@ -132,7 +143,7 @@ impl Batch {
         let Some((event_type, is_end)) = self.event_type(fields) else { return Err(without_type(fields)) };
         fields.are_distinct()?;
         let Call { function, key, value } = self.call(fields)?;
-        let of = |column| fields.known.iter().filter(|found| found.field == Of(column)).min_by_key(|found| found.rank);
+        let of = |column| fields.even_empty(Of(column)).min_by_key(|found| found.rank);
         let (argument, result) =
             (of(Column::Value), fields.get(Of(Column::Result)).filter(|_| event_type != EventType::Invoke));
         let is_written = |found: &&Found<'_, Field>| {
@@ -227,14 +238,16 @@ impl Batch {
         }
     }
 
-    fn call(&mut self, fields: &Fields<'_, Field>) -> Result<Call, Problem> {
+    fn call<'r>(&mut self, fields: &'r Fields<'_, Field>) -> Result<Call<'r>, Problem> {
         let mut call = Call::default();
         let in_type = || fields.all(Of(Column::Type)).find(|found| is_function(&found.text));
         if let Some(found) = fields.get(Of(Column::Function)).or_else(in_type) {
             for part in found.cell().fields().unwrap_or_default() {
                 match Column::named(&part.name) {
-                    Some(Column::Function | Column::Type) => call.function = Some(part.cell.text().into()),
-                    None if matches!(&*part.name, "name" | "kind") => call.function = Some(part.cell.text().into()),
+                    Some(Column::Function | Column::Type) => call.function = Some(part.cell.text().into_owned().into()),
+                    None if matches!(&*part.name, "name" | "kind") => {
+                        call.function = Some(part.cell.text().into_owned().into())
+                    }
                     Some(Column::Key) => call.key = Some(part.cell.value()?),
                     Some(Column::Value | Column::Result) => call.value = call.value.or(Some(part.cell.value()?)),
                     _ => {}
@@ -243,8 +256,8 @@ impl Batch {
             match found.text.as_bytes()[0] {
                 b'{' => {}
                 // Composed nemeses have an array as their function, such as `["storage", "start"]`.
-                b'[' => call.function = Some(self.value(found)?.to_string()),
-                _ => call.function = Some(found.text.trim_start_matches(':').to_owned()),
+                b'[' => call.function = Some(self.value(found)?.to_string().into()),
+                _ => call.function = Some(found.text.trim_start_matches(':').into()),
             }
         }
         if let (Some(function), Some(arguments)) = (&call.function, fields.get(Field::Arguments)) {
@@ -256,7 +269,7 @@ impl Batch {
 
     fn value(&mut self, found: &Found<'_, Field>) -> Result<Value, Problem> {
         self.has_bare_values |= found.cell().is_bare();
-        Ok(found.cell().value()?)
+        Ok(found.value()?)
     }
 
     fn process(&mut self, fields: &Fields<'_, Field>) -> Result<ParsedProcess, Problem> {

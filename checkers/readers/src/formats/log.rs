@@ -59,7 +59,7 @@ impl Notation for LogLines<'_> {
     fn read(&self, text: &str, mut state: State, more: bool, batch: &mut Batch) -> Progress<State> {
         let progress = each_line(text, more, |written, at| {
             let line = without_colours(written);
-            let is_last = !text[at + written.len()..].contains('\n');
+            let is_last = text.bytes().skip(at + written.len()).all(|byte| byte != b'\n');
             let follows_quote = std::mem::take(&mut state.follows_quote);
             let problem = match event_on(&line, at, batch) {
                 Some(Ok(_)) if is_last && columns(&line).is_some_and(|found| found.value.is_empty()) => {
@@ -158,7 +158,7 @@ fn event(columns: &Columns<'_>, line: &str, line_at: usize, batch: &mut Batch) -
         }
         value => value.map_err(|problem| problem.shifted(line.len() - text.len()))?,
     };
-    if text[..forms.at()].contains(char::from(SUBSTITUTE)) && matches!(process, ParsedProcess::Client(_)) {
+    if text.bytes().take(forms.at()).any(|byte| byte == SUBSTITUTE) && matches!(process, ParsedProcess::Client(_)) {
         return Err(Problem::new(
             line.len() - text.len(),
             "found a value that is no UTF-8: convert the file with iconv",
@@ -251,8 +251,8 @@ fn columns_at(text: &str) -> Option<Columns<'_>> {
 
 /// Splits off the first column.
 fn column(text: &str) -> (&str, &str) {
-    let end = text.find(char::is_whitespace).unwrap_or(text.len());
-    (&text[..end], text[end..].trim_start())
+    let end = text.bytes().position(|byte| byte.is_ascii_whitespace()).unwrap_or(text.len());
+    (&text[..end], text[end..].trim_ascii_start())
 }
 
 /// Parses an error. Jepsen logs errors with `str`, so most are EDN and the rest is text.

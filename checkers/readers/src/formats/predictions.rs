@@ -22,11 +22,12 @@ pub enum Field {
     Value,
 }
 
-pub const FIELDS: usize = 7;
+/// The most gaps in an event of the usual shape.
+pub const GAPS: usize = 16;
 
-impl Field {
-    pub fn named(name: &str) -> Option<Field> {
-        Some(match name {
+impl Next {
+    pub fn named(name: &str, harmless: &[Box<str>]) -> Option<Next> {
+        Some(Next::Field(match name {
             "index" => Field::Index,
             "time" => Field::Time,
             "process" => Field::Process,
@@ -34,8 +35,8 @@ impl Field {
             "f" => Field::F,
             "key" => Field::Key,
             "value" => Field::Value,
-            _ => return None,
-        })
+            _ => return harmless.iter().any(|known| **known == *name).then_some(Next::Harmless),
+        }))
     }
 }
 
@@ -43,6 +44,8 @@ impl Field {
 #[derive(Clone, Copy)]
 pub enum Next {
     Field(Field),
+    /// A field that cannot change the meaning of the event.
+    Harmless,
     End,
 }
 
@@ -54,9 +57,11 @@ const FUNCTIONS: usize = 8;
 /// The texts that are expected in an event. Each notation needs its own.
 pub struct Predictions {
     /// The gaps of the previous event, by position.
-    gaps: [Pattern<Next>; FIELDS + 1],
+    gaps: [Pattern<Next>; GAPS],
     /// The first functions of the batch, each with the byte after it, so that it does not match a longer keyword.
     functions: Vec<Pattern<Name>>,
+    /// The harmless fields that the batch has listed as ignored.
+    pub harmless: Vec<Box<str>>,
 }
 
 /// A text of at most 16 bytes, and its meaning.
@@ -97,7 +102,7 @@ fn words(window: &[u8; WINDOW]) -> [u64; 2] {
 impl Default for Predictions {
     fn default() -> Predictions {
         let matches_nothing = Pattern { bytes: [1; 2], mask: [0; 2], length: 0, meaning: Next::End };
-        Predictions { gaps: [matches_nothing; FIELDS + 1], functions: Vec::new() }
+        Predictions { gaps: [matches_nothing; GAPS], functions: Vec::new(), harmless: Vec::new() }
     }
 }
 
@@ -128,10 +133,5 @@ impl Predictions {
         if self.functions.len() < FUNCTIONS {
             self.functions.extend(text.get(..=length).and_then(|text| Pattern::new(text, name)));
         }
-    }
-
-    /// Forgets the functions. Their numbers are valid only until the names of the batch are cleared.
-    pub fn forget_names(&mut self) {
-        self.functions.clear();
     }
 }

@@ -11,7 +11,7 @@ use shakedown_history::{EventType, Item};
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of};
 use super::names::{Name, Names};
-use super::predictions::{FIELDS, Field, Next, Predictions};
+use super::predictions::{Field, GAPS, Next, Predictions};
 
 pub use integer::integer;
 
@@ -72,7 +72,7 @@ pub trait Grammar {
     fn predictions(batch: &mut Batch) -> &mut Predictions;
 
     /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next>;
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, harmless: &[Box<str>]) -> Option<Next>;
 
     /// Parses an integer that is not negative.
     fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64>;
@@ -84,8 +84,8 @@ pub trait Grammar {
 
     fn process(cursor: &mut Cursor<'_>, names: &mut Names) -> Option<ParsedProcess>;
 
-    /// Parses a value that is not a list.
-    fn scalar<'a>(cursor: &mut Cursor<'a>, lists: &mut Lists) -> Option<Item<'a>>;
+    /// Parses a value that is not a list. Sets the flag for a text that begins like a number.
+    fn scalar<'a>(cursor: &mut Cursor<'a>, may_spell_numbers: &mut bool) -> Option<Item<'a>>;
 
     /// Packs a list, which may contain lists up to `depth` levels. Returns the cursor after it: a cursor that is passed by
     /// value stays in registers.
@@ -112,9 +112,16 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
     let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
     let (mut function, mut key, mut value) = (None, None, BatchedValue::Nil);
     let mut seen = 0_u32;
-    for position in 0..FIELDS + 1 {
-        let Next::Field(field) = gap::<G>(&mut cursor, position, G::predictions(batch))? else { break };
-        // Rejects a repeated field. An eighth field is always one, so the loop cannot end inside an event.
+    for position in 0..GAPS {
+        let field = match gap::<G>(&mut cursor, position, G::predictions(batch))? {
+            Next::End => break,
+            _ if position + 1 == GAPS => return None,
+            Next::Field(field) => field,
+            Next::Harmless => {
+                G::scalar(&mut cursor, &mut false)?;
+                continue;
+            }
+        };
         if seen & 1 << field as u32 != 0 {
             return None;
         }
@@ -166,7 +173,7 @@ fn learn_gap<'a, G: Grammar>(
     predictions: &mut Predictions,
 ) -> Option<(&'a [u8], Next)> {
     let mut end = begin;
-    let next = G::gap(&mut end, position == 0)?;
+    let next = G::gap(&mut end, position == 0, &predictions.harmless)?;
     predictions.learn_gap(position, &begin.rest[..end.at() - begin.at()], next);
     Some((end.rest, next))
 }
@@ -197,7 +204,7 @@ fn value_at<G: Grammar>(cursor: &mut Cursor<'_>, lists: &mut Lists) -> Option<Ba
         *cursor = G::list(*cursor, LISTS - 1, lists)?;
         return Some(lists.packed_since(begin));
     }
-    Some(match G::scalar(cursor, lists)? {
+    Some(match G::scalar(cursor, &mut lists.may_spell_numbers)? {
         Item::Nil => BatchedValue::Nil,
         Item::Int(number) => BatchedValue::Int(number),
         other => lists.take(other.to_value()),

@@ -139,6 +139,10 @@ impl records::Field for Field {
         Suspicion { meaning: "token", lacks: &[Field::Token], by_name: (&[], is_number), by_content: Some(is_number) },
     ];
 
+    fn number(self) -> u32 {
+        self as u32
+    }
+
     fn named(name: &str) -> Option<Meaning<Field>> {
         named_in(name, &NAMES, Field::is_time)
     }

@@ -40,9 +40,15 @@ impl<'a> Cell<'a> {
                 }
                 text => text.unwrap_or(json).into(),
             },
-            Cell::Bare(text) if MISSING.contains(&text.trim()) => "".into(),
-            Cell::Bare(text) => text.trim().into(),
+            Cell::Bare(text) => match text.as_bytes() {
+                [b'0'..=b'9'] | [b'0'..=b'9', .., b'0'..=b'9'] => Cow::Borrowed(text),
+                _ => Some(text.trim()).filter(|text| !MISSING.contains(text)).unwrap_or_default().into(),
+            },
         }
+    }
+
+    pub fn is_quoted(&self) -> bool {
+        matches!(self, Cell::Json(json) if json.starts_with('"'))
     }
 
     /// True for a list or an object.

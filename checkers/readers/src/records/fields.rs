@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use rustc_hash::FxHashMap;
+use shakedown_history::Value;
 
 use super::cell::Cell;
 use super::moment::duration_of;
@@ -14,6 +15,9 @@ use crate::problem::Problem;
 pub(crate) trait Field: Copy + PartialEq + 'static {
     /// The most specific ones first.
     const SUSPICIONS: &'static [Suspicion<Self>];
+
+    /// A number below 32 that no other field has.
+    fn number(self) -> u32;
 
     fn named(name: &str) -> Option<Meaning<Self>>;
 }
@@ -155,7 +159,8 @@ impl<F: Field> Lexicon<F> {
     }
 
     pub fn fields<'r>(&mut self, record: &'r Record<'r>) -> Fields<'r, F> {
-        let mut fields = Fields { known: Vec::with_capacity(record.fields.len()), unknown: Vec::new(), at: record.at };
+        let known = Vec::with_capacity(record.fields.len());
+        let mut fields = Fields { known, unknown: Vec::new(), places: [0; 32], repeated: 0, at: record.at };
         for named in &record.fields {
             match self.entry(&named.name) {
                 Entry::Known(Meaning { field, rank, unit }) => {
@@ -165,6 +170,7 @@ impl<F: Field> Lexicon<F> {
                 Entry::Unknown { by_name, by_content } => fields.unknown.push((named, by_name, by_content)),
             }
         }
+        fields.index();
         fields
     }
 }
@@ -173,22 +179,41 @@ impl<F: Field> Lexicon<F> {
 pub(crate) struct Fields<'r, F> {
     pub known: Vec<Found<'r, F>>,
     unknown: Vec<(&'r Named<'r>, u16, u16)>,
+    /// For each field, 0 if the record lacks it, or 1 more than its first place in `known`.
+    places: [u32; 32],
+    /// Has a bit for each field that occurs several times.
+    repeated: u32,
     at: usize,
 }
 
 impl<'r, F: Field> Fields<'r, F> {
+    fn index(&mut self) {
+        (self.places, self.repeated) = ([0; 32], 0);
+        for (place, found) in self.known.iter().enumerate().rev() {
+            let later = std::mem::replace(&mut self.places[found.field.number() as usize], place as u32 + 1);
+            self.repeated |= u32::from(later > 0) << found.field.number();
+        }
+    }
+
     /// True if the record has the field, even without a value.
     pub fn has(&self, field: F) -> bool {
-        self.known.iter().any(|found| found.field == field)
+        self.places[field.number() as usize] > 0
     }
 
     pub fn is_all_known(&self) -> bool {
         self.unknown.is_empty()
     }
 
+    /// All names of the field.
+    pub fn even_empty(&self, field: F) -> impl Iterator<Item = &Found<'r, F>> + Clone {
+        let place = self.places[field.number() as usize] as usize;
+        let end = if self.repeated >> field.number() & 1 == 1 { self.known.len() } else { place };
+        self.known[place.saturating_sub(1)..end].iter().filter(move |found| found.field.number() == field.number())
+    }
+
     /// All names of the field that have a value.
     pub fn all(&self, field: F) -> impl Iterator<Item = &Found<'r, F>> + Clone {
-        self.known.iter().filter(move |found| found.field == field && !found.text.is_empty())
+        self.even_empty(field).filter(|found| !found.text.is_empty())
     }
 
     /// The name of the field that counts, among those with a value.
@@ -198,7 +223,16 @@ impl<'r, F: Field> Fields<'r, F> {
 
     /// Stops using the fields that `is_foreign` selects: their names are known, but mean something else here.
     pub fn ignore(&mut self, is_foreign: impl Fn(&Found<'r, F>) -> bool) {
-        self.unknown.extend(self.known.extract_if(.., |found| is_foreign(found)).map(|found| (found.named, 0, 0)));
+        if self.known.iter().any(&is_foreign) {
+            self.unknown.extend(self.known.extract_if(.., |found| is_foreign(found)).map(|found| (found.named, 0, 0)));
+            self.index();
+        }
+    }
+
+    /// The names that mean nothing, whatever their contents.
+    pub fn harmless(&self) -> impl Iterator<Item = &str> {
+        let unsuspected = self.unknown.iter().filter(|(_, by_name, by_content)| by_name | by_content == 0);
+        unsuspected.map(|(named, ..)| named.written()).filter(|name| F::named(name).is_none())
     }
 
     /// Refuses a name that occurs twice, as when two lines were joined.
@@ -206,7 +240,7 @@ impl<'r, F: Field> Fields<'r, F> {
         let repeats = |(at, found): &(usize, &Found<'r, F>)| {
             self.known[..*at].iter().any(|one| one.field == found.field && one.name() == found.name())
         };
-        match self.known.iter().enumerate().find(repeats) {
+        match self.known.iter().enumerate().take_while(|_| self.repeated != 0).find(repeats) {
             Some((_, found)) => Err(format!("found the field `{}` twice: expected it once", found.name()).into()),
             None => Ok(()),
         }
@@ -255,6 +289,16 @@ impl<'r, F> Found<'r, F> {
 
     pub fn cell(&self) -> &'r Cell<'r> {
         &self.named.cell
+    }
+
+    /// The content as a value of a history.
+    pub fn value(&self) -> Result<Value, String> {
+        let is_number = self.text.starts_with(|first| matches!(first, '1'..='9')) && !self.cell().is_quoted();
+        self.text
+            .parse()
+            .ok()
+            .filter(|_| is_number)
+            .map_or_else(|| self.cell().value(), |number| Ok(Value::Int(number)))
     }
 
     pub fn wrong(&self, expected: &str) -> Problem {

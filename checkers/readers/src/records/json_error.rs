@@ -81,7 +81,7 @@ mod tests {
             ("{\"value\":\"a\tb\"}", "h:1:12: found `\\t`: expected an escape such as \\n"),
             (r#"{"value":["#, "h:1:10: found the end of the line inside a list: expected `,` and another item, or `]`"),
             (r#"{"value":"x"#, "h:1:11: found the end of the line inside a string: expected a closing `\"`"),
-            (r#"[{"value":"x"#, "h:1:12: found the end of the text inside a string: expected a closing `\"`"),
+            (r#"[{"value":"x"#, "h:1:12: found the end of the line inside a string: expected a closing `\"`"),
         ] {
             let found = read("h", json.as_bytes()).unwrap_err().to_string();
             assert!(found.starts_with(error), "{json} gave {found}");

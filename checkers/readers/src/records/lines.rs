@@ -304,7 +304,7 @@ fn pairs_in(line: &str) -> Vec<Named<'_>> {
 
 /// Removes the escape sequences for terminal colours.
 pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
-    if !line.contains('\u{1b}') {
+    if memchr(0x1b, line.as_bytes()).is_none() {
         return Cow::Borrowed(line.trim_end());
     }
     let mut parts = line.split('\u{1b}');

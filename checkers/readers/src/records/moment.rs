@@ -1,5 +1,8 @@
 //! Parses timestamps and durations: numbers, dates with a time, and the objects that serializers write for them.
 
+use std::sync::LazyLock;
+
+use chrono::format::{Fixed, Item, Parsed, StrftimeItems, parse, parse_and_remainder};
 use chrono::{DateTime, NaiveDate, NaiveDateTime};
 use serde_json::Value;
 
@@ -146,11 +149,14 @@ pub(crate) fn of_text(text: &str) -> Option<u64> {
 
 /// Parses a date such as `20/Dec/2026:13:55:36 +0000`.
 fn of_access_log(date: &str) -> Option<i64> {
-    let moment = match DateTime::parse_from_str(date, "%d/%b/%Y:%H:%M:%S%.f %z") {
-        Ok(moment) => moment.to_utc(),
-        Err(_) => NaiveDateTime::parse_from_str(date, "%d/%b/%Y:%H:%M:%S%.f").ok()?.and_utc(),
-    };
-    moment.timestamp_nanos_opt()
+    static FORMAT: LazyLock<Vec<Item<'static>>> =
+        LazyLock::new(|| StrftimeItems::new("%d/%b/%Y:%H:%M:%S%.f").collect());
+    let mut parts = Parsed::new();
+    match parse_and_remainder(&mut parts, date, FORMAT.iter()).ok()? {
+        "" => parts.set_offset(0).ok()?,
+        zone => parse(&mut parts, zone.trim_start(), [Item::Fixed(Fixed::TimezoneOffset)].iter()).ok()?,
+    }
+    parts.to_datetime().ok()?.timestamp_nanos_opt()
 }
 
 /// Parses dates as written by Python, Go, log4j and spreadsheets: `2026/01/31 12:00:00,5 UTC`.

@@ -92,6 +92,10 @@ impl Table {
     /// True for a line without content, and for one that frames the rows or counts them: `|---|---|`, `(12 rows)`.
     fn is_frame(&self, line: &str) -> bool {
         let line = line.trim();
+        let has_cells = line.starts_with(char::is_alphanumeric) && line.bytes().all(|byte| byte != b' ');
+        if has_cells {
+            return line == self.header;
+        }
         let counted = line.trim_start_matches('(').trim_start_matches(|char: char| char.is_ascii_digit());
         let behind = counted.strip_prefix(" row").map(|rest| rest.trim_start_matches('s'));
         let is_count =
@@ -145,9 +149,11 @@ impl Table {
             repeats < 2 && others().all(|cell| cell.len() > last.len()) && others().any(|cell| cell.starts_with(last))
         };
         let quotes = |text: &str| text.matches('"').count();
-        let is_open =
-            quotes(row) % 2 == 1 && row.rsplit(separator).any(|cell| cell.starts_with('"') && quotes(cell) % 2 == 1);
-        let problem = if is_open || cells.iter().any(|cell| cell.lines().skip(1).any(is_row)) {
+        let is_open = || {
+            quotes(row) % 2 == 1 && row.rsplit(separator).any(|cell| cell.starts_with('"') && quotes(cell) % 2 == 1)
+                || cells.iter().any(|cell| cell.lines().skip(1).any(is_row))
+        };
+        let problem = if row.contains('"') && is_open() {
             "found a quoted cell that does not end in its row: expected a closing `\"`".to_owned()
         } else if is_last
             && (found < expected
@@ -172,7 +178,7 @@ impl Table {
         let is_number = || text.trim().bytes().all(|byte| byte.is_ascii_digit() || byte == b',');
         Cell::Bare(match self.separator {
             ';' if is_time && is_number() => Cow::Owned(text.replace(',', ".")),
-            _ if (is_time || matches!(self.separator, ' ' | '|')) && text.trim() == "-" => Cow::Borrowed(""),
+            _ if (is_time || matches!(self.separator, ' ' | '|')) && text.trim_ascii() == "-" => Cow::Borrowed(""),
             _ => Cow::Borrowed(text),
         })
     }
@@ -214,24 +220,25 @@ impl Scan<'_> {
     fn row(&mut self, table: &Table, at: usize, row: &str, cells: Option<&StringRecord>) {
         let is_comment = row.starts_with('#') && !table.first_line.starts_with('#');
         // A single word is more likely the rest of a cell than a message.
-        let is_message =
-            row.contains([' ', '{']) && !row.contains('\n') && !row.starts_with(|first: char| first.is_ascii_digit());
-        if is_comment || is_message && cells.is_some_and(|cells| cells.len() == 1) {
+        let is_message = || {
+            row.contains([' ', '{']) && !row.contains('\n') && !row.starts_with(|first: char| first.is_ascii_digit())
+        };
+        if is_comment || cells.is_some_and(|cells| cells.len() == 1) && is_message() {
             return self.other_line(at, row);
         }
         self.go_to(at);
         let (scanner, is_last) = (self.scanner, at + row.len() == self.text.len());
         let read = |scan: &mut Self| {
             let split;
-            let cells: Vec<&str> = match cells
-                .filter(|cells| !cells.iter().any(|cell| cell.starts_with(' ') && cell.trim_start().starts_with('"')))
-            {
-                Some(cells) => cells.iter().collect(),
-                None => {
-                    split = table.cells(row)?;
-                    split.iter().map(String::as_str).collect()
-                }
-            };
+            let is_loose = |cell: &str| cell.starts_with(' ') && cell.trim_start().starts_with('"');
+            let cells: Vec<&str> =
+                match cells.map(Vec::from_iter).filter(|cells| !cells.iter().any(|cell| is_loose(cell))) {
+                    Some(cells) => cells,
+                    None => {
+                        split = table.cells(row)?;
+                        split.iter().map(String::as_str).collect()
+                    }
+                };
             table.check(row, &cells, is_last)?;
             let filled = || cells.iter().zip(&table.are_times).filter(|(cell, _)| !cell.trim().is_empty());
             let is_shifted = || {
@@ -241,7 +248,8 @@ impl Scan<'_> {
             let texts = cells.iter().copied().chain(std::iter::repeat("")).zip(&table.are_times);
             let fields = table.names.iter().zip(texts).filter(|(name, _)| !name.is_empty());
             let fields = fields.map(|(name, (text, is_time))| Named::new(name, table.cell(text, *is_time)));
-            let mut record = scan.record(fields.collect());
+            let mut record = scan.record(Vec::with_capacity(table.names.len()));
+            record.fields.extend(fields);
             match scan.add(&mut record, scanner) {
                 Err(Rejection::Noise) if is_shifted() => {
                     Err(Problem::new(0, "found text in a column of times: expected a whole row").into())

@@ -123,6 +123,10 @@ impl records::Field for Field {
         }),
     ];
 
+    fn number(self) -> u32 {
+        self as u32
+    }
+
     fn named(name: &str) -> Option<Meaning<Field>> {
         // nginx measures seconds.
         let usual = (name == "request_time").then_some(SECOND);

@@ -7,7 +7,7 @@ use shakedown_history::{EventType, Item};
 
 use super::super::batch::{Batch, Lists, ParsedProcess};
 use super::super::names::Names;
-use super::super::predictions::{Field, Next, Predictions};
+use super::super::predictions::{Next, Predictions};
 use super::super::usual::{self, Cursor, Grammar};
 use super::token::digits;
 
@@ -41,17 +41,17 @@ impl Grammar for Edn {
         &mut batch.edn_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, harmless: &[Box<str>]) -> Option<Next> {
         (!is_first || cursor.skip("{")).then_some(())?;
         skip_blanks(cursor);
         if cursor.skip("}") {
             return Some(Next::End);
         }
-        let field = Field::named(Edn::name(cursor)?)?;
+        let next = Next::named(Edn::name(cursor)?, harmless)?;
         // A blank must end the gap, or it would also match the beginning of a longer name.
         cursor.skip(" ").then_some(())?;
         skip_blanks(cursor);
-        Some(Next::Field(field))
+        Some(next)
     }
 
     #[inline(always)]
@@ -87,7 +87,7 @@ impl Grammar for Edn {
     }
 
     #[inline(always)]
-    fn scalar<'a>(cursor: &mut Cursor<'a>, _: &mut Lists) -> Option<Item<'a>> {
+    fn scalar<'a>(cursor: &mut Cursor<'a>, _: &mut bool) -> Option<Item<'a>> {
         match cursor.rest.first()? {
             b'n' => (cursor.skip("nil") && ends_token(cursor)).then_some(Item::Nil),
             _ => Some(Item::Int(Edn::unsigned(cursor)? as i64)),
@@ -104,7 +104,7 @@ impl Grammar for Edn {
                 b']' => break,
                 b'[' if depth > 0 => cursor = Edn::list(cursor, depth - 1, lists)?,
                 b':' => pack_item(Item::Text(Edn::name(&mut cursor)?), &mut lists.bytes),
-                _ => pack_item(Edn::scalar(&mut cursor, lists)?, &mut lists.bytes),
+                _ => pack_item(Edn::scalar(&mut cursor, &mut false)?, &mut lists.bytes),
             }
             items += 1;
         }

@@ -4,32 +4,20 @@
 use shakedown_history::internal::{OpenList, pack_int, pack_item, pack_text};
 use shakedown_history::{EventType, Item};
 
-use super::super::batch::{Batch, BatchedEvent, Lists, ParsedProcess};
+use super::super::batch::{Batch, Lists, ParsedProcess};
 use super::super::names::Names;
-use super::super::predictions::{Field, Next, Predictions};
+use super::super::predictions::{Next, Predictions};
 use super::super::usual::{self, Cursor, Grammar, integer};
 
-/// Parses the event at this offset and returns the offset of its end. Returns `None` if the event does not have the
-/// usual shape.
-pub fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-    usual::event::<Json>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
-}
-
-/// Adds the events of consecutive lines to a batch, from the line at this offset. Returns the offset of the first line
-/// that has another shape, or no line ending.
-pub fn lines(text: &str, at: usize, batch: &mut Batch) -> usize {
-    let mut line = Cursor::new(text, at);
-    loop {
-        let mut begin = line;
-        skip_spaces(&mut begin);
-        let Some((event, mut end)) = usual::event::<Json>(begin, batch) else { return line.at() };
-        skip_spaces(&mut end);
-        if !end.skip("\n") && !end.skip("\r\n") {
-            return line.at();
-        }
+/// Adds the events from this offset on to a batch, while they have the usual shape. Returns the offset after them.
+pub fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
+    let mut next = Cursor::new(text, at);
+    while let Some((event, end)) = usual::event::<Json>(next, batch) {
         batch.events.push(event);
-        line = end;
+        next = end;
+        next.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' '));
     }
+    next.at()
 }
 
 struct Json;
@@ -54,16 +42,16 @@ impl Grammar for Json {
         &mut batch.json_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, harmless: &[Box<str>]) -> Option<Next> {
         if !is_first && punctuation(cursor, "}") {
             return Some(Next::End);
         }
         cursor.skip(if is_first { "{" } else { "," }).then_some(())?;
         skip_spaces(cursor);
-        let field = Field::named(Json::name(cursor)?)?;
+        let next = Next::named(Json::name(cursor)?, harmless)?;
         punctuation(cursor, ":").then_some(())?;
         skip_spaces(cursor);
-        Some(Next::Field(field))
+        Some(next)
     }
 
     /// If a fraction or an exponent follows, the caller finds no comma or bracket.
@@ -102,11 +90,11 @@ impl Grammar for Json {
     }
 
     #[inline(always)]
-    fn scalar<'a>(cursor: &mut Cursor<'a>, lists: &mut Lists) -> Option<Item<'a>> {
+    fn scalar<'a>(cursor: &mut Cursor<'a>, may_spell_numbers: &mut bool) -> Option<Item<'a>> {
         Some(match cursor.rest {
             [b'0'..=b'9', ..] => Item::Int(Json::unsigned(cursor)? as i64),
             [b'"', first, ..] => {
-                lists.may_spell_numbers |= matches!(first, b'0'..=b'9' | b'-');
+                *may_spell_numbers |= matches!(first, b'0'..=b'9' | b'-');
                 Item::Text(Json::name(cursor)?)
             }
             // `-0` is a float.
@@ -156,7 +144,7 @@ fn items<'a>(
                 continue;
             }
             [b']', ..] if items == 0 => break,
-            _ => pack_item(Json::scalar(cursor, lists)?, &mut lists.bytes),
+            _ => pack_item(Json::scalar(cursor, &mut lists.may_spell_numbers)?, &mut lists.bytes),
         }
         items += 1;
         if cursor.rest.first() == Some(&b']') || !punctuation(cursor, ",") {
@@ -172,9 +160,14 @@ mod tests {
     use proptest::sample::{Index, select};
 
     use super::*;
+    use crate::formats::batch::BatchedEvent;
     use crate::formats::column::VOCABULARY;
     use crate::records::Scanner;
     use crate::settings::USUAL;
+
+    fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
+        usual::event::<Json>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
+    }
 
     proptest! {
         #[test]
@@ -292,9 +285,9 @@ mod tests {
     fn consecutive_lines_are_parsed_up_to_an_unusual_or_unfinished_one() {
         let usual =
             "{\"type\":\"ok\",\"f\":\"a\"}\n  {\"type\": \"ok\", \"f\": \"b\"} \r\n{\"f\":\"c\",\"type\":\"ok\"}\n";
-        for rest in ["", "\n", r#"{"type":"ok","f":"d"}"#, "{\"type\":\"ok\",\"f\":\"d\"} {}\n"] {
+        for rest in ["", "{}\n", r#"{"type":"ok","f":"d""#] {
             let mut batch = Batch::default();
-            assert_eq!(lines(&format!("{usual}{rest}"), 0, &mut batch), usual.len(), "{rest}");
+            assert_eq!(events(&format!("{usual}{rest}"), 0, &mut batch), usual.len(), "{rest}");
             let events: Vec<_> = batch.events.iter().map(|event| (event.at, batch.names.get(event.function))).collect();
             assert_eq!(events, [(0, "a"), (24, "b"), (51, "c")]);
         }
