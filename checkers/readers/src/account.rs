@@ -49,9 +49,9 @@ pub struct Suspect {
     pub field: String,
     /// The first line that has it.
     pub line: usize,
-    /// The name to try for it. `None` if no model knows the meaning that it seems to have.
+    /// The name to try for it. `None` if no name has the meaning that it seems to have.
     pub meaning: Option<String>,
-    /// The name that says that it was understood correctly.
+    /// The name that says that it was understood correctly. Without a name to try, a sentence of advice.
     pub understood: &'static str,
     /// True if its name suggests the meaning, and not only its contents.
     pub is_likely: bool,
@@ -85,14 +85,17 @@ impl Account {
             let varies = field.contents.len() > 1;
             let groups = varies && field.contents.iter().any(|(_, count)| *count > 2 || self.records < 8 && *count > 1);
             let unit = ["_ns", "_us", "_ms", "_s"].into_iter().find(|unit| field.name.ends_with(unit));
+            let is_name = !meaning.contains(' ');
+            let is_condition = ["if", "expect", "prev"].iter().any(|word| field.name.starts_with(word));
             let suspect = Suspect {
                 field: field.name.clone(),
                 line: field.at,
-                meaning: (!meaning.is_empty()).then(|| format!("{meaning}{}", unit.unwrap_or_default())),
-                understood: "ignored",
+                meaning: is_name
+                    .then(|| unit.map_or(meaning.to_owned(), |unit| meaning.trim_end_matches("_ms").to_owned() + unit)),
+                understood: if is_name { "ignored" } else { meaning },
                 is_likely: !is_guess,
             };
-            (if meaning == "key" && is_guess { groups } else { varies || !meaning.is_empty() }).then_some(suspect)
+            (if meaning == "key" && is_guess { groups } else { varies || is_name || is_condition }).then_some(suspect)
         };
         let mut suspects: Vec<Suspect> = self.ignored.iter().filter_map(suspect).collect();
         suspects.extend(self.known_suspects.iter().cloned());
@@ -119,7 +122,9 @@ impl Account {
         for field in &tally.ignored {
             let is_new = self.ignored.iter().all(|known| known.name != field.name);
             let line = if is_new { place(field.at).line } else { 0 };
-            Ignored::among(&mut self.ignored, &field.name, line).into_iter().for_each(|known| known.merge(field));
+            if let Some(known) = Ignored::among(&mut self.ignored, &field.name, line, field.suspected) {
+                field.contents.iter().for_each(|(content, count)| known.count(content, *count));
+            }
         }
         self.has_stated |= tally.has_stated;
         self.first_unstated = self.first_unstated.or_else(|| tally.first_unstated.map(|at| place(at).line));

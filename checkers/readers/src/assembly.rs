@@ -285,7 +285,8 @@ impl Assembly {
             ParsedProcess::Missing => None,
         };
         if event.in_seconds && !self.in_seconds {
-            (self.in_seconds, self.clock) = (true, Clock::default());
+            self.in_seconds = true;
+            self.clock.change_times(|time| moment::among_seconds(time, false));
             self.history.change_times(|time| moment::among_seconds(time, false));
             if let Order::Collected(collected) = &mut self.order {
                 collected.change_times(|time| moment::among_seconds(time, false));
@@ -365,9 +366,7 @@ impl Assembly {
             self.invoked = true;
         }
         let alone = !self.invoked && self.is_alone(event.event_type, event.function, process, &place)?;
-        if let Some(time) = event.time {
-            self.clock.record(time, event.process, event.event_type, &place);
-        }
+        self.clock.record(event.time, event.process, event.event_type, &place);
         // Events without a process: each lone completion gets its own process, all other events share one.
         if alone && !names_process {
             event.process = self.history.next_position();

@@ -25,7 +25,7 @@ enum Notation {
     Conditions,
 }
 
-const IF_VERSION: &str = "if-version";
+const IF_VERSION: [&str; 3] = ["if-version", "if_version", "ifVersion"];
 
 /// The number of operations at the start of a history among which one must be characteristic of a notation.
 const SAMPLE: usize = 1000;
@@ -36,7 +36,7 @@ impl VersionedRegister {
         let sample = || history.operations().take(SAMPLE);
         let has_condition = |one: Operation<'_>| {
             let Item::Map(fields) = history.item(one.argument_id()) else { return false };
-            one.function() == "write" && fields.iter().step_by(2).any(|name| name == Item::Text(IF_VERSION))
+            one.function() == "write" && fields.iter().step_by(2).any(|name| IF_VERSION.map(Item::Text).contains(&name))
         };
         let notation = if sample().all(may_be_pair) && sample().any(shows_pair) {
             Notation::Pairs
@@ -103,7 +103,7 @@ impl VersionedRegister {
                 None => Some(Access::Read(None, result)),
             },
             (Notation::Conditions, "write", result) => {
-                let Some(version) = field(call.argument, IF_VERSION) else {
+                let Some(version) = IF_VERSION.into_iter().find_map(|name| field(call.argument, name)) else {
                     return Some(Access::Change { before: None, expected: None, new: call.argument });
                 };
                 let (version, new) = (number(version)??, field(call.argument, "value")?);

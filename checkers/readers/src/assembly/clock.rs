@@ -27,7 +27,7 @@ pub(crate) struct Clock {
     pub is_far_back: bool,
     /// The process of the last event, if that is a late invocation.
     awaited: Option<u32>,
-    /// True if a late event is not an invocation directly before its completion.
+    /// True if a late event is not an invocation directly before its completion, or if some event has no time.
     is_disordered: bool,
 }
 
@@ -37,7 +37,9 @@ impl Clock {
 
     /// Records the timestamp of the next event.
     #[inline]
-    pub fn record(&mut self, time: u64, process: u32, event_type: EventType, place: impl Fn() -> Place) {
+    pub fn record(&mut self, time: Option<u64>, process: u32, event_type: EventType, place: impl Fn() -> Place) {
+        self.is_disordered |= time.is_none();
+        let Some(time) = time else { return };
         let (first, least, latest) = self.range.get_or_insert((time, time, time));
         self.is_disordered |= self.awaited.take().is_some_and(|awaited| awaited != process);
         if time >= *latest {
@@ -50,6 +52,10 @@ impl Clock {
         *least = time.min(*least);
         self.is_disordered |= event_type != EventType::Invoke;
         self.awaited = Some(process);
+    }
+
+    pub fn change_times(&mut self, change: fn(u64) -> u64) {
+        self.range = self.range.map(|(first, least, latest)| (change(first), change(least), change(latest)));
     }
 
     /// True if clients wrote both events of an operation when it had ended. Lines and times then agree, but only the

@@ -42,52 +42,33 @@ static OF_OPERATIONS: Vocabulary = Vocabulary { is_ordered_by_time: true, ..VOCA
 #[derive(Clone, Copy, PartialEq)]
 enum Field {
     Of(Column),
-    /// A field that holds other parts of an operation, or identifies it.
+    /// A field that holds the key or the times among other parts of an operation.
+    Parts,
+    /// A field with a part that only some formats have.
     Other,
 }
 
 impl records::Field for Field {
     const SUSPICIONS: &'static [Suspicion<Field>] = &suspicions(
         &[Field::Of(Column::Type), Field::Of(Column::Success)],
-        &[Field::Of(Column::Key), Field::Other],
-        ("end", &[Field::Of(Column::End), Field::Of(Column::Duration), Field::Other]),
+        &[Field::Of(Column::Key), Field::Parts],
+        ("end", &[Field::Of(Column::End), Field::Of(Column::Duration), Field::Parts]),
     );
 
     fn number(self) -> u32 {
-        if let Field::Of(column) = self { 1 + column as u32 } else { 0 }
+        if let Field::Of(column) = self { 2 + column as u32 } else { u32::from(self == Field::Parts) }
     }
 
     fn named(name: &str) -> Option<Meaning<Field>> {
-        const OTHERS: [&str; 21] = [
-            "id",
-            "kind",
-            "args",
-            "arguments",
-            "params",
-            "ops",
-            "operations",
-            "sts",
-            "cts",
-            "sid",
-            "tid",
-            "old",
-            "new",
-            "from",
-            "to",
-            "expected",
-            "request",
-            "req",
-            "times",
-            "timing",
-            "timings",
-        ];
-        let column = Column::of(name).filter(|column| !matches!(column, Column::Time | Column::Index));
-        let is_other = || OTHERS.iter().any(|other| other.eq_ignore_ascii_case(name));
-        Some(Meaning {
-            field: column.map(Field::Of).or_else(|| is_other().then_some(Field::Other))?,
-            rank: 0,
-            unit: None,
-        })
+        let field = match &*name.to_ascii_lowercase() {
+            "args" | "arguments" | "params" | "ops" | "operations" | "request" | "req" => Field::Parts,
+            "times" | "timing" | "timings" => Field::Parts,
+            "id" | "kind" | "sts" | "cts" | "sid" | "tid" | "old" | "new" | "from" | "to" | "expected" => Field::Other,
+            _ => Field::Of(Column::of(name).filter(|column| !matches!(column, Column::Time | Column::Index))?),
+        };
+        // Loggers and web servers use these names, too.
+        let is_common = ["v", "k", "object", "method", "action", "thread", "session"].contains(&name);
+        Some(Meaning { field, rank: usize::from(is_common), unit: None })
     }
 }
 
@@ -170,8 +151,15 @@ pub(crate) fn events(text: Text<'_>, whole: &Whole<'_>, account: &mut Account) -
 
 impl Model for Calls {
     fn add(&mut self, record: &records::Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
-        let fields = self.lexicon.fields(record);
+        let mut fields = self.lexicon.fields(record);
         fields.are_distinct()?;
+        let columns = [Column::Process, Column::Function, Column::Key, Column::Value].map(Field::Of);
+        let best = columns.map(|column| (column, fields.even_empty(column).map(|found| found.rank).min()));
+        let has_kind = fields.all(Field::Other).any(|found| found.named.name.eq_ignore_ascii_case("kind"));
+        fields.ignore(|found| {
+            best.iter().any(|(column, rank)| found.field == *column && Some(found.rank) > *rank)
+                || !has_kind && found.named.name == "id"
+        });
         let object = object_of(&fields)?;
         self.converted.has_bare_values |= record.fields.first().is_some_and(|field| field.cell.is_bare());
         let context = &mut Context { renaming: &self.renaming, times: &mut self.times, record };
@@ -224,7 +212,7 @@ fn object_of(fields: &Fields<'_, Field>) -> Result<Map<String, Value>, Problem> 
             // An empty start is kept, because the error names its column.
             (_, Field::Of(Column::Value | Column::Start)) if found.text.is_empty() => Value::Null,
             _ if found.text.is_empty() => continue,
-            (_, Field::Of(Column::Value | Column::Result | Column::Key) | Field::Other) => {
+            (_, Field::Of(Column::Value | Column::Result | Column::Key) | Field::Parts | Field::Other) => {
                 json_of(&found.cell().value()?)
             }
             _ => found.text.trim_start_matches(':').into(),
@@ -245,7 +233,7 @@ fn rejection(problem: Problem, fields: &Fields<'_, Field>) -> Rejection {
         known
             if known >= 2 && telling > 0
                 || telling > 0 && fields.is_all_known()
-                || fields.has(Field::Other) && fields.known.len() > 2 =>
+                || (fields.has(Field::Parts) || fields.has(Field::Other)) && fields.known.len() > 2 =>
         {
             Rejection::Partial(problem)
         }

@@ -33,11 +33,29 @@ pub(crate) const fn suspicions<F>(
     outcome: &'static [F],
     key: &'static [F],
     (time, times): (&'static str, &'static [F]),
-) -> [Suspicion<F>; 5] {
-    const OUTCOME: &[&str] = &["state", "stat", "code", "res", "verdict"];
+) -> [Suspicion<F>; 6] {
+    const OUTCOME: &[&str] = &["state", "stat", "code", "res", "verdict", "=http"];
     const TRUTH: &[&str] = &["ok", "succe", "commit", "ack", "done", "applied", "accept", "complete"];
     const KEY: &[&str] = &["key", "item", "path", "row", "doc", "entity", "resource", "object", "slot", "cell", "var"];
-    const TIME: &[&str] = &["time", "stamp", "end", "done", "ack", "finish", "stop", "repl", "resp"];
+    const TIME: &[&str] = &[
+        "time", "stamp", "end", "done", "ack", "finish", "stop", "repl", "resp", "clock", "tick", "=nanos", "=millis",
+        "=t", "=t1",
+    ];
+    const FAILURE: &[&str] = &[
+        "=failed",
+        "=aborted",
+        "=rejected",
+        "=rc",
+        "errno",
+        "sqlstate",
+        "errcode",
+        "errorcode",
+        "exitcode",
+        "=ack",
+        "=verdict",
+        "=state",
+    ];
+    const VERSION: &[&str] = &["version", "ifmatch", "prevrev", "expectedrev"];
     fn is_outcome(text: &str) -> bool {
         Answer::named(text).is_some()
     }
@@ -56,19 +74,24 @@ pub(crate) const fn suspicions<F>(
             by_content: None,
         },
         Suspicion {
+            meaning: "may say that an operation failed: translate it and its words, as in --rename rc=status,0=ok,1=fail",
+            lacks: outcome,
+            by_name: (FAILURE, |_| true),
+            by_content: None,
+        },
+        Suspicion {
             meaning: time,
             lacks: times,
             by_name: (TIME, |text| Moment::of(text, None).is_some()),
             by_content: Some(is_date),
         },
-        Suspicion { meaning: "key", lacks: key, by_name: (KEY, |_| true), by_content: Some(|_| true) },
-        // A write on condition of a version is no plain write.
         Suspicion {
-            meaning: "",
+            meaning: r#"may be a condition: record such a write with the value {"if-version":1,"value":7}"#,
             lacks: &[],
-            by_name: (&["version", "ifmatch"], |text| text.parse::<u64>().is_ok()),
+            by_name: (VERSION, |text| text.parse::<u64>().is_ok()),
             by_content: None,
         },
+        Suspicion { meaning: "key", lacks: key, by_name: (KEY, |_| true), by_content: Some(|_| true) },
     ]
 }
 

@@ -157,18 +157,18 @@ impl Batch {
         };
         let error = fields.get(Of(Column::Error)).filter(|found| records::outcome::is_error(&found.text));
         let mut event_type = event_type;
+        let status = fields.get(Field::Status).or_else(|| fields.get(Of(Column::Success)));
+        if let Some(found) = status.filter(|_| !is_end && event_type == EventType::Ok)
+            && Answer::named(self.renaming.of(&found.text)) == Some(Answer::Failed)
+            && !has_result(function.as_deref().unwrap_or_default())
+        {
+            return Err(found
+                .wrong("no failure in an event of the type ok")
+                .or_rename([(found.name(), "ignored")])
+                .into());
+        }
         if is_end {
-            let status = fields.get(Field::Status).or_else(|| fields.get(Of(Column::Success)));
-            let word = status.map(|found| self.renaming.of(&found.text));
-            let is_truth = status.is_some_and(|found| found.field != Field::Status);
-            let answer = Answer::of(
-                word,
-                is_truth,
-                error.map(|found| &*found.text),
-                has_result(function.as_deref().unwrap_or_default()),
-            );
-            let answer = answer
-                .ok_or_else(|| status.map_or(Problem::new(0, ""), |found| found.wrong(records::outcome::EXPECTED)))?;
+            let answer = self.answer(status, error, function.as_deref())?;
             tally.has_stated |= status.is_some() && answer == Answer::Ok;
             if status.is_none() && error.is_none() && (fields.has(Field::Status) || fields.has(Of(Column::Success))) {
                 tally.first_unstated.get_or_insert(at);
@@ -212,6 +212,20 @@ impl Batch {
                 .transpose()?,
             is_final: fields.get(Field::Final).is_some_and(|found| found.text.eq_ignore_ascii_case("true")),
         })
+    }
+
+    /// The outcome of an event that says only that the operation ended.
+    fn answer(
+        &self,
+        status: Option<&Found<'_, Field>>,
+        error: Option<&Found<'_, Field>>,
+        function: Option<&str>,
+    ) -> Result<Answer, Problem> {
+        let word = status.map(|found| self.renaming.of(&found.text));
+        let is_truth = status.is_some_and(|found| found.field != Field::Status);
+        let answer =
+            Answer::of(word, is_truth, error.map(|found| &*found.text), has_result(function.unwrap_or_default()));
+        answer.ok_or_else(|| status.map_or(Problem::new(0, ""), |found| found.wrong(records::outcome::EXPECTED)))
     }
 
     /// The type of the event. The flag is true if it says only that the operation ended.

@@ -13,14 +13,16 @@ pub(crate) fn one_time(table: &Table, renaming: &Renaming) -> Option<Problem> {
     let names: Vec<&str> = table.names.iter().map(|name| renaming.of(name)).collect();
     let name_of = |column| Some(&table.names[names.iter().position(|name| Column::of(name) == Some(column))?]);
     let (time, length) = (name_of(Column::Time)?, name_of(Column::Duration)?);
-    let is_invocation =
-        |cell: &String| event_type::spelled(cell).or(event_type::of_phase(cell)) == Some(EventType::Invoke);
-    let has_events = table.rows.iter().flatten().any(is_invocation);
-    (has(&names, Column::Function) && !has_operations(&names) && !has_events).then(|| {
+    (has(&names, Column::Function) && !has_operations(&names) && !has_invocations(table)).then(|| {
         let problem =
             format!("found the columns `{time}` and `{length}`, which do not tell whether operations began or ended at that time");
         Problem::from(problem).or_rename([(time, "start")]).or_rename([(time, "end")])
     })
+}
+
+fn has_invocations(table: &Table) -> bool {
+    let mut cells = table.rows.iter().flatten();
+    cells.any(|cell| event_type::spelled(cell).or(event_type::of_phase(cell)) == Some(EventType::Invoke))
 }
 
 /// Describes the columns that a text lacks, if it looks like a table.
@@ -75,7 +77,7 @@ impl<'t> Sample<'t> {
         if !has(Column::Function) {
             missing.push((Column::Function, self.only(is_function)));
         }
-        let typed = self.only(|cell| event_type::spelled(cell).is_some());
+        let typed = self.only(|cell| event_type::spelled(cell).is_some()).filter(|_| has_invocations(self.table));
         match [Column::Start, Column::End, Column::Duration].map(has) {
             _ if has(Column::Type) => {}
             [false, false, _] if typed.is_some() || has(Column::Time) || has(Column::Index) => {

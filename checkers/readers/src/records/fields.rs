@@ -8,7 +8,7 @@ use shakedown_history::Value;
 use super::cell::Cell;
 use super::moment::duration_of;
 use super::record::{Named, Record};
-use super::tally::Tally;
+use super::tally::{Suspected, Tally};
 use crate::problem::Problem;
 
 /// The meanings that a model gives to fields.
@@ -33,11 +33,11 @@ pub(crate) struct Meaning<F> {
 
 /// The signs by which an unknown field may have a meaning that changes the verdict.
 pub(crate) struct Suspicion<F: 'static> {
-    /// The name to try for the field.
+    /// The name to try for the field, or a sentence of advice if no name has that meaning.
     pub meaning: &'static str,
     /// The record has none of these.
     pub lacks: &'static [F],
-    /// Parts of a name that suggest the meaning, and the contents that fit such a name.
+    /// Parts of a name that suggest the meaning (`=rc` is a whole name), and the contents that fit such a name.
     pub by_name: (&'static [&'static str], fn(&str) -> bool),
     /// The contents that suggest the meaning under any name.
     pub by_content: Option<fn(&str) -> bool>,
@@ -117,13 +117,11 @@ pub(crate) fn plain(name: &str) -> String {
 }
 
 #[derive(Clone, Copy)]
-enum Entry<F> {
-    Known(Meaning<F>),
+struct Entry<F> {
+    meaning: Option<Meaning<F>>,
     /// Has a bit for each suspicion that the name suggests, and for each that only contents can raise.
-    Unknown {
-        by_name: u16,
-        by_content: u16,
-    },
+    by_name: u16,
+    by_content: u16,
 }
 
 /// Remembers the meaning of each name.
@@ -144,14 +142,15 @@ impl<F: Field> Lexicon<F> {
             return *entry;
         }
         let plain = plain(name);
-        let has_any = |parts: &[&str]| parts.iter().any(|part| plain.contains(part));
+        let has_any =
+            |parts: &[&str]| parts.iter().any(|part| plain.contains(part) || part.strip_prefix('=') == Some(&plain));
         let bits = |is_set: &dyn Fn(&Suspicion<F>) -> bool| {
             F::SUSPICIONS.iter().rev().fold(0, |bits, suspicion| bits << 1 | u16::from(is_set(suspicion)))
         };
         let is_harmless = plain == "ignored" || has_any(&HARMLESS);
         let by_content = bits(&|suspicion| !is_harmless && suspicion.by_content.is_some());
-        let unknown = Entry::Unknown { by_name: bits(&|suspicion| has_any(suspicion.by_name.0)), by_content };
-        let entry = F::named(name).map_or(unknown, Entry::Known);
+        let entry =
+            Entry { meaning: F::named(name), by_name: bits(&|suspicion| has_any(suspicion.by_name.0)), by_content };
         if self.0.len() < REMEMBERED {
             self.0.insert(name.into(), entry);
         }
@@ -160,14 +159,21 @@ impl<F: Field> Lexicon<F> {
 
     pub fn fields<'r>(&mut self, record: &'r Record<'r>) -> Fields<'r, F> {
         let known = Vec::with_capacity(record.fields.len());
-        let mut fields = Fields { known, unknown: Vec::new(), places: [0; 32], repeated: 0, at: record.at };
+        let mut fields =
+            Fields { known, unknown: Vec::new(), inner: Vec::new(), places: [0; 32], repeated: 0, at: record.at };
         for named in &record.fields {
-            match self.entry(&named.name) {
-                Entry::Known(Meaning { field, rank, unit }) => {
-                    let rank = if named.old.is_some() { 0 } else { rank + 1 };
-                    fields.known.push(Found { field, rank, unit, text: named.cell.text(), named });
-                }
-                Entry::Unknown { by_name, by_content } => fields.unknown.push((named, by_name, by_content)),
+            let Entry { meaning, by_name, by_content } = self.entry(&named.name);
+            if let Some(Meaning { field, rank, unit }) = meaning {
+                let rank = if named.old.is_some() { 0 } else { rank + 1 };
+                fields.known.push(Found { field, rank, unit, text: named.cell.text(), named, by_content });
+                continue;
+            }
+            fields.unknown.push((named, by_name, by_content));
+            let is_open = record.preset.is_none() && named.old.is_none();
+            for inner in is_open.then(|| named.cell.fields()).flatten().into_iter().flatten() {
+                let by_name = self.entry(&inner.name).by_name;
+                let path = || format!("{}.{}", named.name, inner.name);
+                fields.inner.extend((by_name != 0).then(|| (Named::new(path(), inner.cell.clone()), by_name)));
             }
         }
         fields.index();
@@ -179,6 +185,8 @@ impl<F: Field> Lexicon<F> {
 pub(crate) struct Fields<'r, F> {
     pub known: Vec<Found<'r, F>>,
     unknown: Vec<(&'r Named<'r>, u16, u16)>,
+    /// The fields of unknown objects whose names suggest a meaning.
+    inner: Vec<(Named<'r>, u16)>,
     /// For each field, 0 if the record lacks it, or 1 more than its first place in `known`.
     places: [u32; 32],
     /// Has a bit for each field that occurs several times.
@@ -224,7 +232,9 @@ impl<'r, F: Field> Fields<'r, F> {
     /// Stops using the fields that `is_foreign` selects: their names are known, but mean something else here.
     pub fn ignore(&mut self, is_foreign: impl Fn(&Found<'r, F>) -> bool) {
         if self.known.iter().any(&is_foreign) {
-            self.unknown.extend(self.known.extract_if(.., |found| is_foreign(found)).map(|found| (found.named, 0, 0)));
+            self.unknown.extend(
+                self.known.extract_if(.., |found| is_foreign(found)).map(|found| (found.named, 0, found.by_content)),
+            );
             self.index();
         }
     }
@@ -249,24 +259,25 @@ impl<'r, F: Field> Fields<'r, F> {
     /// Lists the unknown fields of a record that was used.
     pub fn account(&self, tally: &mut Tally) {
         for &(named, by_name, by_content) in &self.unknown {
-            let Some(ignored) = tally.ignore(named.written(), self.at) else { continue };
-            if by_name | by_content == 0 || named.cell.is_nested() {
-                continue;
-            }
-            let text = named.cell.text();
-            let suspected = F::SUSPICIONS.iter().enumerate().find_map(|(rank, suspicion)| {
-                if text.is_empty() || suspicion.lacks.iter().any(|field| self.has(*field)) {
-                    return None;
-                }
-                let is_likely = by_name >> rank & 1 == 1 && suspicion.by_name.1(&text);
-                let is_possible =
-                    || by_content >> rank & 1 == 1 && suspicion.by_content.is_some_and(|fits| fits(&text));
-                (is_likely || is_possible()).then_some((!is_likely, rank, suspicion.meaning))
-            });
-            if let Some(suspected) = suspected {
-                ignored.suspect(suspected, &text);
+            tally.ignore(named, self.at, self.suspected(named, by_name, by_content));
+        }
+        for (named, by_name) in &self.inner {
+            if let Some(suspected) = self.suspected(named, *by_name, 0) {
+                tally.ignore(named, self.at, Some(suspected));
             }
         }
+    }
+
+    fn suspected(&self, named: &Named<'_>, by_name: u16, by_content: u16) -> Option<Suspected> {
+        let text = (by_name | by_content != 0 && !named.cell.is_nested()).then(|| named.cell.text())?;
+        F::SUSPICIONS.iter().enumerate().find_map(|(rank, suspicion)| {
+            if text.is_empty() || suspicion.lacks.iter().any(|field| self.has(*field)) {
+                return None;
+            }
+            let is_likely = by_name >> rank & 1 == 1 && suspicion.by_name.1(&text);
+            let is_possible = || by_content >> rank & 1 == 1 && suspicion.by_content.is_some_and(|fits| fits(&text));
+            (is_likely || is_possible()).then_some((!is_likely, rank, suspicion.meaning))
+        })
     }
 }
 
@@ -279,6 +290,7 @@ pub(crate) struct Found<'r, F> {
     /// See [`Cell::text`].
     pub text: Cow<'r, str>,
     pub named: &'r Named<'r>,
+    by_content: u16,
 }
 
 impl<'r, F> Found<'r, F> {

@@ -13,6 +13,7 @@ use std::borrow::Cow;
 use std::hash::BuildHasher;
 use std::ops::Range;
 
+use chrono::DateTime;
 use memchr::{memchr, memrchr};
 use rustc_hash::FxBuildHasher;
 use serde_json::value::RawValue;
@@ -29,6 +30,8 @@ use crate::source::literals::{Literals, begins_with_literal};
 const FALSE_STARTS: usize = 8;
 /// The number of objects and texts that may enclose a record.
 const DEPTH: usize = 6;
+/// The name for the time that a logger put around an event. It is ignored, unless it shows another order.
+const STAMP: &str = "logged_at";
 
 impl Scan<'_> {
     pub(super) fn lines(&mut self, mut state: State, more: bool) -> (usize, State) {
@@ -185,7 +188,11 @@ impl Scan<'_> {
         let (mut problem, mut between, mut rest, mut false_starts) = (None, String::new(), line, 0);
         while let Some(begin) = rest.find('{').filter(|_| false_starts < FALSE_STARTS) {
             let (before, length) = match object_at(&rest[begin..]) {
-                Ok((fields, length)) => {
+                Ok((mut fields, length)) => {
+                    let stamp =
+                        rest[..begin].split_whitespace().find(|word| DateTime::parse_from_rfc3339(word).is_ok());
+                    let stamp = stamp.filter(|_| !self.scanner.vocabulary.is_ordered_by_time);
+                    fields.extend(stamp.map(|stamp| Named::new(STAMP, Cell::bare(stamp))));
                     problem = problem.or(self.object(fields, depth));
                     (begin, length)
                 }
@@ -219,8 +226,9 @@ impl Scan<'_> {
         };
         // Loggers stamp the outer object.
         let vocabulary = scanner.vocabulary;
-        let is_time = |field: &&Named<'_>| vocabulary.is_ordered_by_time && (vocabulary.is_time)(&field.name);
-        let times: Vec<Named<'_>> = record.fields.iter().filter(is_time).cloned().collect();
+        let times = record.fields.iter().filter(|field| (vocabulary.is_time)(&field.name)).cloned();
+        let stamp = |time| if vocabulary.is_ordered_by_time { time } else { Named { name: STAMP.into(), ..time } };
+        let times: Vec<Named<'_>> = times.map(stamp).collect();
         let (mut problem, first) = (None, self.nested.len());
         for field in record.fields.iter().filter(|field| depth < DEPTH && field.name != "ignored") {
             let earlier = &(first..self.nested.len());
@@ -229,7 +237,7 @@ impl Scan<'_> {
         if self.tally.used > used { problem } else { problem.or(partial).or_else(|| self.words_in(&record)) }
     }
 
-    /// Searches a cell. Loggers may repeat a record in another field, so the `earlier` nested records are skipped.
+    /// Searches a cell. Loggers may repeat a record in another field, so a copy of the only `earlier` one is skipped.
     fn inside(
         &mut self,
         cell: &Cell<'_>,
@@ -250,7 +258,7 @@ impl Scan<'_> {
         };
         let known = fields.iter().filter(|field| (self.scanner.vocabulary.is_field)(&field.name));
         let hash = known.fold(0, |hash, field| hash ^ FxBuildHasher.hash_one((&field.name, field.cell.text())));
-        if self.nested[earlier.clone()].contains(&hash) {
+        if self.nested[earlier.clone()] == [hash] {
             return None;
         }
         let is_new = |time: &&Named<'_>| fields.iter().all(|field| field.name != time.name);
@@ -263,7 +271,7 @@ impl Scan<'_> {
 }
 
 fn inside_brackets(text: &str) -> &str {
-    text.trim_start_matches(|char: char| char == '[' || char.is_whitespace())
+    (0..DEPTH).fold(text, |text, _| text.strip_prefix('[').unwrap_or(text).trim_start())
 }
 
 /// True if a bracket opens an array of objects, and is no prefix such as `[main]`.

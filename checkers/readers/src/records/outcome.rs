@@ -5,6 +5,7 @@
 
 use shakedown_history::EventType;
 
+use super::cell::Cell;
 use super::fields::plain;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,14 +30,21 @@ impl Answer {
             (Some(404), _) | (_, "notfound" | "keynotfound" | "nosuchkey" | "errnokey" | "missing" | "miss") => {
                 Answer::NotFound
             }
+            // The clients of Redis, ZooKeeper, etcd and Go's `database/sql`.
+            (_, "redisnil" | "nonode" | "enoent") => Answer::NotFound,
+            (None, text) if ["keynotfound", "keydoesnotexist", "norows"].iter().any(|part| text.contains(part)) => {
+                Answer::NotFound
+            }
             // A server that answers 408 or 5xx may have done what it was asked.
             (Some(408 | 499 | 100..200 | 300..400 | 500..600), _) => Answer::Unknown,
             (Some(400..500), _) => Answer::Failed,
             (_, "ok" | "success" | "succeeded" | "successful" | "done" | "true" | "0") => Answer::Ok,
-            (_, "committed" | "applied" | "acked" | "acknowledged" | "accepted") => Answer::Ok,
-            (_, "fail" | "failed" | "failure" | "false" | "aborted" | "rolledback" | "conflict" | "rejected") => {
-                Answer::Failed
-            }
+            (_, "commit" | "committed" | "applied" | "acked" | "acknowledged" | "accepted") => Answer::Ok,
+            (
+                _,
+                "fail" | "failed" | "failure" | "false" | "aborted" | "rollback" | "rolledback" | "conflict"
+                | "rejected",
+            ) => Answer::Failed,
             // The key-value labs: a server that is not the leader does nothing.
             (_, "errwrongleader" | "errwronggroup") => Answer::Failed,
             (_, "info" | "unknown" | "pending" | "error" | "unavailable" | "canceled" | "cancelled") => Answer::Unknown,
@@ -85,8 +93,21 @@ pub(crate) fn truth_of(word: &str) -> Option<bool> {
 
 /// True if the content of a field `error` is an error, and no placeholder such as `false`, `<nil>` or `-`.
 pub(crate) fn is_error(word: &str) -> bool {
-    let is_missing = || matches!(&*plain(word), "" | "none" | "nil" | "null" | "na" | "nan" | "undefined" | "noerror");
-    truth_of(word).unwrap_or_else(|| word == "{}" || !is_missing() && Answer::named(word) != Some(Answer::Ok))
+    let is_missing = || {
+        matches!(
+            &*plain(word),
+            "" | "none" | "nil" | "null" | "na" | "nan" | "undefined" | "noerror" | "errnone" | "snil"
+        )
+    };
+    // Go writes `{}` for an error, and gRPC `{"code":0,"message":""}` for none.
+    if let Some(fields) = Cell::Json(word).fields() {
+        return fields.is_empty()
+            || fields.iter().any(|field| {
+                field.cell.is_nested() && field.cell.text().len() > 2
+                    || !field.cell.is_nested() && is_error(&field.cell.text())
+            });
+    }
+    truth_of(word).unwrap_or_else(|| !is_missing() && Answer::named(word) != Some(Answer::Ok))
 }
 
 #[cfg(test)]

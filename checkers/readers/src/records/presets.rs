@@ -44,7 +44,7 @@ pub(crate) static OF_REQUESTS: [Preset; 13] = [
     text(
         "HAProxy",
         r"\[(?<start>\d\d/\w{3}/\d{4}:[\d:.]+)\] \S+ \S+ (?:-?\d+/){4}\+?(?<duration_ms>\d+) (?<status>-?\d+) ",
-        r":\d+ \[\d\d/|\d/-?\d+/-?\d+/-?\d+/\+?\d+ -?\d+ \+?\d+ \S+ \S+ \S{4} ",
+        r":\d+ \[\d\d/\S*(?:$| \S*$| \S*[^:\s] )|\d/-?\d+/-?\d+/-?\d+/\+?\d+ -?\d+ \+?\d+ \S+ \S+ \S{4} ",
     ),
     text(
         "AWS ALB",
@@ -54,7 +54,7 @@ pub(crate) static OF_REQUESTS: [Preset; 13] = [
     text(
         "Gatling",
         r"REQUEST\t(?:[^\t]*\t)+?(?<start_ms>\d{13})\t(?<end_ms>\d{13})\t(?<outcome>OK|KO)\b(?:\t(?<error>[^\t]*)$)?",
-        r"REQUEST(?:\t|$)|\t(?:OK|KO)(?:\t|$)",
+        r"REQUEST(?:\t|$)|^[^G].*\t(?:OK|KO)(?:\t|$)",
     ),
     text(
         "vegeta",

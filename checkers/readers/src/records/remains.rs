@@ -40,11 +40,18 @@ impl Scan<'_> {
         pairs(sample) > 2 && shape(text).split('=').next() != sample.split('=').next() && is_rest()
     }
 
-    /// True if a text names two fields as EDN or Python do: `:process 0`, `'process': 0`.
+    /// True if a text names fields as EDN, Python or YAML do (`:process 0`, `'process': 0`, `f: read`), or is a struct
+    /// as Go prints it.
     fn has_names(&self, text: &str) -> bool {
-        let words = text.split(|char: char| char.is_whitespace() || "{},".contains(char));
-        let names = words.filter_map(|word| word.strip_prefix(':').or_else(|| word.strip_suffix("':")));
-        names.filter(|name| self.is_field(name.trim_start_matches('\''))).count() >= 2
+        let words = || text.split(|char: char| char.is_whitespace() || "{},".contains(char));
+        let count =
+            |name: fn(&str) -> Option<&str>| words().filter_map(name).filter(|name| self.is_field(name)).count();
+        let is_word = self.scanner.vocabulary.is_word;
+        let pair = text.trim_start_matches("- ").split_once(": ");
+        count(|word| word.strip_prefix(':').or_else(|| word.strip_prefix('\'')?.strip_suffix("':"))) >= 2
+            || count(|word| word.strip_suffix(':')) >= 3
+            || pair.is_some_and(|(name, word)| !name.contains(' ') && self.is_field(name) && is_word(word))
+            || text.starts_with('{') && text.ends_with('}') && !text.contains('"') && words().any(is_word)
     }
 
     /// True for a line that consists mostly of the names of fields.

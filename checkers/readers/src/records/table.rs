@@ -103,7 +103,7 @@ impl Table {
         let is_wide =
             line.is_empty() || line.contains("--") || line.matches(self.separator).count() + 1 >= self.names.len();
         let is_rule = is_wide && line.chars().all(|char| "|+-:=\" ".contains(char) || char == self.separator);
-        is_rule || is_count && counted.len() < line.len() || self.is_header(line)
+        is_rule || line.starts_with("```") || is_count && counted.len() < line.len() || self.is_header(line)
     }
 
     fn reader<'t>(&self, text: &'t str) -> csv::Reader<&'t [u8]> {
@@ -162,7 +162,8 @@ impl Table {
         {
             CUT_OFF.to_owned()
         } else if found < expected && !omits_cells() {
-            format!("found {found} cells in a table of {expected} columns: expected a cell in each column")
+            let cells = if found == 1 { "cell" } else { "cells" };
+            format!("found {found} {cells} in a table of {expected} columns: expected a cell in each column")
         } else if cells.iter().skip(expected).any(|cell| !cell.trim().is_empty()) {
             format!(
                 "found {found} cells in a table of {expected} columns: expected double quotes around text with `{separator}`"
@@ -173,11 +174,18 @@ impl Table {
         Err(problem.into())
     }
 
-    /// Where semicolons separate, spreadsheets write `0,25` for a time. Consoles write `-` for a missing value.
+    /// Some spreadsheets write `0,25` for a time. Consoles write `-` for a missing value.
     fn cell<'t>(&self, text: &'t str, is_time: bool) -> Cell<'t> {
         let is_number = || text.trim().bytes().all(|byte| byte.is_ascii_digit() || byte == b',');
         Cell::Bare(match self.separator {
-            ';' if is_time && is_number() => Cow::Owned(text.replace(',', ".")),
+            // Elsewhere, a comma before three digits may separate thousands.
+            separator
+                if is_time
+                    && text.split_once(',').is_some_and(|(_, rest)| separator == ';' || rest.len() != 3)
+                    && is_number() =>
+            {
+                Cow::Owned(text.replace(',', "."))
+            }
             _ if (is_time || matches!(self.separator, ' ' | '|')) && text.trim_ascii() == "-" => Cow::Borrowed(""),
             _ => Cow::Borrowed(text),
         })
@@ -223,7 +231,10 @@ impl Scan<'_> {
         let is_message = || {
             row.contains([' ', '{']) && !row.contains('\n') && !row.starts_with(|first: char| first.is_ascii_digit())
         };
-        if is_comment || cells.is_some_and(|cells| cells.len() == 1) && is_message() {
+        let is_sentence = |cells: &StringRecord| {
+            cells.len() == 1 || cells.len() < table.names.len() && cells.iter().all(|cell| cell.trim().contains(' '))
+        };
+        if is_comment || cells.is_some_and(is_sentence) && is_message() {
             return self.other_line(at, row);
         }
         self.go_to(at);

@@ -1,5 +1,6 @@
 //! Counts what became of the lines of one piece of text. An [`Account`](crate::Account) adds up the pieces.
 
+use super::record::Named;
 use crate::problem::Problem;
 
 #[derive(Default)]
@@ -35,10 +36,16 @@ impl Tally {
     }
 
     /// Lists a field as ignored, unless the list is full.
-    pub fn ignore(&mut self, name: &str, at: usize) -> Option<&mut Ignored> {
-        Ignored::among(&mut self.ignored, name, at)
+    pub fn ignore(&mut self, named: &Named<'_>, at: usize, suspected: Option<Suspected>) {
+        let ignored = Ignored::among(&mut self.ignored, named.written(), at, suspected);
+        if let Some(ignored) = ignored.filter(|_| suspected.is_some()) {
+            ignored.count(&named.cell.text(), 1);
+        }
     }
 }
+
+/// The meaning that a field may have: true if only contents suggest that, the rank of the suspicion, and its name.
+pub(crate) type Suspected = (bool, usize, &'static str);
 
 /// A field that was not used.
 #[derive(Clone, Debug)]
@@ -46,34 +53,29 @@ pub(crate) struct Ignored {
     pub name: String,
     /// The offset of the first record with the field. In an account, its line.
     pub at: usize,
-    /// The meaning that it may have: true if only contents suggest that, the rank of the suspicion, and the name to try.
-    pub suspected: Option<(bool, usize, &'static str)>,
+    pub suspected: Option<Suspected>,
     /// The first distinct contents that raised a suspicion, with their counts.
     pub contents: Vec<(String, u64)>,
 }
 
 impl Ignored {
-    /// Finds or adds the field with this name.
-    pub fn among<'l>(list: &'l mut Vec<Ignored>, name: &str, at: usize) -> Option<&'l mut Ignored> {
+    /// Finds or adds the field with this name. A full list still takes suspected fields.
+    pub fn among<'l>(
+        list: &'l mut Vec<Ignored>,
+        name: &str,
+        at: usize,
+        suspected: Option<Suspected>,
+    ) -> Option<&'l mut Ignored> {
         let place = list.iter().position(|known| known.name == name).unwrap_or(list.len());
-        if place == list.len() && place < KEPT {
-            list.push(Ignored { name: name.to_owned(), at, suspected: None, contents: Vec::new() });
+        if place == list.len() && place < if suspected.is_some() { 4 * KEPT } else { KEPT } {
+            list.push(Ignored { name: name.to_owned(), at, suspected, contents: Vec::new() });
         }
-        list.get_mut(place)
+        let ignored = list.get_mut(place)?;
+        ignored.suspected = ignored.suspected.into_iter().chain(suspected).min();
+        Some(ignored)
     }
 
-    pub fn suspect(&mut self, suspected: (bool, usize, &'static str), content: &str) {
-        self.suspected = self.suspected.into_iter().chain([suspected]).min();
-        self.count(content, 1);
-    }
-
-    /// Adds what another piece showed of the same field.
-    pub fn merge(&mut self, other: &Ignored) {
-        self.suspected = self.suspected.into_iter().chain(other.suspected).min();
-        other.contents.iter().for_each(|(content, count)| self.count(content, *count));
-    }
-
-    fn count(&mut self, content: &str, count: u64) {
+    pub fn count(&mut self, content: &str, count: u64) {
         match self.contents.iter().position(|(known, _)| known == content) {
             Some(place) => self.contents[place].1 += count,
             None if self.contents.len() < KEPT => self.contents.push((content.to_owned(), count)),

@@ -118,6 +118,15 @@ impl records::Field for Field {
         }),
         by_name("timeout", &[Field::Deadline, Field::Timeout], &["deadline", "timeout", "budget"], is_number),
         by_name("queued", &[Field::Queued, Field::WorkBegan], &["queue", "wait"], is_number),
+        Suspicion {
+            by_content: Some(is_number),
+            ..by_name(
+                "duration_ms",
+                &[Field::Duration, Field::End],
+                &["latenc", "dur", "elaps", "took", "rtt"],
+                is_number,
+            )
+        },
         by_name("class", &[Field::Class], &[""], |text| {
             text.eq_ignore_ascii_case("critical") || text.eq_ignore_ascii_case("batch")
         }),

@@ -106,15 +106,20 @@ impl Requests {
     /// Adds a request, or the beginning or end of the trigger.
     pub fn add_request(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
         let mut fields = self.lexicon.fields(record);
-        // nginx's `$request` is a line such as `GET /cart HTTP/1.1`.
-        let is_line = |found: &Found<'_, Field>| found.named.name == "request" && found.text.contains([' ', '/']);
+        // nginx's `$request` is a line such as `GET /cart HTTP/1.1`, and that of load generators a name such as `login`.
+        let is_name = |text: &str| text.contains([' ', '/']) || text.len() > 3 && !text.contains(char::is_numeric);
+        let is_line = |found: &Found<'_, Field>| found.named.name == "request" && is_name(&found.text);
         let may_be_object =
             |field| matches!(field, Field::Error | Field::Start | Field::End | Field::Time | Field::Duration);
         fields.ignore(|found| found.cell().is_nested() && !may_be_object(found.field) || is_line(found));
         if let Some(trigger) = fields.get(Field::Trigger) {
             return Ok(self.add_trigger(trigger, &fields)?);
         }
-        is_request(&fields)?;
+        is_request(
+            &fields,
+            &self.renaming,
+            record.fields.iter().any(|field| matches!(&*field.name, "msg" | "message")),
+        )?;
         fields.are_distinct()?;
         let mut request = Request { line: record.line, ..Request::default() };
         self.read_outcome(&fields, &mut request)?;
@@ -191,6 +196,11 @@ impl Requests {
                 _ => {}
             }
         }
+        // `success` may only say that an answer came. Only a known tool can have expected an overloaded server.
+        let overload = request.status.filter(|status| self.preset.is_none() && matches!(status, 429 | 500..600));
+        request.outcome = request.outcome.map(|stated| {
+            overload.map(outcome::of_http_status).filter(|_| stated == AttemptOutcome::Ok).unwrap_or(stated)
+        });
         request.by_error = fields.all(Field::Error).map(|found| outcome::of_error(&found.text)).max();
         Ok(())
     }
@@ -242,11 +252,13 @@ impl Requests {
 }
 
 /// Rejects a record that is no request. A message has a time, too, and may report an error or name a request.
-fn is_request(fields: &Fields<'_, Field>) -> Result<(), Rejection> {
+fn is_request(fields: &Fields<'_, Field>, renaming: &Renaming, is_message: bool) -> Result<(), Rejection> {
     let gets = |wanted: &[Field]| wanted.iter().any(|field| fields.get(*field).is_some());
     let has = |wanted: &[Field]| wanted.iter().any(|field| fields.has(*field));
-    let is_outcome =
-        |found: &Found<'_, Field>| outcome::code_in(&found.text).is_some() || outcome::of_word(&found.text).is_some();
+    let is_outcome = |found: &Found<'_, Field>| {
+        outcome::code_in(&found.text).is_some()
+            || outcome::of_word(renaming.of(&found.text)).is_some() && !(is_message && found.text == "info")
+    };
     let is_timed = has(&[Field::Start, Field::End, Field::Duration]);
     let has_outcome = fields.all(Field::Outcome).chain(fields.all(Field::Status)).any(is_outcome);
     let is_request =
@@ -255,6 +267,9 @@ fn is_request(fields: &Fields<'_, Field>) -> Result<(), Rejection> {
         (true, true) => return Ok(()),
         (true, false) if fields.known.len() > 1 || fields.is_all_known() => {
             "found a request without a time: expected `start`, `end` or `time`"
+        }
+        (false, true) if gets(&[Field::Outcome, Field::Status]) && (gets(&[Field::Outcome]) || !is_message) => {
+            "found an unknown outcome: expected ok, failed, timed-out or refused"
         }
         _ if gets(&[Field::End, Field::Duration, Field::Attempt]) => {
             "found a request without an outcome: expected `outcome` or `status`"

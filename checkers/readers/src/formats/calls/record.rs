@@ -125,7 +125,8 @@ impl Record {
             let returned = field(object, &["return"]).filter(|returned| !returned.is_null());
             let returned = returned.map(|returned| context.moment(Field::new("return", returned))).transpose()?;
             let span = Span::Between(context.moment(Field::new("call", call))?, returned);
-            return Ok(Record::of_call(client, input, output, span, context.renaming));
+            let record = Record::of_call(client, input, output, span, context.renaming);
+            return record.with_status([Some(object), output.as_object()], context.renaming);
         }
         if let (Some(start), Some(commit), Some(accesses)) =
             (field(object, &["sts"]), field(object, &["cts"]), field(object, &["ops"]))
@@ -136,6 +137,17 @@ impl Record {
             Some(object) => Record::of_fields(client, &object, context),
             None => Record::of_fields(client, object, context),
         }
+    }
+
+    /// Applies a status that stands beside the input, or in the output.
+    fn with_status(self, objects: [Option<&Map<String, Value>>; 2], renaming: &Renaming) -> Result<Record, Problem> {
+        let status = objects.into_iter().flatten().find_map(|object| field(object, &["status", "outcome"]));
+        let Some(word) = status.filter(|status| !status.is_null() && self.outcome == "ok").map(plain) else {
+            return Ok(self);
+        };
+        let answer = Answer::of(Some(renaming.of(&word)), false, None, has_result(&self.function));
+        let answer = answer.ok_or_else(|| format!("found `{word}` as a status: expected {EXPECTED}"))?;
+        Ok(Record { outcome: answer.event_type().name(), ..self })
     }
 
     /// Parses a transaction of Chronos, with operations such as `{"t":"w","k":7,"v":1}`.
@@ -185,7 +197,9 @@ impl Record {
         };
         let holds_outcomes = holds_outcome(object);
         let value = |column| match column {
-            Column::Type if holds_outcomes => find(Column::Result).map(|outcome| outcome.value.clone()),
+            Column::Type if holds_outcomes => {
+                find(Column::Type).or_else(|| find(Column::Result)).map(|outcome| outcome.value.clone())
+            }
             Column::Result if holds_outcomes => None,
             column => find(column).map(|field| field.value.clone()),
         };
@@ -366,15 +380,14 @@ fn without_nulls(value: &Value) -> Value {
     }
 }
 
-/// True for an operation whose `result` is its outcome, `{"value":1,"result":"ok"}`: another field has its value, and
-/// none has its status.
+/// True for an operation whose `result` is its outcome, `{"value":1,"result":"ok"}`: another field has its value.
 fn holds_outcome(object: &Map<String, Value>) -> bool {
     let of =
         |wanted: Column| object.iter().find(|(name, _)| Column::named(name) == Some(wanted)).map(|(_, value)| value);
     let is_outcome = of(Column::Result)
         .and_then(Value::as_str)
         .is_some_and(|result| result != "0" && Answer::named(result).is_some());
-    is_outcome && of(Column::Value).is_some() && of(Column::Type).is_none()
+    is_outcome && of(Column::Value).is_some_and(|value| !value.is_null() || of(Column::Type).is_none())
 }
 
 /// Derives the argument of operations on a log from their result, by removing the offsets: `["send","k",[0,7]]` becomes

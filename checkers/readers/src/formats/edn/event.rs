@@ -11,7 +11,7 @@ use super::super::rebalances::with_rebalances;
 use super::number::number;
 use super::token::{Bracket, Token};
 use super::value::{Depth, Forms, unescape};
-use crate::records::moment;
+use crate::records::{Ignored, moment};
 
 /// The fields of an event.
 #[derive(Clone, Copy, PartialEq)]
@@ -69,7 +69,7 @@ impl<'a> Forms<'a> {
                 Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => {
                     let field = Field::named(renaming.of_field(name));
                     if field.is_none() {
-                        tally.ignore(name, begin);
+                        Ignored::among(&mut tally.ignored, name, begin, None);
                     }
                     field
                 }

@@ -61,8 +61,11 @@ pub(super) fn settled<R: Judged>(
         result.reading().has_skipped |= status == Status::Held;
         result.reading().notes.push(doubt.clone());
     }
-    for suspect in account.suspects().iter().take(TESTED).filter(|_| status != Status::Undecided) {
-        let Some((doubt, is_decisive)) = doubt(suspect, status, reader, again) else { continue };
+    let suspects = account.suspects().into_iter().enumerate().filter(|(rank, one)| *rank < TESTED || one.is_likely);
+    for (rank, suspect) in suspects.filter(|_| status != Status::Undecided) {
+        let Some((doubt, is_decisive)) = doubt(&suspect, status, reader, again.filter(|_| rank < TESTED)) else {
+            continue;
+        };
         if is_decisive && !reader.skips_unreadable {
             return Err(CliError(format!("{}:{}:1: {doubt}", file.display(), suspect.line)));
         }
@@ -97,18 +100,15 @@ fn doubt<R: Judged>(
     let Suspect { field, meaning, understood, is_likely, .. } = suspect;
     let option = |new: &str| format!("--rename {}", quoted(&format!("{field}={new}")));
     let (is_valid, confirm) = (status == Status::Held, option(understood));
+    let Some(meaning) = meaning else {
+        let doubt = format!("the field `{field}` was ignored, but {understood}, or confirm with {}", option("ignored"));
+        return is_valid.then_some((doubt, true));
+    };
     let found = match *understood {
         "ignored" => format!("the field `{field}` was ignored"),
         _ => format!(
             "the field `{field}` was read as the name of the {understood}, which splits the log into several {understood}s"
         ),
-    };
-    let Some(meaning) = meaning else {
-        let value = r#"{"if-version":1,"value":7}"#;
-        let doubt = format!(
-            "{found}, but may be a condition: record such a write with the value {value}, or confirm with {confirm}"
-        );
-        return is_valid.then_some((doubt, true));
     };
     let other = again.and_then(|again| again(&reader.renaming(&[(field.clone(), meaning.clone())])).ok());
     let other = other.and_then(|mut other| {
