@@ -4,6 +4,8 @@
 //! Each input follows from its number. `SHAKEDOWN_INPUTS` sets how many are tried, `SHAKEDOWN_FIRST` the first one.
 
 use shakedown_checkers::history::read;
+use shakedown_checkers::locks::log::read_lock_log;
+use shakedown_checkers::requests::log::{LogOptions, read_log};
 
 use crate::generate::Chance;
 
@@ -11,7 +13,7 @@ use crate::generate::Chance;
 mod claims;
 
 /// Small texts, at least one for each reader.
-const TEXTS: [&[u8]; 32] = [
+const TEXTS: [&[u8]; 40] = [
     b"{\"index\":0,\"time\":5,\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"key\":7,\"value\":1}\n{\"index\":1,\"time\":9,\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"key\":7,\"value\":1}\n",
     b"{\"process\":\"a\",\"type\":\"invoke\",\"f\":\"txn\",\"value\":[[\"r\",1,null],[\"append\",1,2]],\"time\":1.5}\n{\"process\":\"a\",\"type\":\"info\",\"f\":\"txn\",\"error\":\"timeout\",\"time\":2.25}\n",
     b"[{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":null},{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":[7,null]}]",
@@ -44,6 +46,14 @@ const TEXTS: [&[u8]; 32] = [
     b"\xff\xfe{\0\"\0p\0r\0o\0c\0e\0s\0s\0\"\0:\x000\0,\0\"\0t\0y\0p\0e\0\"\0:\0\"\0o\0k\0\"\0}\0",
     b"S\0\0\0\0\0\0\0\x01W\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x03C\0\0\0\0\0\0\0\x01",
     &[0; 72],
+    b"{\"start\":1.5,\"latency_ms\":20,\"status\":200,\"request_id\":\"a\",\"attempt\":1,\"deadline\":\"1s\"}\n{\"time\":2.5,\"trigger\":\"start\"}\n",
+    b"timeStamp,elapsed,responseCode,success\n1790000000000,20,200,true\n1790000000100,30,503,false\n",
+    b"::1 - - [20/Dec/2026:13:55:36 +0000] \"GET / HTTP/1.1\" 200 23 \"-\" \"curl\" rt=0.120\n",
+    b"h[7]: ::1:4 [09/Jun/2026:10:13:20.000] w be/s 0/0/0/25/25 200 11 - - ---- 2/2/1/1/0 0/0 \"GET / HTTP/1.1\"\n",
+    b"{\"metric\":\"http_req_duration\",\"type\":\"Point\",\"data\":{\"time\":\"2026-08-01T10:00:00Z\",\"value\":2.5,\"tags\":{\"status\":\"200\"}}}\n",
+    b"time=1.5 event=acquired holder=a token=1 ttl=5s\ntime=2.5 event=write holder=a token=1\ntime=3.5 event=released holder=a\n",
+    b"lock,holder,mode,acquired,released\nx,a,shared,1,4\nx,b,exclusive,2,3\n",
+    b"{\"metadata\":{\"name\":\"x\"},\"spec\":{\"holderIdentity\":\"a\",\"acquireTime\":\"2026-08-01T10:00:00Z\",\"renewTime\":\"2026-08-01T10:00:05Z\",\"leaseDurationSeconds\":15}}\n",
 ];
 
 const NUMBERS: [&str; 12] = [
@@ -113,9 +123,13 @@ impl Drop for Shown {
 fn damaged_texts_of_all_formats_are_read_or_refused() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let (first, inputs) = (number("SHAKEDOWN_FIRST").unwrap_or(0), number("SHAKEDOWN_INPUTS").unwrap_or(20_000_u64));
+    let options = LogOptions::default();
     for at in first..first + inputs {
         let _shown = Shown(at);
-        claims::check(&[], &input(at));
+        let text = input(at);
+        claims::check(&[], &text);
+        let errors = [read_log("r", &*text, &options).err(), read_lock_log("l", &*text, &options).err()];
+        assert!(errors.iter().flatten().all(|error| !error.to_string().ends_with(": ")), "an error names its cause");
     }
     let histories = (0..1_000).filter(|at| read("h", &*input(*at)).is_ok()).count();
     assert!(histories > 50, "damages leave only {histories} of 1000 histories");

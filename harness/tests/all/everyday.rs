@@ -4,6 +4,7 @@
 
 mod changes;
 mod logs;
+mod meanings;
 
 use std::collections::BTreeMap;
 

@@ -204,7 +204,7 @@ fn of_local_text(text: &str) -> Option<i64> {
     let nanoseconds = number(&format!("{:0<9}", fraction.get(..9).unwrap_or(fraction)))?;
     // Some tools append AM or PM to a 24-hour time: `14:03 PM`.
     let hour = half.filter(|_| hour <= 12).map_or(hour, |half| hour % 12 + half);
-    Some((((days * 24 + hour) * 60 + minute) * 60 + second) * SECOND + nanoseconds)
+    (((days * 24 + hour) * 60 + minute) * 60 + second).checked_mul(SECOND)?.checked_add(nanoseconds)
 }
 
 /// True for a time without its date, `14:03:22`, which does not order events before and after midnight.

@@ -30,8 +30,8 @@ impl Answer {
             (Some(404), _) | (_, "notfound" | "keynotfound" | "nosuchkey" | "errnokey" | "missing" | "miss") => {
                 Answer::NotFound
             }
-            // The clients of Redis, ZooKeeper, etcd and Go's `database/sql`.
-            (_, "redisnil" | "nonode" | "enoent") => Answer::NotFound,
+            // The clients of Redis, ZooKeeper and etcd, Python, and Go's `database/sql`.
+            (_, "redisnil" | "nonode" | "enoent" | "keyerror") => Answer::NotFound,
             (None, text) if ["keynotfound", "keydoesnotexist", "norows"].iter().any(|part| text.contains(part)) => {
                 Answer::NotFound
             }

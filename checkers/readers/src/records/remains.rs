@@ -47,7 +47,7 @@ impl Scan<'_> {
         let count =
             |name: fn(&str) -> Option<&str>| words().filter_map(name).filter(|name| self.is_field(name)).count();
         let is_word = self.scanner.vocabulary.is_word;
-        let pair = text.trim_start_matches("- ").split_once(": ");
+        let pair = text.trim_start_matches("- ").split_once(": ").filter(|_| !self.scanner.sample.is_empty());
         count(|word| word.strip_prefix(':').or_else(|| word.strip_prefix('\'')?.strip_suffix("':"))) >= 2
             || count(|word| word.strip_suffix(':')) >= 3
             || pair.is_some_and(|(name, word)| !name.contains(' ') && self.is_field(name) && is_word(word))

@@ -248,7 +248,8 @@ fn a_status_that_contradicts_the_outcome_is_named() {
     );
     let (outcome, note) = read(r#""code":200,"error":"unexpected EOF""#);
     assert!(outcome == Failed && note.contains("`code` that contradicts `error`"), "{note}");
-    assert_eq!(read(r#""status":503,"success":true"#).0, Ok);
+    assert_eq!(read(r#""status":404,"success":true"#).0, Ok);
+    assert_eq!(read(r#""status":503,"success":true"#).0, Refused);
     // The status says more than that it failed.
     assert_eq!(read(r#""status":503,"success":false,"error":"busy""#), (Refused, String::new()));
 }

@@ -127,3 +127,10 @@ fn an_endless_event_in_an_array_is_rejected() {
     assert!(error.starts_with("h:2:"), "{error}");
     assert!(error.contains("found an event of more than 1 MiB"), "{error}");
 }
+
+#[test]
+fn repeated_events_in_one_object_are_all_read() {
+    let events = ["invoke", "ok"].map(|kind| format!(r#"{{"process":0,"type":"{kind}","f":"read","value":1}}"#));
+    let fields: Vec<String> = (0..4).map(|at| format!("\"{at}\":{}", events[at % 2])).collect();
+    assert_eq!(crate::read("h", format!("{{{}}}", fields.join(",")).as_bytes()).unwrap().len(), 2);
+}

@@ -118,7 +118,11 @@ fn doubt<R: Judged>(
     });
     let (verdict, is_decisive) = match other {
         Some(Status::Broken) if is_valid => ("invalid", true),
-        Some(Status::Undecided) if is_valid && (*is_likely || meaning.starts_with("time")) => ("unknown", true),
+        Some(Status::Undecided)
+            if is_valid && (*is_likely || ["time", "duration"].iter().any(|name| meaning.starts_with(name))) =>
+        {
+            ("unknown", true)
+        }
         Some(Status::Held) if !is_valid => ("valid", *is_likely),
         // The field could not be tested.
         None if is_valid && (*is_likely || again.is_none()) => {
