@@ -55,7 +55,7 @@ pub(crate) mod witness;
 use askama::Template;
 use shakedown_checkers::History;
 
-use crate::record::RunRecord;
+use crate::record::{RunRecord, VerdictWord};
 use crate::trace::{MessageLine, TraceLine};
 use analysis::{Analysis, Witnesses};
 use aside::Aside;
@@ -104,6 +104,8 @@ struct Report {
     /// The page that lists the run: its name and address.
     campaign: (&'static str, &'static str),
     explanation: Explanation,
+    /// How a checked file was understood.
+    reading: Vec<String>,
     proof: AnomalyProof,
     evidence: Option<Evidence>,
     next: Option<NextSteps>,
@@ -131,9 +133,23 @@ struct Known {
 
 /// Renders `report.html`. The same input produces the same bytes.
 pub fn render(page: &RunPage<'_>) -> String {
+    render_checked(page, &[], false)
+}
+
+/// Renders the page of a checked file. `reading` says how the file was understood. `has_skipped` is true if the verdict
+/// ignores something that was not understood.
+pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool) -> String {
     let spaced = spaced(page.history);
     let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
-    report(page, spaced.is_some()).render().expect("writing to memory does not fail")
+    let mut report = report(page, spaced.is_some());
+    report.reading = reading.iter().map(|line| visible(line)).collect();
+    if has_skipped {
+        report.explanation.line += ", except for what was not understood (--skip-unreadable)";
+        if page.record.verdict == VerdictWord::Valid {
+            report.explanation.class = VerdictWord::Unknown.as_str();
+        }
+    }
+    report.render().expect("writing to memory does not fail")
 }
 
 /// Returns a copy of a history without times, with its events spaced a millisecond apart.
@@ -162,6 +178,7 @@ fn report(page: RunPage<'_>, is_untimed: bool) -> Report {
         campaign: sentences::campaign(record),
         next: main.and_then(|main| NextSteps::of(&analysis, main, &explanation)),
         explanation,
+        reading: Vec::new(),
         proof: AnomalyProof::of(&analysis, main, is_untimed),
         evidence: analysis.failing.is_none().then(|| Evidence::of(record, history)),
         aside: Aside::of(&analysis),

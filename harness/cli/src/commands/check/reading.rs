@@ -54,9 +54,14 @@ impl Reading {
         format!("{}: {verdict}{limit}", shakedown_results::visible(file))
     }
 
+    /// The sentences, wrapped for a terminal.
     pub fn lines(&self) -> impl Iterator<Item = String> {
+        self.sentences().map(|line| terminal::wrapped(&line))
+    }
+
+    pub fn sentences(&self) -> impl Iterator<Item = String> {
         let notes = self.notes.iter().map(|note| format!("note: {note}"));
-        self.account.iter().map(Account::to_string).chain(notes).map(|line| terminal::wrapped(&line))
+        self.account.iter().map(Account::to_string).chain(notes)
     }
 
     pub fn json(&self) -> serde_json::Value {
