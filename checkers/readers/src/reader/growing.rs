@@ -44,7 +44,7 @@ pub fn read_growing(
 /// ends when it is closed, as pipes do. `is_over` receives the time since the last write and returns true to stop.
 ///
 /// # Errors
-/// The same as [`read_growing`]; also if the file cannot be opened, or becomes shorter.
+/// The same as [`read_growing`]; also if the file cannot be opened, or is truncated.
 pub fn follow_file(
     path: &Path,
     options: &ReadOptions,
@@ -92,7 +92,7 @@ impl Reader {
                 Source::Pipe(DeadlineReader::new(NamedPipe(path.to_owned(), None), None))
             }
             _ => match File::open(path) {
-                Ok(file) => Source::File { file, path, was_rotated: false },
+                Ok(file) => Source::File { file, path, was_rotated: false, tail: Vec::new() },
                 Err(source) => return Err(ReadError::Io { file: name, source }),
             },
         };
@@ -111,8 +111,17 @@ const TICK: Duration = Duration::from_millis(20);
 /// The minimum interval between two `WouldBlock` errors.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// The number of bytes that are read again to notice a file that was truncated and has grown since.
+const TAIL: usize = 4096;
+
 enum Source<'a> {
-    File { file: File, path: &'a Path, was_rotated: bool },
+    /// `tail` holds the last bytes that were read.
+    File {
+        file: File,
+        path: &'a Path,
+        was_rotated: bool,
+        tail: Vec<u8>,
+    },
     Pipe(DeadlineReader),
 }
 
@@ -144,19 +153,19 @@ impl Source<'_> {
     /// Reads the available data. Returns `None` if there is none for now.
     fn now(&mut self, buffer: &mut [u8]) -> io::Result<Option<usize>> {
         match self {
-            Source::File { file, path, was_rotated } => {
+            Source::File { file, path, was_rotated, tail } => {
+                expect_tail(file, tail)?;
                 // Looks for a successor first, so that nothing is written to the old file between the two steps.
                 let own = file.metadata()?;
                 let is_replaced = path.metadata().is_ok_and(|named| named.len() > 0 && !is_same_file(&named, &own));
                 let mut read = file.read(buffer)?;
                 if read == 0 && is_replaced {
                     (*file, *was_rotated) = (File::open(path)?, true);
+                    tail.clear();
                     read = file.read(buffer)?;
-                } else if read == 0 && own.len() < file.stream_position()? {
-                    let problem =
-                        "the file was truncated while it was followed, so lines may be lost: rotate it by renaming";
-                    return Err(io::Error::new(ErrorKind::InvalidData, problem));
                 }
+                tail.extend_from_slice(&buffer[read.saturating_sub(TAIL)..read]);
+                tail.drain(..tail.len().saturating_sub(TAIL));
                 Ok(Some(read).filter(|read| *read > 0))
             }
             Source::Pipe(pipe) => match pipe.read_until(Instant::now() + TICK, buffer) {
@@ -165,6 +174,18 @@ impl Source<'_> {
             },
         }
     }
+}
+
+/// Fails unless the bytes before the current position are still `tail`.
+fn expect_tail(file: &mut File, tail: &[u8]) -> io::Result<()> {
+    let mut found = Vec::with_capacity(tail.len());
+    file.seek_relative(-(tail.len() as i64))?;
+    file.take(tail.len() as u64).read_to_end(&mut found)?;
+    if found == tail {
+        return Ok(());
+    }
+    let problem = "the file was truncated while it was followed, so lines may be lost: rotate it by renaming";
+    Err(io::Error::new(ErrorKind::InvalidData, problem))
 }
 
 #[cfg(unix)]
@@ -198,6 +219,25 @@ impl Read for Growing<'_> {
             if let Source::File { .. } = self.source {
                 std::thread::sleep(TICK);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_truncated_file_is_noticed_whatever_its_new_length() {
+        let folder = tempfile::tempdir().expect("files can be written");
+        let path = &folder.path().join("log");
+        for (new, is_truncated) in [("", true), ("two\n", true), ("two\nthree\n", true), ("one\ntwo\n", false)] {
+            std::fs::write(path, "one\n").expect("files can be written");
+            let file = File::open(path).expect("the file exists");
+            let mut source = Source::File { file, path, was_rotated: false, tail: Vec::new() };
+            assert_eq!(source.now(&mut [0; 64]).ok(), Some(Some(4)));
+            std::fs::write(path, new).expect("files can be written");
+            assert_eq!(source.now(&mut [0; 64]).is_err(), is_truncated, "{new}");
         }
     }
 }

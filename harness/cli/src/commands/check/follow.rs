@@ -64,17 +64,22 @@ pub(super) fn follow(
     let is_complete = is_repeatable(file) && account.as_ref().is_some_and(|account| !account.was_rotated);
     let is_in_doubt =
         account.as_ref().is_some_and(|account| account.out_of_order.is_some() || !account.suspects().is_empty());
-    // After an early violation, the writer may be in the middle of a line.
-    let partial = limits.partial || broken.is_some();
+    let is_unreadable =
+        !request.reader().skips_unreadable && account.as_ref().is_some_and(|account| account.unreadable > 0);
+    // The writer may be in the middle of a line. A last line that was understood counts even without a line ending.
+    let partial = limits.partial || broken.is_some() || is_unreadable;
     let whole = || super::answer(request, &Limits { partial, ..*limits }, file);
-    let mut result = match broken {
-        Some(result) => FileResult { reading: account.map(Reading::of).unwrap_or_default(), ..result },
-        None if is_complete && is_in_doubt => super::answer(request, limits, file)?,
-        None => Check { request, limits, file, begun: Instant::now(), before: &before }.settled(rest, None)?,
+    let decided = || whole().ok().filter(|whole| whole.status() != Status::Undecided);
+    let mut result = if is_complete && is_in_doubt {
+        whole()?
+    } else {
+        let result = match broken {
+            Some(result) => Ok(FileResult { reading: account.map(Reading::of).unwrap_or_default(), ..result }),
+            None => Check { request, limits, file, begun: Instant::now(), before: &before }.settled(rest, None),
+        };
+        let needs_whole = result.as_ref().map_or(is_unreadable, |result| result.status() == Status::Broken);
+        (is_complete && needs_whole).then(decided).flatten().map_or(result, Ok)?
     };
-    if result.status() == Status::Broken && is_complete {
-        result = whole().ok().filter(|whole| whole.status() != Status::Undecided).unwrap_or(result);
-    }
     result.seconds = begun.elapsed().as_secs_f64();
     Ok(result)
 }
