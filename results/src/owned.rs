@@ -147,9 +147,9 @@ impl Folder {
     ) -> Result<PathBuf, WriteError> {
         let target = self.path.join(name);
         let done = match self.examine(name) {
-            (origin, old) if origin.is_replaceable() => {
-                self.list.set(name, old.into_iter().chain([hash])).and_then(|()| create(&self.path, &target))
-            }
+            (origin, old) if origin.is_replaceable() => (self.list.set(name, old.into_iter().chain([hash])))
+                .and_then(|()| create(&self.path, &target))
+                .and_then(|()| if old.is_some() { self.list.set(name, [hash]) } else { Ok(()) }),
             // The file has this content already, and remains its owner's.
             (_, old) if old == Some(hash) => Ok(()),
             (origin, _) => Err(refusal(origin)),
@@ -194,8 +194,9 @@ pub fn write_named(path: &Path, content: &[u8]) -> Result<(), WriteError> {
     let name = path.file_name().and_then(|name| name.to_str());
     let append = || File::options().append(true).open(path)?.write_all(content);
     let found = fs::metadata(path).ok();
-    // `/dev/stdout` may lead to a regular file.
-    if found.as_ref().is_some_and(|found| !found.is_file()) || folder == Path::new("/dev") {
+    // `/dev/stdout` and `/dev/fd/1` may lead to a regular file.
+    let is_descriptor = ["/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(&folder);
+    if found.as_ref().is_some_and(|found| !found.is_file()) || is_descriptor {
         return append().map_err(WriteError::at(path));
     }
     let is_empty = found.is_some_and(|found| found.len() == 0);

@@ -32,6 +32,26 @@ fn a_file_is_replaced_until_somebody_changes_it() {
 }
 
 #[test]
+fn an_earlier_version_that_the_user_restored_is_kept() {
+    let root = tempfile::tempdir().unwrap();
+    write_file(root.path(), "page.html", "first").unwrap();
+    fs::write(write_file(root.path(), "page.html", "second").unwrap(), "first").unwrap();
+    assert!(write_file(root.path(), "page.html", "third").is_err());
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_named_descriptor_is_appended_to() {
+    use std::os::fd::AsRawFd;
+    let root = tempfile::tempdir().unwrap();
+    let log = root.path().join("log");
+    fs::write(&log, "mine, ").unwrap();
+    let open = fs::File::options().append(true).open(&log).unwrap();
+    write_named(format!("/dev/fd/{}", open.as_raw_fd()).as_ref(), b"more").unwrap();
+    assert_eq!(fs::read_to_string(log).unwrap(), "mine, more");
+}
+
+#[test]
 fn a_file_with_the_name_of_the_list_is_kept() {
     let root = tempfile::tempdir().unwrap();
     fs::write(root.path().join(LIST), "mine").unwrap();
