@@ -20,6 +20,9 @@ pub struct InitialByKey<'a> {
 }
 
 impl<'a> InitialByKey<'a> {
+    /// The text that stands for the initial value of a key in sentences.
+    pub(crate) const MARKER: &'static str = "the initial value";
+
     /// Returns the initial values if the question has a map that names a key of the history. A map that names no key,
     /// or that some operation reads or writes as a whole, is the one initial value of all keys.
     pub fn of(history: &History, question: &'a Question) -> Option<InitialByKey<'a>> {
@@ -66,7 +69,7 @@ pub(super) fn translated(history: &History, question: &Question) -> Option<(Hist
 
 /// No file contains this number, and sentences show it without quotes.
 fn marker() -> Value {
-    Value::Decimal("the initial value".into())
+    Value::Decimal(InitialByKey::MARKER.into())
 }
 
 fn name(key: &Value) -> String {

@@ -1,6 +1,7 @@
 //! The longest legal partial orders of a proof, and why none of them can be continued. Reports draw them beside a
 //! violation.
 
+use crate::check::InitialByKey;
 use crate::history::{NEVER, OperationId};
 use crate::verdict::PartialOrder;
 
@@ -98,11 +99,16 @@ fn next_in_time<'a>(calls: &'a [Call], taken: &'a [usize]) -> impl Iterator<Item
 /// Says why a call is not legal in a state, or that its order ends after it.
 fn refusal(automaton: &mut dyn Automaton, state: State, call: &Call) -> String {
     let holds = automaton.describe(state);
+    let found = if holds == InitialByKey::MARKER {
+        "the key has its initial value".to_owned()
+    } else {
+        format!("the value is {holds}")
+    };
     match automaton.effect(call.class) {
         _ if automaton.step(state, call.class).is_some() => "no order continues after it".to_owned(),
-        Some(Effect::Read(value)) => format!("the value is {holds}, but it read {}", automaton.describe(value)),
+        Some(Effect::Read(value)) => format!("{found}, but it read {}", automaton.describe(value)),
         Some(Effect::Cas(expected, _)) => {
-            format!("the value is {holds}, but it replaced {}", automaton.describe(expected))
+            format!("{found}, but it replaced {}", automaton.describe(expected))
         }
         _ => format!("it is not possible in the state {holds}"),
     }

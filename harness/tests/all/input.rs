@@ -174,3 +174,48 @@ fn a_whole_log_of_jepsen_has_only_the_events_that_workers_logged() {
     ];
     assert_says(&log.concat(), &[], 0, "read 6 records, 10 lines of noise");
 }
+
+#[test]
+fn a_page_says_what_was_not_understood() {
+    let folder = tempfile::tempdir().expect("files can be written");
+    let log = events(&[(0, "write", 1, 10), (1, "read", 1, 20)]).concat() + "{\"process\":0,\"ty\n";
+    let options = ["--skip-unreadable", "--report", folder.path().to_str().expect("the path is text")];
+    assert_says(&log, &options, 0, "except for what was not understood");
+    let page = std::fs::read_to_string(folder.path().join("log.html")).expect("the page was written");
+    for part in ["except for what was not understood", "read 4 records", "skipped 1 line", "first unknown"] {
+        assert!(page.contains(part), "{part}");
+    }
+}
+
+const FOLLOW: [&str; 3] = ["--follow", "--idle", "0.5"];
+
+#[test]
+fn an_early_violation_of_a_followed_file_is_doubted_too() {
+    let lines = events(&[(0, "write", 1, 10), (0, "write", 2, 20), (1, "read", 1, 30)]);
+    let with_item = |(line, item): (&String, char)| line.replace('}', &format!(",\"item\":\"{item}\"}}"));
+    let log: String = lines.iter().zip("xxyyxx".chars()).map(with_item).collect();
+    assert_says(&log, &FOLLOW, 2, "valid with --rename item=key");
+}
+
+#[test]
+fn a_followed_file_may_end_in_a_half_written_line() {
+    let log = events(&[(0, "write", 1, 10), (1, "read", 1, 20)]).concat();
+    assert_says(&format!("{log}{{\"process\":0,\"ty"), &FOLLOW, 0, "a last line was ignored");
+    assert_says(&format!("{log}{{\"process\":0,\"ty\n"), &FOLLOW, 2, "--skip-unreadable");
+    let whole = "process,type,f,value\n0,invoke,write,1\n0,ok,write,1\n1,invoke,read,\n1,ok,read,2";
+    assert_says(whole, &FOLLOW, 1, "log: invalid");
+}
+
+#[test]
+fn a_proof_names_the_initial_value_of_a_key() {
+    let log = "client,op,key,value,start,end\n0,read,x,11,1,2\n";
+    assert_says(log, &["--initial", r#"{"x":10}"#], 1, "the key has its initial value, but it read 11");
+}
+
+#[test]
+fn converted_histories_escape_invisible_characters() {
+    let log = events(&[(0, "write", 7, 10)]).concat().replace('7', r#""a\u009b\u202e""#);
+    for format in ["edn", "jsonl"] {
+        assert_says(&log, &["--as", format], 0, r#""a\u009b\u202e""#);
+    }
+}

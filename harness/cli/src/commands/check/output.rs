@@ -1,12 +1,12 @@
 //! Additional output of `shakedown check`: the operations that prove a violation, and histories in another format.
 
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use shakedown_checkers::history::{write_edn, write_json_lines};
 use shakedown_checkers::{Answer, History};
-use shakedown_results::owned::write_named;
+use shakedown_results::{owned::write_named, visible};
 
 use super::reduction;
 use crate::commands::CliError;
@@ -67,9 +67,7 @@ impl OutputArguments {
     /// Converts the whole history, if requested.
     pub fn converted(&self, history: &History) -> Result<Option<String>, CliError> {
         let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
-        let mut text = Vec::new();
-        write(history, format, &mut text)?;
-        Ok(Some(String::from_utf8_lossy(&text).trim_end().to_owned()))
+        Ok(Some(written(history, format)?.trim_end().to_owned()))
     }
 
     /// Writes the operations that prove the first violation, if requested. Returns a sentence that names the file.
@@ -86,17 +84,27 @@ impl OutputArguments {
             return Ok(Some("there is no violation: --reduce wrote no history".to_owned()));
         };
         let part = reduction::proving(history, anomaly, anomalies_of);
-        let mut text = Vec::new();
-        write(&part, self.format_of(out), &mut text)?;
-        write_named(out, &text).map_err(|error| CliError(format!("--reduce {error}")))?;
+        let text = written(&part, self.format_of(out))?;
+        write_named(out, text.as_bytes()).map_err(|error| CliError(format!("--reduce {error}")))?;
         Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))
     }
 }
 
-fn write(history: &History, format: Format, out: &mut impl Write) -> io::Result<()> {
+/// The history as text. Invisible characters occur only in strings, where both formats escape them alike.
+fn written(history: &History, format: Format) -> io::Result<String> {
+    let mut bytes = Vec::new();
     match format {
-        Format::Jsonl => write_json_lines(history, out)?,
-        Format::Edn => write_edn(history, out)?,
+        Format::Jsonl => write_json_lines(history, &mut bytes)?,
+        Format::Edn => write_edn(history, &mut bytes)?,
     }
-    out.flush()
+    let mut text = String::with_capacity(bytes.len());
+    for character in String::from_utf8_lossy(&bytes).chars() {
+        match character {
+            '\u{7f}'.. if !visible(character.encode_utf8(&mut [0; 4])).starts_with(character) => {
+                text += &format!("\\u{:04x}", character as u32);
+            }
+            _ => text.push(character),
+        }
+    }
+    Ok(text)
 }
