@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
-use shakedown_checkers::locks::{FENCED, TOKENS_GROW};
+use shakedown_checkers::locks::FENCED;
 use shakedown_checkers::requests::{self, DEADLINE_KEPT, Judgement};
 use shakedown_checkers::{Rule, Verdict};
 use shakedown_results::{terminal, visible};
@@ -174,15 +174,13 @@ impl Judged for RuleResults {
         &mut self.reading
     }
 
-    /// No further record undoes a token that was accepted or given, or work that began. A rate hardly changes by one
-    /// request in a hundred. The end of a hold, however, may stand in any line before the last one of the proof.
+    /// No further record undoes a token that was accepted, or work that began. A rate hardly changes by one request in a
+    /// hundred. Any line, however, may have a request for a lock or the end of a hold, since locks are sorted by time.
     fn is_proven(&self, account: &Account) -> bool {
-        let anomalies =
-            self.judgements().flat_map(|(rule, judgement)| judgement.verdict.anomalies().iter().map(move |_| *rule));
-        anomalies.zip(&self.proofs).any(|(rule, proof)| match rule {
-            _ if [FENCED, TOKENS_GROW, DEADLINE_KEPT].contains(&rule) => true,
-            _ if requests::RULES.contains(&rule) => account.unreadable * 100 <= account.records,
-            _ => proof.iter().all(|(line, _)| Some(*line as usize) < account.first_unreadable_line()),
+        let mut broken = self.judgements().filter(|(_, judgement)| !judgement.verdict.anomalies().is_empty());
+        broken.any(|(rule, _)| {
+            [FENCED, DEADLINE_KEPT].contains(rule)
+                || requests::RULES.contains(rule) && account.unreadable * 100 <= account.records
         })
     }
 }
