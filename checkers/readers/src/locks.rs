@@ -3,6 +3,7 @@
 //! `shakedown_checkers::locks::log` describes the records, and judges the events.
 
 mod fields;
+mod names;
 mod rows;
 mod timeline;
 
@@ -58,6 +59,8 @@ pub enum Mark {
     UsualLength,
     /// The hold ends here if it was reentrant, but the log may list one lease twice instead.
     MaybeReentrant,
+    /// The hold began with a renewal after the end of its lease, which may have had no effect.
+    Revived,
 }
 
 /// Reads the log in a file; `-` is standard input. See [`read_lock_log`].

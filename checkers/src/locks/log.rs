@@ -119,10 +119,10 @@ const JUDGES: [Judge; 6] = [
     },
 ];
 
-/// Decides a rule that knows neither shared holds nor writes without a token.
+/// Decides a rule that knows neither shared or revived holds, nor writes without a token.
 fn of_exclusive(decide: fn(&[LockEntry]) -> Option<Breach>, log: &[LockEntry], marks: &[Mark]) -> Option<Breach> {
     let indices: Vec<usize> =
-        (0..log.len()).filter(|index| !matches!(marks[*index], Mark::Shared | Mark::Write)).collect();
+        (0..log.len()).filter(|index| !matches!(marks[*index], Mark::Shared | Mark::Write | Mark::Revived)).collect();
     if indices.len() == log.len() {
         return decide(log);
     }
@@ -251,7 +251,11 @@ impl LockLog {
                 Some(Anomaly { name: rule, proof, sentence: named(name.as_ref(), sentence), ..Anomaly::default() })
             })
             .collect();
-        let doubt = |anomaly: &Anomaly| match marks[anomaly.proof.last().filter(|_| rule == ONE_HOLDER)?.row()] {
+        let doubt = |anomaly: &Anomaly| match marks[anomaly.proof.last()?.row()] {
+            _ if anomaly.proof.iter().any(|id| marks[id.row()] == Mark::Revived) => {
+                Some("if a renewal after the end of a lease took effect")
+            }
+            _ if rule != ONE_HOLDER => None,
             Mark::MaybeReentrant => Some("if the lock is reentrant, and the log does not list one lease twice"),
             Mark::UsualLength => Some("if a lease without an end lasts as long as the others"),
             _ => None,

@@ -44,7 +44,7 @@ const NAMES: [(Field, &[&str]); 16] = [
         &["token", "fencingtoken", "sequencer", "leasetransitions", "revision", "term", "epoch", "generation"],
     ),
     (Field::Event, &["action", "op", "event", "type", "state", "role"]),
-    (Field::Mode, &["mode", "lockmode", "locktype"]),
+    (Field::Mode, &["mode", "lockmode", "locktype", "shared", "isshared", "exclusive", "isexclusive"]),
     (Field::Outcome, &["outcome", "ok", "success", "accepted"]),
     (Field::Status, &["status", "result", "statuscode", "httpstatus", "responsecode"]),
     (Field::Error, &["error", "err"]),
@@ -63,7 +63,7 @@ impl Field {
         matches!(self, Time | Asked | Acquired | Renewed | Released | Expires | Lasts)
     }
 
-    fn of(name: &str) -> Option<Field> {
+    pub fn of(name: &str) -> Option<Field> {
         <Field as records::Field>::named(name).map(|meaning| meaning.field)
     }
 }
@@ -97,7 +97,7 @@ impl records::Field for Field {
         Suspicion {
             meaning: "token",
             lacks: &[Field::Token],
-            by_name: (&["token", "fenc", "epoch", "version", "rev", "gen", "seq", "index"], is_number),
+            by_name: (&["token", "fenc", "epoch", "term", "version", "rev", "gen", "seq", "index"], is_number),
             by_content: None,
         },
         Suspicion {
@@ -137,6 +137,8 @@ impl records::Field for Field {
             by_content: None,
         },
         Suspicion { meaning: "token", lacks: &[Field::Token], by_name: (&[], is_number), by_content: Some(is_number) },
+        // `Names::finish` confirms or drops this one.
+        Suspicion { meaning: "lock", lacks: &[Field::Lock], by_name: (&[], |_| false), by_content: Some(|_| true) },
     ];
 
     fn number(self) -> u32 {
@@ -187,7 +189,33 @@ pub(super) enum Kind {
     Vacated,
 }
 
-const REFUSALS: &[&str] = &["refused", "rejected", "denied", "stale", "failed"];
+const REFUSALS: [&str; 4] = ["refused", "rejected", "denied", "failed"];
+
+/// The words that may stand beside a refusal. Any other, such as `not` or `over`, may change its meaning.
+const BESIDE_REFUSALS: [&str; 22] = [
+    "write",
+    "read",
+    "access",
+    "put",
+    "update",
+    "commit",
+    "request",
+    "acquire",
+    "acquisition",
+    "lock",
+    "trylock",
+    "lease",
+    "renew",
+    "renewal",
+    "extend",
+    "release",
+    "unlock",
+    "fencing",
+    "token",
+    "stale",
+    "old",
+    "to",
+];
 
 const EVENTS: [(Kind, &[&str]); 12] = [
     (Kind::Asked, &["asked", "requested", "waiting", "acquiring"]),
@@ -195,7 +223,7 @@ const EVENTS: [(Kind, &[&str]); 12] = [
     (Kind::Renewed, &["renewed", "renew", "extended", "extend", "keepalive"]),
     (Kind::Released, &["released", "release", "unlocked", "unlock"]),
     (Kind::Expired, &["expired", "lost", "revoked", "resigned", "stoppedleading"]),
-    (Kind::Leads, &["leader", "becameleader", "stateleader", "primary"]),
+    (Kind::Leads, &["leader", "becameleader", "stateleader", "primary", "master", "leading"]),
     (
         Kind::Follows,
         &[
@@ -207,6 +235,10 @@ const EVENTS: [(Kind, &[&str]); 12] = [
             "statefollower",
             "statecandidate",
             "secondary",
+            "replica",
+            "standby",
+            "following",
+            "looking",
         ],
     ),
     (Kind::Began, &["began", "working"]),
@@ -218,7 +250,7 @@ const EVENTS: [(Kind, &[&str]); 12] = [
         ],
     ),
     (Kind::Read, &["read", "get"]),
-    (Kind::Refused, REFUSALS),
+    (Kind::Refused, &["refused", "rejected", "denied", "failed", "stale", "staletoken"]),
     (Kind::Fenced, &["fenced", "cutoff", "killed"]),
 ];
 
@@ -227,17 +259,44 @@ impl Kind {
     pub fn of(word: &str) -> Option<Kind> {
         let plain = plain(word);
         let known = EVENTS.iter().find(|(_, words)| words.contains(&&*plain)).map(|(kind, _)| *kind);
-        known.or_else(|| {
-            REFUSALS.iter().any(|refusal| plain.contains(refusal) && !word.contains(' ')).then_some(Kind::Refused)
+        let is_refusal = || plain.len() < 50 && REFUSALS.iter().any(|word| plain.contains(word)) && is_compound(&plain);
+        known.or_else(|| (!word.contains(' ') && is_refusal()).then_some(Kind::Refused))
+    }
+
+    /// True if a text has a word for an event that a rule depends on. Any message may have the noun `lock`.
+    pub fn is_mentioned(text: &str) -> bool {
+        text.split(|char: char| !char.is_alphabetic()).map(plain).any(|word| {
+            matches!(&*word, "got" | "took" | "taken" | "obtained" | "holding" | "freed" | "releasing" | "gave")
+                || word != "lock" && !matches!(Kind::of(&word), None | Some(Kind::Asked | Kind::Refused))
         })
     }
+}
+
+/// True if the text consists of refusals and the words beside them.
+fn is_compound(text: &str) -> bool {
+    text.is_empty()
+        || REFUSALS.iter().chain(&BESIDE_REFUSALS).any(|word| text.strip_prefix(word).is_some_and(is_compound))
+}
+
+/// True for a `status` that is a log level or the state of a lock, and no outcome.
+pub(super) fn is_level_or_state(status: &str) -> bool {
+    matches!(&*plain(status), "trace" | "debug" | "info" | "notice" | "held" | "free")
+}
+
+/// Like [`is_shared`], but also reads flags such as `exclusive: false`.
+pub(super) fn mode_in(name: &str, text: &str) -> Option<bool> {
+    is_shared(text).or_else(|| Some(truth_of(text)? == is_shared(plain(name).trim_start_matches("is"))?))
 }
 
 /// True for the mode of a reader, false for that of a writer.
 pub(super) fn is_shared(mode: &str) -> Option<bool> {
     match &*plain(mode) {
-        "read" | "reader" | "shared" | "share" | "r" | "s" => Some(true),
-        "write" | "writer" | "exclusive" | "w" | "x" => Some(false),
+        "read" | "reader" | "shared" | "share" | "r" | "s" | "ro" | "readonly" | "readlock" | "rlock" | "locksh" => {
+            Some(true)
+        }
+        "write" | "writer" | "exclusive" | "w" | "x" | "rw" | "readwrite" | "writelock" | "wlock" | "lockex" => {
+            Some(false)
+        }
         _ => None,
     }
 }

@@ -1,15 +1,15 @@
 //! Maps records to the events and leases of locks.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use shakedown_history::locks::LockEntry;
 
-use super::fields::{Field, Kind, is_refusal, is_shared};
+use super::fields::{Field, Kind, is_level_or_state, is_refusal, is_shared, mode_in};
+use super::names::Names;
 use crate::account::{Account, Suspect};
 use crate::problem::Problem;
-use crate::records::{Fields, Found, Lexicon, Model, Moment, Record, Rejection, Tally, Times};
+use crate::records::{Fields, Found, Lexicon, Model, Moment, Record, Rejection, SECOND, Tally, Times, plain};
 use crate::renaming::Renaming;
 
 /// An event, or a lease with its beginning and its end.
@@ -20,7 +20,8 @@ pub(super) struct Row {
     pub holder: Arc<str>,
     pub token: Option<u64>,
     pub kind: Kind,
-    pub is_shared: bool,
+    /// `None` if the record has no mode.
+    pub is_shared: Option<bool>,
     pub at: Moment,
     pub asked: Option<Moment>,
     pub renewed: Option<Moment>,
@@ -39,32 +40,34 @@ pub(super) struct Rows {
     texts: FxHashSet<Arc<str>>,
     pub has_roles: bool,
     tool: Option<&'static str>,
-    /// The names of the fields with the end of a lease, and with a name of the lock that may mean something else.
+    /// The name of the field with the end of a lease.
     expiry: Option<String>,
-    vague_name: Option<(String, u32)>,
+    names: Names,
+    /// Fields with a known name that were ignored, but may have a meaning.
+    suspects: Vec<Suspect>,
+    /// The first line with the status `info`, and true if another has the status `ok`.
+    statuses: (Option<u32>, bool),
 }
 
 impl Model for Rows {
     fn add(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
         let mut fields = self.lexicon.fields(record);
-        let is_foreign = |found: &Found<'_, Field>| match found.field {
-            Field::Mode => is_shared(self.renaming.of(&found.text)).is_none(),
-            // Nodes have many states, and resources return many results.
-            Field::Event if matches!(&*found.named.name, "state" | "role") => {
-                Kind::of(self.renaming.of(&found.text)).is_none()
-            }
-            Field::Status if found.named.name == "result" => {
-                found.count().is_some_and(|number| !(400..600).contains(&number))
-            }
-            field => {
-                found.cell().is_nested()
-                    && matches!(field, Field::Lock | Field::Holder | Field::Event | Field::Status | Field::Lasts)
-            }
-        };
-        fields.ignore(|found| !found.text.is_empty() && is_foreign(found));
+        let role = fields.all(Field::Event).chain(fields.all(Field::Mode)).find(|found| self.is_foreign(found));
+        let role = role.filter(|found| !found.cell().is_nested()).map(|found| {
+            found.wrong("a role, such as leader or follower, or an `event`").or_rename([(found.name(), "ignored")])
+        });
+        for found in fields.all(Field::Status) {
+            let is = |word| self.renaming.of(&found.text).eq_ignore_ascii_case(word);
+            self.statuses = (self.statuses.0.or(is("info").then_some(record.line)), self.statuses.1 || is("ok"));
+        }
+        fields.ignore(|found| !found.text.is_empty() && self.is_foreign(found));
         self.tool = self.tool.or(record.preset.map(|preset| preset.tool));
-        let (kind, time) = self.kind(&fields)?;
+        let (kind, time) = self.kind(&fields, record)?;
+        if kind == Kind::Wrote && fields.get(Field::Event).is_none() {
+            role.or_else(|| report_of_node(&fields)).map_or(Ok(()), Err)?;
+        }
         fields.are_distinct()?;
+        self.ignore_ambiguous(&mut fields, kind, record.line);
         let mut is_refused = kind == Kind::Refused;
         for found in [Field::Outcome, Field::Status, Field::Error].into_iter().flat_map(|field| fields.all(field)) {
             let expected = "an outcome: ok or refused, to which --rename translates other words";
@@ -73,6 +76,7 @@ impl Model for Rows {
         }
         if !is_refused {
             let row = self.row(&fields, kind, time, record.line)?;
+            self.names.add(&row, fields.get(Field::Lock), record);
             self.all.push(row);
         }
         fields.account(tally);
@@ -89,8 +93,43 @@ impl Rows {
         Rows { renaming: renaming.clone(), ..Rows::default() }
     }
 
+    /// True if the name of a field is known, but its content shows that it means something else.
+    fn is_foreign(&self, found: &Found<'_, Field>) -> bool {
+        let word = || self.renaming.of(&found.text);
+        match found.field {
+            Field::Mode => mode_in(&found.named.name, word()).is_none(),
+            // Nodes have many states.
+            Field::Event if matches!(&*found.named.name, "state" | "role") => Kind::of(word()).is_none(),
+            Field::Status => found.cell().is_nested() || is_level_or_state(word()),
+            Field::Lock | Field::Holder | Field::Event | Field::Lasts => found.cell().is_nested(),
+            _ => false,
+        }
+    }
+
+    /// Ignores a `result` that may be data or an outcome, and a `read` beside a hold, which may be its purpose or its
+    /// mode. Both become suspects.
+    fn ignore_ambiguous(&mut self, fields: &mut Fields<'_, Field>, kind: Kind, line: u32) {
+        let is_data = |found: &Found<'_, Field>| {
+            found.field == Field::Status
+                && found.named.name == "result"
+                && (found.count().is_some() || kind == Kind::Read && Kind::of(self.renaming.of(&found.text)).is_none())
+        };
+        let results = fields.all(Field::Status).filter(|found| is_data(found));
+        let results = results.filter(|found| is_refusal(Field::Status, self.renaming.of(&found.text)) == Some(true));
+        let modes = fields.all(Field::Event).filter(|found| {
+            kind == Kind::Acquired && !fields.has(Field::Mode) && is_shared(self.renaming.of(&found.text)) == Some(true)
+        });
+        for (found, meaning) in results.map(|found| (found, "status")).chain(modes.map(|found| (found, "mode"))) {
+            if self.suspects.iter().all(|suspect| suspect.field != found.name()) {
+                let (field, line, meaning) = (found.name().to_owned(), line as usize, Some(meaning.to_owned()));
+                self.suspects.push(Suspect { field, line, meaning, understood: "ignored", is_likely: true });
+            }
+        }
+        fields.ignore(is_data);
+    }
+
     /// The meaning of a record, and the field with its time.
-    fn kind(&self, fields: &Fields<'_, Field>) -> Result<(Kind, Field), Rejection> {
+    fn kind(&self, fields: &Fields<'_, Field>, record: &Record<'_>) -> Result<(Kind, Field), Rejection> {
         let has = |field| fields.get(field).is_some();
         let words = || fields.all(Field::Event).map(|found| (found, self.renaming.of(&found.text)));
         // Any of several events may be a refusal, and any may be a known one.
@@ -106,8 +145,12 @@ impl Rows {
                 return Ok((Kind::Vacated, Field::Acquired));
             }
             (None | Some(Kind::Acquired), _) if has(Field::Acquired) => return Ok((Kind::Acquired, Field::Acquired)),
+            // The word in a lease says what it was for, or how it ended.
+            (Some(kind), _) if has(Field::Acquired) && !has(Field::Time) && kind != Kind::Refused => {
+                return Ok((Kind::Acquired, Field::Acquired));
+            }
             (Some(Kind::Released | Kind::Expired | Kind::Renewed), _)
-                if has(Field::Acquired) && (has(Field::Released) || !has(Field::Time)) =>
+                if has(Field::Acquired) && has(Field::Released) =>
             {
                 return Ok((Kind::Acquired, Field::Acquired));
             }
@@ -126,6 +169,9 @@ impl Rows {
                                 WORD=ignored makes such lines noise";
                 found.wrong(expected)
             }
+            _ if !has(Field::Token) && !ENDS.into_iter().any(has) && self.is_message(record) => {
+                return Err(Rejection::Noise);
+            }
             _ if is_of_lock || has(Field::Released) && has(Field::Holder) => Problem::new(
                 0,
                 "found neither an `event`, nor `acquired`, nor a `token` with its `time`: --rename translates names",
@@ -135,10 +181,20 @@ impl Rows {
         Err(Rejection::Partial(problem))
     }
 
+    /// True for a message of a logger that mentions no event.
+    fn is_message(&self, record: &Record<'_>) -> bool {
+        let mut others =
+            record.fields.iter().filter(|named| !matches!(Field::of(&named.name), Some(Field::Lock | Field::Holder)));
+        record.fields.iter().any(|named| matches!(&*plain(&named.name), "msg" | "message"))
+            && !others.any(|named| Kind::is_mentioned(self.renaming.of(&named.cell.text())))
+    }
+
     fn row(&mut self, fields: &Fields<'_, Field>, kind: Kind, time: Field, line: u32) -> Result<Row, Problem> {
         let token = fields
             .get(Field::Token)
-            .map(|found| found.count().ok_or_else(|| found.wrong("a whole number")))
+            .map(|found| {
+                found.count().ok_or_else(|| found.wrong("a whole number").or_rename([(found.name(), "ignored")]))
+            })
             .transpose()?;
         // A role is that of the node that reports it, whoever its leader is.
         let is_role = matches!(kind, Kind::Leads | Kind::Follows);
@@ -149,13 +205,7 @@ impl Rows {
         let holder = holder.map(|found| &*found.text).or(is_anonymous.then_some("a client"));
         let holder =
             self.text(holder.ok_or_else(|| Problem::new(0, "found no `holder`: --rename OLD=holder names it"))?);
-        let lock = fields.get(Field::Lock);
-        if let Some(found) =
-            lock.filter(|found| self.vague_name.is_none() && found.rank > 0 && found.named.name == "name")
-        {
-            self.vague_name = Some((found.name().to_owned(), line));
-        }
-        let lock = lock.map(|lock| match fields.get(Field::Namespace) {
+        let lock = fields.get(Field::Lock).map(|lock| match fields.get(Field::Namespace) {
             Some(namespace) => self.text(&format!("{}/{}", namespace.text, lock.text)),
             None => self.text(&lock.text),
         });
@@ -172,7 +222,9 @@ impl Rows {
             released: moment(Field::Released)?,
             expires: moment(Field::Expires)?,
             lasts: fields.get(Field::Lasts).filter(|found| found.text != "-").map(Found::duration).transpose()?,
-            is_shared: fields.get(Field::Mode).and_then(|found| is_shared(self.renaming.of(&found.text))) == Some(true),
+            is_shared: fields
+                .get(Field::Mode)
+                .and_then(|found| mode_in(&found.named.name, self.renaming.of(&found.text))),
             line,
             lock,
             holder,
@@ -201,8 +253,18 @@ impl Rows {
                 "the lease in line {} ends before it begins: expected a time, or its length as `ttl`",
                 row.line
             );
-            let lengths = self.expiry.iter().flat_map(|name| ["ttl_s", "ttl_ms"].map(|new| [(name, new)]));
-            return Err(lengths.fold(problem.into(), Problem::or_rename));
+            return Err(self.ends_as_lengths(problem));
+        }
+        if let (Some(line), true) = self.statuses {
+            let problem = format!(
+                "the status `info` in line {line} may be an unknown outcome, since others are `ok`: --rename translates it to ok or refused"
+            );
+            return Err(problem.into());
+        }
+        let is_date = |row: &Row| matches!(row.at, Moment::Exact(time) | Moment::MonthFirst(time) if time > 1_000_000_000 * SECOND);
+        if self.times.has_numbers() && self.times.calendar_unit().is_none() && self.all.iter().any(is_date) {
+            let problem = "found dates beside numbers that do not count from 1970: expected all times from one clock";
+            return Err(self.ends_as_lengths(problem.to_owned()));
         }
         // Small whole numbers may have any unit, which matters only beside times and durations that have one.
         let has_units = self.times.has_units || self.all.iter().any(|row| row.lasts.is_some());
@@ -210,24 +272,29 @@ impl Rows {
         self.times.unit =
             unit.ok_or_else(|| self.times.lacks_unit(": expected dates, or names with a unit", &["s", "ms"]))?;
         (account.tool, account.unit) = (self.tool, self.times.assumed_unit());
-        account.known_suspects.extend(self.splitting_name());
-        Ok(())
+        // Some suspicions fit any name, also that of a field which the user has left out.
+        let left_out = account.ignored.iter_mut().filter(|field| self.renaming.of(&field.name) == "ignored");
+        left_out.for_each(|field| field.suspected = None);
+        account.known_suspects.append(&mut self.suspects);
+        self.names.finish(&self.all, account)
     }
 
-    /// Loggers have a `name`, too. If it divides the holders among several locks, no two of them ever meet.
-    fn splitting_name(&self) -> Option<Suspect> {
-        let (field, line) = self.vague_name.clone()?;
-        let mut locks: BTreeMap<Option<&Arc<str>>, BTreeSet<&str>> = BTreeMap::new();
-        self.all.iter().for_each(|row| _ = locks.entry(row.lock.as_ref()).or_default().insert(&row.holder));
-        let meaning = Some("ignored".to_owned());
-        (locks.len() > 1).then_some(Suspect {
-            field,
-            line: line as usize,
-            meaning,
-            understood: "lock",
-            is_likely: false,
-        })
+    /// A problem that advises to read the ends of leases as their lengths.
+    fn ends_as_lengths(&self, problem: String) -> Problem {
+        let lengths = self.expiry.iter().flat_map(|name| ["ttl_s", "ttl_ms"].map(|new| [(name, new)]));
+        lengths.fold(problem.into(), Problem::or_rename)
     }
+}
+
+/// Without an event, a `term` or a `leader` is more likely the view of a node than an access of the resource.
+fn report_of_node(fields: &Fields<'_, Field>) -> Option<Problem> {
+    let mut named = fields.all(Field::Token).chain(fields.all(Field::Holder));
+    let found = named.find(|found| found.rank > 0 && matches!(&*plain(found.name()), "term" | "leader"))?;
+    let meaning = if found.field == Field::Token { "token" } else { "holder" };
+    let name = found.name();
+    Some(Problem::from(format!(
+        "found `{name}` without a `role` or an `event`: expected one, or --rename {name}={meaning} if the line is an access of the resource"
+    )))
 }
 
 const ENDS: [Field; 3] = [Field::Released, Field::Expires, Field::Lasts];

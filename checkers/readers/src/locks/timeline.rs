@@ -18,7 +18,8 @@ struct Event {
     kind: Kind,
     holder: Arc<str>,
     token: Option<u64>,
-    is_shared: bool,
+    /// `None` if the log does not say.
+    is_shared: Option<bool>,
     /// True for an acquisition inside another one of its holder, which is released later.
     is_nested: bool,
     /// The time at which the process asked for the lock.
@@ -38,6 +39,10 @@ struct Lease {
     since: (u64, bool),
     /// The number of releases before the one that ends it.
     depth: u32,
+    /// The number of shared holds that its holder has beside this exclusive one.
+    shared_holds: u32,
+    /// A later end, if a repeated acquisition was a renewal.
+    maybe_expires: Option<u64>,
     mark: Mark,
     line: u32,
 }
@@ -107,6 +112,7 @@ fn mark_nested(events: &mut [Event]) {
             Kind::Released => {
                 let Some(stack) = open.get_mut(&key()) else { continue };
                 let Some((outer, inner)) = stack.pop() else { continue };
+                events[at].is_shared = events[at].is_shared.or(events[outer].is_shared);
                 inner.into_iter().for_each(|inner| events[inner].is_nested = true);
                 stack.last_mut().into_iter().for_each(|(_, inner)| inner.push(outer));
             }
@@ -124,27 +130,41 @@ impl Lock {
         let is_live = lease.as_ref().is_some_and(|lease| lease.expires.is_none_or(|end| at <= end));
         let shared =
             if lease.as_ref().is_some_and(|lease| lease.mark == Mark::Shared) { Mark::Shared } else { Mark::Plain };
-        let holder = Arc::clone(holder);
+        let (holder, is_shared) = (Arc::clone(holder), event.is_shared == Some(true));
         match (kind, lease) {
             (Kind::Asked, _) => _ = self.asked.insert(holder, at),
             // Ignores the end or renewal of an old lease if its holder already has a newer one.
             (Kind::Renewed | Kind::Released | Kind::Expired | Kind::Follows, Some(lease))
                 if token.is_some() && token < lease.token => {}
             (Kind::Renewed, Some(lease)) => lease.renew(&event),
-            (Kind::Acquired, Some(lease)) if is_nested && is_live && event.is_shared == (shared == Mark::Shared) => {
+            (Kind::Acquired, Some(lease)) if is_nested && is_live && is_shared == (shared == Mark::Shared) => {
                 lease.depth += 1;
-                lease.mark = if token.is_some() && !event.is_shared { Mark::MaybeReentrant } else { lease.mark };
+                lease.mark = if token.is_some() && !is_shared { Mark::MaybeReentrant } else { lease.mark };
                 lease.renew(&event);
+            }
+            (Kind::Acquired, Some(lease)) if is_nested && is_live && is_shared => lease.shared_holds += 1,
+            (Kind::Acquired, Some(lease)) if is_nested && is_live => {
+                let shared_holds = lease.depth + 1;
+                self.begin(event, Mark::Plain).shared_holds = shared_holds;
             }
             // Some logs repeat a lease whenever it is renewed, or list it at the lock service and at its holder.
             // Without a token, the line may also be a new lease after a crash.
             (Kind::Acquired | Kind::Leads, Some(lease)) if token.is_some() && lease.token == token && is_live => {
                 lease.expires = event.expires.or(lease.expires);
+                lease.maybe_expires =
+                    lease.length.filter(|_| event.expires.is_none()).map(|length| at.saturating_add(length));
             }
             // The log may begin while a process holds the lock.
-            (Kind::Renewed, None) if is_new => self.begin(event),
-            (Kind::Acquired | Kind::Leads, _) => self.begin(event),
+            (Kind::Renewed, None) => _ = self.begin(event, if is_new { Mark::Plain } else { Mark::Revived }),
+            (Kind::Acquired | Kind::Leads, _) => _ = self.begin(event, Mark::Plain),
+            (Kind::Released, Some(lease)) if is_shared && lease.shared_holds > 0 => lease.shared_holds -= 1,
             (Kind::Released, Some(lease)) if lease.depth > 0 => lease.depth -= 1,
+            // The shared holds remain after the exclusive one.
+            (Kind::Released, Some(lease)) if is_live && lease.shared_holds > 0 => {
+                let (depth, expires) = (lease.shared_holds - 1, lease.expires);
+                self.end(&holder, Some((at, line)));
+                self.begin(Event { is_shared: Some(true), expires, ..event }, Mark::Shared).depth = depth;
+            }
             (Kind::Released | Kind::Expired | Kind::Follows, _) => self.end(&holder, Some((at, line))),
             (Kind::Vacated, _) => self.latest.take().into_iter().for_each(|latest| self.end(&latest, Some((at, line)))),
             (Kind::Began, _) => {
@@ -157,25 +177,29 @@ impl Lock {
                 None if kind == Kind::Wrote => self.push(at, LockEvent::Began { holder, token: 0 }, line, Mark::Write),
                 None => self.plain_reads += 1,
             },
-            (Kind::Renewed | Kind::Refused, _) => {}
+            (Kind::Refused, _) => {}
         }
     }
 
-    fn begin(&mut self, Event { at, holder, token, is_shared, asked, expires, line, .. }: Event) {
+    fn begin(
+        &mut self,
+        Event { at, holder, token, is_shared, asked, expires, line, .. }: Event,
+        mark: Mark,
+    ) -> &mut Lease {
         if let Some(Some(replaced)) = self.leases.get_mut(&holder) {
             replaced.expires = replaced.expires.map(|end| end.min(at));
+            replaced.maybe_expires = replaced.maybe_expires.map(|end| end.min(at));
         }
         self.end(&holder, None);
         self.latest = Some(Arc::clone(&holder));
-        self.lacks_tokens |= token.is_none() && !is_shared;
+        let mark = if is_shared == Some(true) { Mark::Shared } else { mark };
+        self.lacks_tokens |= token.is_none() && mark == Mark::Plain;
         let asked = asked.or_else(|| self.asked.remove(&holder)).unwrap_or(at);
-        let (length, mark) =
-            (expires.map(|end| end.saturating_sub(at)), if is_shared { Mark::Shared } else { Mark::Plain });
-        self.leases.insert(
-            Arc::clone(&holder),
-            Some(Lease { token, expires, length, since: (at, false), depth: 0, mark, line }),
-        );
-        self.push(at, LockEvent::Acquired { holder, token: token.unwrap_or_default(), asked }, line, mark);
+        let (length, since) = (expires.map(|end| end.saturating_sub(at)), (at, false));
+        let acquired = LockEvent::Acquired { holder: Arc::clone(&holder), token: token.unwrap_or_default(), asked };
+        self.push(at, acquired, line, mark);
+        let lease = Lease { token, expires, length, since, depth: 0, shared_holds: 0, maybe_expires: None, mark, line };
+        self.leases.entry(holder).or_default().insert(lease)
     }
 
     /// Ends the lease of a process, at this time or when it expires, whichever is first. Without either, the process
@@ -184,6 +208,10 @@ impl Lock {
         let Some(lease) = self.leases.get_mut(holder).and_then(Option::take) else { return };
         let expired = lease.expires.map(|at| (at, lease.line));
         let lost = LockEvent::Lost { holder: Arc::clone(holder) };
+        let maybe_end = lease.maybe_expires.map(|end| released.map_or(end, |(at, _)| at.min(end)));
+        if let Some(at) = maybe_end.filter(|end| Some(*end) > lease.expires && lease.mark != Mark::Shared) {
+            return self.push(at, lost, lease.line, Mark::UsualLength);
+        }
         match (released.into_iter().chain(expired).min_by_key(|(at, _)| *at), lease.since, self.usual_length) {
             (Some((at, line)), ..) => self.push(at, lost, line, lease.mark),
             _ if lease.mark == Mark::Shared => {}
@@ -209,6 +237,6 @@ impl Lease {
     fn renew(&mut self, event: &Event) {
         self.length = event.expires.map(|end| end.saturating_sub(event.at)).or(self.length);
         self.expires = self.length.map(|length| event.at.saturating_add(length));
-        (self.since, self.line) = ((event.at, true), event.line);
+        (self.since, self.line, self.maybe_expires) = ((event.at, true), event.line, None);
     }
 }

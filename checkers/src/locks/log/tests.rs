@@ -86,6 +86,17 @@ fn other_lines_are_counted_and_other_files_refused() {
     }
 }
 
+#[test]
+fn an_overlap_that_depends_on_a_guessed_renewal_is_unknown() {
+    for rows in [
+        "1,acquired,a,,2s 3,expired,a,, 4,acquired,b,,5s 5,renewed,a,,2s",
+        "0,acquired,a,5,4s 3,acquired,a,5, 6,acquired,b,6,4s",
+    ] {
+        let log = read(&format!("time_s,event,holder,token,ttl {rows}").replace(' ', "\n"));
+        assert!(matches!(log.judge(ONE_HOLDER).unwrap().verdict, Verdict::Unknown(_)), "{rows}");
+    }
+}
+
 /// Two accesses of the resource, before a third line that decides.
 const TWO_WRITES: &str = r#"{"time_s":1,"event":"write","holder":"a","token":1}
     {"time_s":2,"event":"write","holder":"b","token":2}"#;
@@ -100,11 +111,30 @@ fn a_log_is_invalid_only_if_it_proves_a_violation() {
         )
         .replace('\n', "")
     };
+    let message = |text: &str| format!("{TWO_WRITES}\n{{\"time_s\":3,\"holder\":\"a\",\"msg\":\"{text}\"}}");
+    let holds = |rows: &str| format!("holder,start,end,mode {rows}").replace(' ', "\n");
     let cases: Vec<(&str, crate::Rule, String, &str)> = vec![
         ("an access", FENCED, third(r#""event":"write""#), "old-token-accepted"),
         ("a refusal as an event", FENCED, third(r#""event":"write_rejected""#), ""),
         ("a refusal beside an access", FENCED, third(r#""event":"write_rejected","op":"write""#), ""),
-        ("an unknown event", FENCED, third(r#""event":"heartbeat""#), ""),
+        ("an unknown event", FENCED, third(r#""event":"heartbeat""#), "expected an event"),
+        ("a stale access", FENCED, third(r#""event":"stale_write""#), "expected an event"),
+        ("a negated refusal", FENCED, third(r#""event":"write_not_rejected""#), "expected an event"),
+        ("a long refusal", FENCED, third(r#""event":"StaleWriteRejected""#), ""),
+        ("an unknown role", FENCED, third(r#""role":"boss""#), "expected a role"),
+        ("a term without a role", FENCED, "time_s,node,term\n1,a,1".to_owned(), "without a `role`"),
+        ("a level as the status", FENCED, third(r#""event":"write","status":"info""#), "old-token-accepted"),
+        ("a message", FENCED, message("lock busy, retrying"), ""),
+        ("a message with an event", FENCED, message("lock released"), "found neither"),
+        ("a random token", FENCED, "time_s,holder,token\n1,a,9f".to_owned(), "--rename token=ignored"),
+        ("a line without its lock", FENCED, "time_s,holder,token,lock\n1,a,1,x\n2,b,1,y\n3,c,1,\n".to_owned(), "no lock"),
+        ("two clocks", FENCED, "time,holder,token\n2026-12-20T14:00:00Z,a,1\n2.5,b,2".to_owned(), "one clock"),
+        ("a lease with its purpose", ONE_HOLDER, "holder,start,end,op\na,1,5,put\nb,3,6,put".to_owned(), "two-holders"),
+        ("a flag for the mode", ONE_HOLDER, "holder,start,end,exclusive\na,1,5,no\nb,3,6,no".to_owned(), ""),
+        ("a read inside a write", ONE_HOLDER, holds("a,1,9,write a,2,3,read b,4,5,read"), "two-holders"),
+        ("a writer after a downgrade", ONE_HOLDER, holds("a,1,3,write a,2,9,read b,4,5,write"), "two-holders"),
+        ("a reader after a downgrade", ONE_HOLDER, holds("a,1,3,write a,2,9,read b,4,5,read"), ""),
+        ("a writer after an upgrade", ONE_HOLDER, holds("a,1,9,read a,2,3,write b,4,5,write"), "two-holders"),
         ("HTTP 200", FENCED, third(r#""event":"write","status":200"#), "old-token-accepted"),
         ("HTTP 403", FENCED, third(r#""event":"write","status":403"#), ""),
         ("HTTP 500", FENCED, third(r#""event":"write","status":"500 Internal Server Error""#), ""),
