@@ -127,7 +127,7 @@ fn a_log_is_invalid_only_if_it_proves_a_violation() {
         ("a message", FENCED, message("lock busy, retrying"), ""),
         ("a message with an event", FENCED, message("lock released"), "found neither"),
         ("a random token", FENCED, "time_s,holder,token\n1,a,9f".to_owned(), "--rename token=ignored"),
-        ("a line without its lock", FENCED, "time_s,holder,token,lock\n1,a,1,x\n2,b,1,y\n3,c,1,\n".to_owned(), "no lock"),
+        ("a line without its lock", FENCED, "time_s,holder,token,lock\n1,a,1,x\n2,b,1,y\n3,c,1,".to_owned(), "no lock"),
         ("two clocks", FENCED, "time,holder,token\n2026-12-20T14:00:00Z,a,1\n2.5,b,2".to_owned(), "one clock"),
         ("a lease with its purpose", ONE_HOLDER, "holder,start,end,op\na,1,5,put\nb,3,6,put".to_owned(), "two-holders"),
         ("a flag for the mode", ONE_HOLDER, "holder,start,end,exclusive\na,1,5,no\nb,3,6,no".to_owned(), ""),
@@ -149,7 +149,7 @@ fn a_log_is_invalid_only_if_it_proves_a_violation() {
             r#"{"time":0,"event":"acquired","holder":"a","token":1,"ttl":"10s"}
                {"time":11,"event":"acquired","holder":"b","token":2,"ttl":"10s"}"#
                 .to_owned(),
-            "`time` has no unit: expected dates, or names with a unit such as _s, _ms or _ns: --rename time=time_s",
+            "`time` has no unit: expected dates, or names with a unit; try --rename time=time_s",
         ),
         (
             "a crashed holder returns",
@@ -221,7 +221,7 @@ fn a_log_is_invalid_only_if_it_proves_a_violation() {
     let renamed = renamed.map(|(old, new)| (old.to_owned(), new.to_owned())).to_vec();
     let options = LogOptions { renamed, ..LogOptions::default() };
     for (case, rule, text, expected) in cases {
-        let found = match read_lock_log("log", text.as_bytes(), &options) {
+        let found = match read_lock_log("log", (text + "\n").as_bytes(), &options) {
             Ok(log) => judged(&log, rule).join(", "),
             Err(error) => error.to_string(),
         };
