@@ -5,7 +5,7 @@ use std::time::Instant;
 use clap::Parser;
 
 use super::*;
-use crate::commands::check::{CheckRequest, Limits, answer};
+use crate::commands::check::{CheckRequest, Limits, answer, doubts, reading};
 
 #[derive(Parser)]
 struct CommandLine {
@@ -25,8 +25,10 @@ fn output(options: &str, log: &str) -> String {
         if arguments.model.is_none() {
             return Ok(answer(&CheckRequest::of(&arguments)?, &limits, &file)?.text());
         }
-        let options = LogOptions { renamed: arguments.rename.clone(), max_bytes: Some(limits.memory) };
-        Ok(Request::of(&arguments)?.judge(&read_log_file(&file, &options)?)?.text(&file))
+        let (request, reader) = (Request::of(&arguments)?, reading::reader(&arguments));
+        let (log, account) = request.read(&reader, &file, &limits.reading(Instant::now()))?;
+        let results = RuleResults { reading: reading::Reading::of(account), ..request.judge(&log)? };
+        Ok(doubts::settled(results, &file, &reader, None)?.text(&file))
     };
     let text = check().unwrap_or_else(|CliError(trouble)| trouble);
     text.split_whitespace().collect::<Vec<&str>>().join(" ")
@@ -69,6 +71,7 @@ fn logs_are_not_mistaken() {
         {"start_ms":NTH,"latency_ms":5,"status":200,"class":"web"}"#;
     let isolated = r#"{"start_ms":NTH,"latency_ms":5,"status":500,"class":"batch","attempt":1}
         {"start_ms":NTH,"latency_ms":5,"status":200,"class":"critical","attempt":1}"#;
+    let mut wrong = Vec::new();
     for (options, log, expected) in [
         // A trace through two services.
         (REQUESTS, repeated(13, trace) + failure, "retries-bounded valid"),
@@ -100,7 +103,7 @@ fn logs_are_not_mistaken() {
         (
             REQUESTS,
             repeated(9, r#"{"start_ms":NTH,"latency_ms":5,"status":500,"request_id":2026122014000000000NTH}"#),
-            "write them as text",
+            "no `request_id` occurs twice",
         ),
         // Few lines that stand for many attempts.
         (
@@ -118,14 +121,17 @@ fn logs_are_not_mistaken() {
         // A malformed history must not be read as a log of requests.
         ("", history.to_owned(), "found 7 cells in a table of 6 columns"),
         ("--rename verb=f", history.replace("action", "verb"), "found 7 cells in a table of 6 columns"),
-        (REQUESTS, repeated(9, classes), "--rename web=critical"),
+        (REQUESTS, repeated(9, classes), "--rename OLD=NEW translates classes"),
         // One valid rule makes the log valid, although another rule is unknown.
         (REQUESTS, repeated(9, isolated), "log: valid"),
     ] {
         let begun = Instant::now();
         let found = output(options, &log);
         let head: String = log.chars().take(300).collect();
-        assert!(found.contains(expected), "{options}: expected {expected:?}, found {found}\n{head}");
+        wrong.extend(
+            (!found.contains(expected)).then(|| format!("{options}: expected {expected:?}, found {found}\n{head}")),
+        );
         assert!(begun.elapsed() < Duration::from_secs(20), "{options}: too slow\n{head}");
     }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
