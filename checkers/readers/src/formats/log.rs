@@ -237,7 +237,10 @@ fn columns_at(text: &str) -> Option<Columns<'_>> {
     let (function, value) = match rest.strip_prefix('[') {
         None => {
             let (function, value) = column(rest);
-            (Cow::Borrowed(function.strip_prefix(':').filter(|name| !name.is_empty())?), value)
+            (
+                Cow::Borrowed(function.strip_prefix(':').filter(|name| !name.is_empty() && !name.starts_with(':'))?),
+                value,
+            )
         }
         // Composed nemeses have a vector as their function, such as `[:storage :start]`.
         Some(_) => {

@@ -272,9 +272,6 @@ impl Rows {
         self.times.unit =
             unit.ok_or_else(|| self.times.lacks_unit(": expected dates, or names with a unit", &["s", "ms"]))?;
         (account.tool, account.unit) = (self.tool, self.times.assumed_unit());
-        // Some suspicions fit any name, also that of a field which the user has left out.
-        let left_out = account.ignored.iter_mut().filter(|field| self.renaming.of(&field.name) == "ignored");
-        left_out.for_each(|field| field.suspected = None);
         account.known_suspects.append(&mut self.suspects);
         self.names.finish(&self.all, account)
     }

@@ -44,52 +44,10 @@ pub(crate) struct Suspicion<F: 'static> {
 }
 
 /// Parts of the names that loggers and tests give to fields which describe a record without changing its meaning.
-const HARMLESS: [&str; 44] = [
-    "level",
-    "severity",
-    "logger",
-    "msg",
-    "message",
-    "comment",
-    "note",
-    "caller",
-    "source",
-    "stream",
-    "pid",
-    "thread",
-    "trace",
-    "span",
-    "node",
-    "host",
-    "server",
-    "replica",
-    "leader",
-    "peer",
-    "addr",
-    "endpoint",
-    "url",
-    "port",
-    "region",
-    "zone",
-    "pod",
-    "container",
-    "service",
-    "attempt",
-    "retr",
-    "latency",
-    "duration",
-    "elapsed",
-    "bytes",
-    "size",
-    "seq",
-    "term",
-    "revision",
-    "version",
-    "test",
-    "seed",
-    "run",
-    "consistency",
-];
+const HARMLESS: &str = "level severity logger msg message comment note caller source stream pid thread trace span \
+    node host server replica leader peer addr endpoint url port region zone pod container \
+    service attempt retr latency duration elapsed bytes size seq term revision version test seed \
+    run consistency";
 
 /// Endings of names that say the unit.
 const UNITS: [(&[&str], u64); 4] = [
@@ -142,12 +100,12 @@ impl<F: Field> Lexicon<F> {
             return *entry;
         }
         let plain = plain(name);
-        let has_any =
-            |parts: &[&str]| parts.iter().any(|part| plain.contains(part) || part.strip_prefix('=') == Some(&plain));
+        let is_in = |part: &&str| plain.contains(part) || part.strip_prefix('=') == Some(&plain);
+        let has_any = |parts: &[&str]| plain != "ignored" && parts.iter().any(is_in);
         let bits = |is_set: &dyn Fn(&Suspicion<F>) -> bool| {
             F::SUSPICIONS.iter().rev().fold(0, |bits, suspicion| bits << 1 | u16::from(is_set(suspicion)))
         };
-        let is_harmless = plain == "ignored" || has_any(&HARMLESS);
+        let is_harmless = plain == "ignored" || HARMLESS.split(' ').any(|part| is_in(&part));
         let by_content = bits(&|suspicion| !is_harmless && suspicion.by_content.is_some());
         let entry =
             Entry { meaning: F::named(name), by_name: bits(&|suspicion| has_any(suspicion.by_name.0)), by_content };
