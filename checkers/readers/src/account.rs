@@ -169,7 +169,7 @@ impl fmt::Display for Account {
         }
         match self.ignored.len() {
             0 => write!(f, ", no field ignored")?,
-            ..=SHOWN => write!(f, "; ignored {}", quoted(self.ignored()))?,
+            1..=SHOWN => write!(f, "; ignored {}", quoted(self.ignored()))?,
             all => write!(f, "; ignored {} and {} more", quoted(self.ignored().take(SHOWN)), all - SHOWN)?,
         }
         self.unit.map_or(Ok(()), |unit| write!(f, "; times in {unit}"))

@@ -228,16 +228,14 @@ fn rejection(problem: Problem, fields: &Fields<'_, Field>) -> Rejection {
     let times = has(&[Column::Start, Column::End]);
     let names_function = fields.all(Field::Of(Column::Function)).any(|found| is_function(&found.text));
     let telling = times + usize::from(names_function) + has(&[Column::Key, Column::Value]);
-    match telling + has(&[Column::Process, Column::Type, Column::Result]) {
-        _ if names_function && times > 0 => Rejection::Wrong(problem),
-        known
-            if known >= 2 && telling > 0
-                || telling > 0 && fields.is_all_known()
-                || (fields.has(Field::Parts) || fields.has(Field::Other)) && fields.known.len() > 2 =>
-        {
-            Rejection::Partial(problem)
-        }
-        _ => Rejection::Noise,
+    let has_more = telling + has(&[Column::Process, Column::Type, Column::Result]) >= 2 || fields.is_all_known();
+    let has_parts = (fields.has(Field::Parts) || fields.has(Field::Other)) && fields.known.len() > 2;
+    if names_function && times > 0 {
+        Rejection::Wrong(problem)
+    } else if telling > 0 && has_more || has_parts {
+        Rejection::Partial(problem)
+    } else {
+        Rejection::Noise
     }
 }
 

@@ -103,8 +103,9 @@ fn events(row: Row, times: &Times) -> impl Iterator<Item = Event> + use<> {
 /// Matches acquisitions and releases like brackets. A holder that acquires again may also have crashed in between, so
 /// only the release of the outer acquisition shows that the lock is reentrant.
 fn mark_nested(events: &mut [Event]) {
-    // For each holder and token, the open acquisitions, each with the finished ones inside it.
-    let mut open: BTreeMap<(Arc<str>, Option<u64>), Vec<(usize, Vec<usize>)>> = BTreeMap::new();
+    /// The open acquisitions of a holder with a token, each with the finished ones inside it.
+    type Open = Vec<(usize, Vec<usize>)>;
+    let mut open: BTreeMap<(Arc<str>, Option<u64>), Open> = BTreeMap::new();
     for at in 0..events.len() {
         let key = || (Arc::clone(&events[at].holder), events[at].token);
         match events[at].kind {
