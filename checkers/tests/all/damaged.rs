@@ -132,5 +132,5 @@ fn damaged_texts_of_all_formats_are_read_or_refused() {
         assert!(errors.iter().flatten().all(|error| !error.to_string().ends_with(": ")), "an error names its cause");
     }
     let histories = (0..1_000).filter(|at| read("h", &*input(*at)).is_ok()).count();
-    assert!(histories > 50, "damages leave only {histories} of 1000 histories");
+    assert!(histories > 40, "damages leave only {histories} of 1000 histories");
 }

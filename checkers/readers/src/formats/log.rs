@@ -38,8 +38,8 @@ pub(crate) struct LogLines<'a>(pub &'a Scanner<'a>);
 /// What the lines so far mean for the next one.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct State {
-    /// True if the last line was an event in another notation.
-    follows_quote: bool,
+    /// True if the last line was a complete event, in any notation.
+    follows_event: bool,
     /// True once the test has waited for recovery. The log does not show the mark `final?` of the operations after that.
     is_final: bool,
 }
@@ -60,12 +60,13 @@ impl Notation for LogLines<'_> {
         let progress = each_line(text, more, |written, at| {
             let line = without_colours(written);
             let is_last = text.bytes().skip(at + written.len()).all(|byte| byte != b'\n');
-            let follows_quote = std::mem::take(&mut state.follows_quote);
+            let follows_event = std::mem::take(&mut state.follows_event);
             let problem = match event_on(&line, at, batch) {
                 Some(Ok(_)) if is_last && columns(&line).is_some_and(|found| found.value.is_empty()) => {
                     Problem::new(0, CUT_OFF)
                 }
                 Some(Ok(event)) => {
+                    state.follows_event = event.error.is_none() && matches!(event.process, ParsedProcess::Client(_));
                     batch.events.push(BatchedEvent { is_final: state.is_final, ..event });
                     return Ok(());
                 }
@@ -73,12 +74,12 @@ impl Notation for LogLines<'_> {
                 None if is_damaged_event(&line) || line.contains('\0') => Problem::new(0, NO_EVENT),
                 None if is_last && is_beginning(&line) => Problem::new(0, CUT_OFF),
                 None => {
-                    // An exception quotes one operation. Several are a history that was appended.
-                    state.follows_quote = line.starts_with(['{', '#']) && line.contains("process");
+                    // An exception quotes one operation, below its message. After an event, it is another history.
+                    state.follows_event = line.starts_with(['{', '#']) && line.contains("process");
                     state.is_final |= line.ends_with("Waiting for recovery...");
                     let is_json =
                         ["\"process\":", "process="].iter().any(|name| line.contains(name)) && !line.contains("jepsen");
-                    if !(state.follows_quote && follows_quote
+                    if !(state.follows_event && follows_event
                         || is_json
                         || batch.scan(self.0, text, at, |scan| scan.is_header(&line)))
                     {

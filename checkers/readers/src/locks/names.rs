@@ -115,7 +115,7 @@ mod tests {
             ("topic 1,lock,a,x 2,lock,b,y 3,unlock,a,x", "topic=lock"),
             ("topic 1,lock,a,x 2,lock,b,y 3,unlock,a,z", ""),
             ("type 1,lock,a,read", "type=mode"),
-            ("result 1,write,a,512", "result=status"),
+            ("result 1,write,a,512", "result=status result=token"),
         ] {
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(&file, format!("time_s,event,holder,{rows} ").replace(' ', "\n")).unwrap();

@@ -148,6 +148,12 @@ impl Table {
                 self.rows.iter().filter(|cells| cells.get(found - 1).is_some_and(|cell| cell == last)).count();
             repeats < 2 && others().all(|cell| cell.len() > last.len()) && others().any(|cell| cell.starts_with(last))
         };
+        // An aligned row has all its cells even if it was cut, but more of them are empty than in any other row.
+        let ends_early = || {
+            let others = self.rows.iter().map(|cells| cells.iter().rev().take_while(|cell| cell.is_empty()).count());
+            let empty = cells.iter().rev().take_while(|cell| cell.is_empty()).count();
+            separator == ' ' && empty > 1 && others.filter(|others| *others >= empty).count() < 2
+        };
         let quotes = |text: &str| text.matches('"').count();
         let is_open = || {
             quotes(row) % 2 == 1 && row.rsplit(separator).any(|cell| cell.starts_with('"') && quotes(cell) % 2 == 1)
@@ -158,7 +164,8 @@ impl Table {
         } else if is_last
             && (found < expected
                 && !(omits_cells() && self.rows.iter().filter(|cells| cells.len() == found).count() > 1)
-                || is_cut())
+                || is_cut()
+                || ends_early())
         {
             CUT_OFF.to_owned()
         } else if found < expected && !omits_cells() {
@@ -226,7 +233,9 @@ impl Scan<'_> {
 
     /// Reads a row. `cells` are given if a CSV reader has split it.
     fn row(&mut self, table: &Table, at: usize, row: &str, cells: Option<&StringRecord>) {
-        let is_comment = row.starts_with('#') && !table.first_line.starts_with('#');
+        // A comment, or an object that happens to have as many commas as a row.
+        let is_other =
+            row.starts_with('#') && !table.first_line.starts_with('#') || row.starts_with("{\"") && row.ends_with('}');
         // A single word is more likely the rest of a cell than a message.
         let is_message = || {
             row.contains([' ', '{']) && !row.contains('\n') && !row.starts_with(|first: char| first.is_ascii_digit())
@@ -234,7 +243,7 @@ impl Scan<'_> {
         let is_sentence = |cells: &StringRecord| {
             cells.len() == 1 || cells.len() < table.names.len() && cells.iter().all(|cell| cell.trim().contains(' '))
         };
-        if is_comment || cells.is_some_and(is_sentence) && is_message() {
+        if is_other || cells.is_some_and(is_sentence) && is_message() {
             return self.other_line(at, row);
         }
         self.go_to(at);
