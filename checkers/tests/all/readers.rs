@@ -31,7 +31,13 @@ proptest! {
     }
 
     #[test]
-    fn lines_an_array_and_edn_hold_the_same_history(events in some_events()) {
+    fn lines_an_array_and_edn_hold_the_same_history(mut events in some_events()) {
+        // Only the JSON always has indices, so times that contradict the lines could reorder the EDN alone.
+        let mut latest = 0;
+        for time in events.iter_mut().filter_map(|event| event.time.as_mut()) {
+            latest = latest.max(*time);
+            *time = latest;
+        }
         let lines = read("h", json_lines(&events).as_bytes()).unwrap();
         let array = read("h", json_array(&events).as_bytes()).unwrap();
         let edn = read("h", edn_vector(&events).as_bytes()).unwrap();

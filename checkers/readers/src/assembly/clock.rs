@@ -61,7 +61,7 @@ impl Clock {
     /// True if clients wrote both events of an operation when it had ended. Lines and times then agree, but only the
     /// times show when operations began.
     pub fn shows_late_invocations(&self) -> bool {
-        self.late.is_some() && !self.is_disordered
+        self.late.is_some() && !self.is_disordered && self.awaited.is_none()
     }
 
     pub fn mixes_units(&self) -> bool {
