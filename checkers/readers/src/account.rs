@@ -1,4 +1,4 @@
-//! What became of the lines and fields of a source.
+//! Counts the used, skipped and unreadable lines of a source, and lists its ignored fields.
 
 use std::fmt;
 

@@ -30,7 +30,7 @@ pub struct LockEvents {
     pub entries: Vec<LockEntry>,
     /// The line of each event, from 1.
     pub lines: Vec<u32>,
-    /// What else is known of each event.
+    /// One [`Mark`] for each event.
     pub marks: Vec<Mark>,
     /// The number of lines that are noise.
     pub other_lines: usize,
@@ -44,7 +44,7 @@ pub struct LockEvents {
     pub plain_reads: usize,
 }
 
-/// What a [`LockEntry`] does not say.
+/// Details of a lock event that [`LockEntry`] has no field for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// Nothing.

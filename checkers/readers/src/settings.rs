@@ -20,7 +20,7 @@ pub struct Reader {
     pub skips_unreadable: bool,
 }
 
-/// What decides the order of events.
+/// Selects whether events are ordered by line or by timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventOrder {
     /// Their lines.

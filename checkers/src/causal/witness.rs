@@ -38,7 +38,7 @@ struct Leeway {
     slack: EventPosition,
     /// How long after its invocation an operation of unknown outcome may run.
     lifetime: EventPosition,
-    /// How far before the place of a stall this leeway begins.
+    /// The number of event positions before a stall at which this leeway begins.
     reach: EventPosition,
     /// The number of configurations without progress that count as a stall.
     patience: u64,

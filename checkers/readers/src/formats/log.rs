@@ -35,7 +35,7 @@ const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
 /// The lines of a log. The scanner recognises lines of other files among them.
 pub(crate) struct LogLines<'a>(pub &'a Scanner<'a>);
 
-/// What the lines so far mean for the next one.
+/// The parser state between two lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct State {
     /// True if the last line was a complete event, in any notation.

@@ -196,7 +196,7 @@ impl Rows {
                 found.count().ok_or_else(|| found.wrong("a whole number").or_rename([(found.name(), "ignored")]))
             })
             .transpose()?;
-        // A role is that of the node that reports it, whoever its leader is.
+        // A role describes the node that logged the line, so prefer any other holder field to `leader`.
         let is_role = matches!(kind, Kind::Leads | Kind::Follows);
         let holder =
             fields.all(Field::Holder).min_by_key(|found| (is_role && found.named.name == "leader", found.rank));

@@ -46,7 +46,7 @@ impl<'a> SoFar<'a> {
         self.assembly.events()
     }
 
-    /// What became of the lines so far.
+    /// The counts of used, skipped and unreadable lines so far.
     pub fn account(&self) -> &Account {
         &self.assembly.account
     }

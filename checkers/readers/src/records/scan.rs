@@ -79,7 +79,7 @@ pub(crate) struct State {
     pub(super) has_header: bool,
 }
 
-/// What the beginning of a text shows about its layout.
+/// The layout of a text, detected from its first lines.
 pub(crate) struct Scanner<'a> {
     pub(super) vocabulary: &'static Vocabulary,
     pub(super) reader: &'a Reader,

@@ -58,7 +58,7 @@ impl Moment {
     }
 }
 
-/// What the times of a source have in common.
+/// Parses the timestamps of one source, and infers their common unit.
 #[derive(Default)]
 pub(crate) struct Times {
     /// The unit of numbers without one, in nanoseconds. A model decides it after the last record.

@@ -12,7 +12,7 @@ use crate::records::outcome::{Answer, EXPECTED, is_error};
 use crate::records::{self, Moment, Times};
 use crate::renaming::Renaming;
 
-/// What an operation is read with.
+/// The renaming, time parser and source record needed to parse one operation.
 pub(super) struct Context<'a> {
     pub renaming: &'a Renaming,
     pub times: &'a mut Times,

@@ -1,4 +1,4 @@
-//! How files are read, and what is reported about it.
+//! Options for reading files, and the summary of each file that is printed with its verdict.
 
 use clap::Args;
 use serde_json::json;
@@ -32,12 +32,12 @@ pub(super) fn reader(arguments: &CheckArguments) -> Reader {
     reader
 }
 
-/// How a file was understood.
+/// The line counts and notes that are printed with the verdict of a file.
 #[derive(Default)]
 pub(super) struct Reading {
     /// `None` if reading exceeded a limit.
     pub account: Option<Account>,
-    /// What the verdict does not cover.
+    /// Notes on lines and fields that were left out of the verdict.
     pub notes: Vec<String>,
     /// True if the verdict ignores a line or a field that was not understood, as `--skip-unreadable` allows.
     pub has_skipped: bool,
