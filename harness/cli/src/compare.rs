@@ -10,24 +10,25 @@
 //! follow the partition: see `leaders.rs`.
 
 mod faults;
+mod guarantees;
 mod leaders;
 mod rollouts;
 
 use std::ops::Range;
 
-use shakedown_checkers::sorting::SharedSort;
-use shakedown_checkers::{Claim, Level, Operation, Outcome, Value};
+use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_engine::catalogue::{JudgedRun, Pairing, Replanned};
 use shakedown_engine::chance::Seed;
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::scenario::rollouts::{self as strategies, Rollout, Setting};
-use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord, ServiceRecord, TimelineRecord};
+use shakedown_results::comparison::{ModeRecord, ServiceRecord, TimelineRecord};
 use shakedown_results::spans::SpanKind;
-use shakedown_results::{AnomalyRecord, RunRecord, VerdictWord};
-use shakedown_system::{ComparedUnder, ModeInfo, SystemInfo};
+use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_system::{ComparedUnder, ModeInfo};
 
 use faults::{DEAD, PARTITION, unless};
+use guarantees::Guarantees;
 use leaders::Outages;
 use rollouts::Harm;
 
@@ -101,7 +102,7 @@ const MILLISECOND: u64 = 1_000_000;
 /// The measurements of a mode so far.
 pub struct Measured {
     record: ModeRecord,
-    columns: Vec<(&'static str, &'static str)>,
+    guarantees: Guarantees,
     /// True if the mode claims anything under these faults.
     promises: bool,
     has_open_load: bool,
@@ -128,13 +129,6 @@ fn span(record: &RunRecord, id: u32) -> Range<u64> {
     fault.and_then(|fault| Some(fault.began?..fault.ended?)).unwrap_or(0..0)
 }
 
-/// Returns true if the run was judged by levels for transactions. If nothing held, only the broken levels show it.
-fn is_of_transactions(record: &RunRecord) -> bool {
-    let ruled_out = record.ruled_out_by.iter().map(|out| &out.level);
-    let levels = record.fingerprint.iter().chain(record.claims.iter().map(|claim| &claim.claim)).chain(ruled_out);
-    levels.filter_map(|name| Level::from_name(name)).any(Level::is_transactional)
-}
-
 impl Measured {
     pub fn new(pairing: &dyn Pairing, mode: &str) -> Measured {
         let system = pairing.system();
@@ -153,7 +147,7 @@ impl Measured {
         };
         Measured {
             record,
-            columns: columns(system, mode_info),
+            guarantees: Guarantees::new(system, mode_info, promises),
             promises,
             has_open_load: pairing.has_open_load(),
             copies: mode_info.and_then(|mode| mode.copies),
@@ -186,7 +180,7 @@ impl Measured {
         }
         self.outages.add(judged, served);
         self.add_totals(judged);
-        self.judge(record, is_of_transactions(record));
+        self.guarantees.add(record);
         self.add_operations(judged);
         for (name, count) in &record.figures {
             match self.figures.iter_mut().find(|(known, _)| known == name) {
@@ -262,70 +256,6 @@ impl Measured {
         }
     }
 
-    /// Counts the guarantees that held in this run and those that did not.
-    fn judge(&mut self, record: &RunRecord, is_of_transactions: bool) {
-        let level = |name: &String| Level::from_name(name);
-        let held: Vec<Level> = record.fingerprint.iter().filter_map(level).collect();
-        // The last operation is usually the read that is wrong.
-        let shown = record.anomalies.iter().map(|anomaly| {
-            let last = anomaly.operations.iter().rfind(|operation| !anomaly.sources.contains(operation));
-            (&anomaly.breaks, &anomaly.name, &anomaly.sentence, last)
-        });
-        let ruled_out =
-            record.ruled_out_by.iter().map(|out| (&out.level, &out.anomaly, &out.sentence, out.operations.last()));
-        let broken: Vec<(&String, &String, &String, Option<&u64>)> = shown.chain(ruled_out).collect();
-        for (name, summary) in self.columns.clone() {
-            let column = Level::from_name(name);
-            if column.is_some_and(|level| level.is_transactional() != is_of_transactions) {
-                continue;
-            }
-            let breaks = |of: &&(&String, &String, &String, Option<&u64>)| match (column, level(of.0)) {
-                (Some(column), Some(broken)) => column.implies(broken),
-                _ => of.0 == name,
-            };
-            let holds = || match column {
-                Some(column) => held.iter().any(|held| held.implies(column)),
-                None => record.claims.iter().any(|claim| claim.claim == name && claim.verdict == VerdictWord::Valid),
-            };
-            let claimed = record.claims.iter().any(|claim| match (column, level(&claim.claim)) {
-                (Some(column), Some(promised)) => promised.implies(column),
-                _ => claim.claim == name,
-            });
-            let found = broken.iter().find(breaks);
-            if found.is_none() && !holds() {
-                continue;
-            }
-            let claimed = claimed && self.promises;
-            let guarantee = self.guarantee(name, summary);
-            guarantee.claimed |= claimed;
-            match found {
-                None => guarantee.held += 1,
-                Some((_, anomaly, sentence, operation)) => {
-                    guarantee.add_broken(example(record, anomaly, sentence, operation.copied()));
-                }
-            }
-        }
-        // A rule without a column, such as an invariant, is shown only if it is broken. It explains why the mode
-        // failed.
-        let has_column = |name: &str| self.columns.iter().any(|(known, _)| *known == name);
-        let other = record.anomalies.iter().find(|anomaly| anomaly.claimed && !has_column(&anomaly.breaks));
-        if let Some(AnomalyRecord { breaks, name, sentence, operations, .. }) = other.filter(|_| self.promises) {
-            let guarantee = self.guarantee(breaks, "");
-            guarantee.claimed = true;
-            guarantee.add_broken(example(record, name, sentence, operations.last().copied()));
-        }
-    }
-
-    fn guarantee(&mut self, name: &str, summary: &str) -> &mut GuaranteeRecord {
-        let guarantees = &mut self.record.guarantees;
-        let at = guarantees.iter().position(|known| known.name == name).unwrap_or_else(|| {
-            let (name, summary) = (name.to_owned(), summary.to_owned());
-            guarantees.push(GuaranteeRecord { name, summary, ..GuaranteeRecord::default() });
-            guarantees.len() - 1
-        });
-        &mut guarantees[at]
-    }
-
     /// Computes the medians and rates.
     pub fn finish(mut self) -> ModeRecord {
         let milliseconds = |nanoseconds: Option<u64>| nanoseconds.map(|time| time as f64 / 1e6);
@@ -357,51 +287,9 @@ impl Measured {
             self.record.figures.extend(percentile(&counts, 50).map(|median| (name, median)));
         }
         self.record.figures.extend(self.outages.finish());
-        let guarantees = &mut self.record.guarantees;
-        guarantees.shared_sort_by_key(|guarantee| self.columns.iter().position(|(name, _)| *name == guarantee.name));
+        self.record.guarantees = self.guarantees.finish();
         self.record
     }
-}
-
-fn example(record: &RunRecord, anomaly: &str, sentence: &str, operation: Option<u64>) -> ExampleRecord {
-    let (anomaly, sentence) = (anomaly.to_owned(), sentence.to_owned());
-    ExampleRecord { seed: record.seed, anomaly, sentence, operation, run: None }
-}
-
-/// The consistency guarantees in the table, the strongest first.
-const CONSISTENCY: &[&str] = &[
-    "strict-serializable",
-    "serializable",
-    "snapshot-isolation",
-    "prefix",
-    "read-atomic",
-    "cursor-stability",
-    "read-committed",
-    "keys-read-committed",
-    "linearizable",
-    "sequential",
-    "prefix-reads",
-    "causal-convergence",
-    "monotonic-reads",
-    "read-your-writes",
-    "staleness-bounded",
-    "eventual",
-    "writes-kept",
-];
-
-/// Lists the guarantees in the table with their meanings: those of consistency, then the other rules of the mode, then
-/// those that only other modes of the system claim.
-fn columns(system: &SystemInfo, mode: Option<&ModeInfo>) -> Vec<(&'static str, &'static str)> {
-    let meaning = |name| Level::from_name(name).map_or("", Level::summary);
-    let mut columns: Vec<(&str, &str)> = CONSISTENCY.iter().map(|name| (*name, meaning(name))).collect();
-    for claim in mode.into_iter().chain(&system.modes).flat_map(|mode| &mode.claims) {
-        let Claim::Rule(rule) = claim else { continue };
-        match columns.iter_mut().find(|(name, _)| *name == rule.name) {
-            Some((_, summary)) => *summary = rule.summary,
-            None => columns.push((rule.name, rule.summary)),
-        }
-    }
-    columns
 }
 
 /// The time at which an operation was served. A `cas` that fails counts too: its client learned the value.
