@@ -19,6 +19,7 @@ pub struct Client {
     pub clock: Clock,
     /// The stream of [`Client::rng`].
     pub chance: SeededRng,
+    route: Option<Arc<[usize]>>,
     backend: Arc<dyn Backend>,
 }
 
@@ -32,12 +33,25 @@ impl Client {
         chance: SeededRng,
         backend: Arc<dyn Backend>,
     ) -> Client {
-        Client { number, session, cluster, clock, chance, backend }
+        Client { number, session, cluster, clock, chance, route: None, backend }
     }
 
-    /// The node assigned to this client when clients are spread over the nodes round-robin.
+    /// Sets [`Client::route`]. Only the simulation calls this.
+    #[must_use]
+    pub fn with_route(self, route: Option<Arc<[usize]>>) -> Client {
+        Client { route, ..self }
+    }
+
+    /// The node assigned to this client: one in its own region, or else the nearest. Without regions, clients are spread
+    /// over the nodes round-robin.
     pub fn home(&self) -> &Arc<str> {
-        &self.cluster[self.number as usize % self.cluster.len()]
+        let nearest = self.route().and_then(<[usize]>::first).copied();
+        &self.cluster[nearest.unwrap_or(self.number as usize % self.cluster.len())]
+    }
+
+    /// The indices of all nodes in [`Client::cluster`], nearest first. `None` if the plan has no regions.
+    pub fn route(&self) -> Option<&[usize]> {
+        self.route.as_deref()
     }
 
     /// Random numbers from the seed of the run. All calls return handles of one stream.
