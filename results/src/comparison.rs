@@ -14,6 +14,8 @@ mod overload;
 mod own_table;
 mod page;
 mod rollouts;
+mod situation;
+mod study;
 mod text;
 mod timeline;
 
@@ -25,6 +27,8 @@ use crate::page::text::{anomaly_words, counted, visible};
 use crate::record::ONLY_MODE;
 
 pub use rollouts::RolloutRecord;
+pub use situation::{Course, Figure, Group, Interval, LEAST_REQUESTS, Service, Situation};
+pub use study::{LoadRecord, MeasuredMode, ScenarioRecord, Study};
 pub use timeline::{HeldRecord, LateRecord, TimelineRecord};
 
 /// The schema of a [`Comparison`].

@@ -1,0 +1,114 @@
+//! The service that clients received from one mode, without a failure or during one.
+
+use serde::{Deserialize, Serialize};
+
+/// The least number of requests, over all plans, on which a figure may rest.
+pub const LEAST_REQUESTS: usize = 100;
+
+/// A quantity that was measured in each plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Figure {
+    /// The mean over the plans.
+    pub mean: f64,
+    /// The least value in any plan.
+    pub least: f64,
+    /// The greatest value in any plan.
+    pub most: f64,
+}
+
+impl Figure {
+    /// Summarises one value for each plan. Returns `None` without values.
+    pub fn of(values: impl IntoIterator<Item = f64>) -> Option<Figure> {
+        let values: Vec<f64> = values.into_iter().collect();
+        let least = values.iter().copied().reduce(f64::min)?;
+        let most = values.iter().copied().reduce(f64::max)?;
+        Some(Figure { mean: (values.iter().sum::<f64>() / values.len() as f64).clamp(least, most), least, most })
+    }
+
+    /// The greatest distance of any plan from the mean.
+    pub fn spread(self) -> f64 {
+        (self.most - self.mean).max(self.mean - self.least)
+    }
+}
+
+/// The service for reads, or for writes. A figure is absent if it would rest on fewer than [`LEAST_REQUESTS`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Service {
+    /// The number of requests in all plans.
+    pub requests: usize,
+    /// The share of requests that were answered within the deadline, from 0 to 1.
+    pub availability: Option<Figure>,
+    /// The median latency of the answered requests, in milliseconds.
+    pub p50_ms: Option<Figure>,
+    /// The 99th percentile of that latency.
+    pub p99_ms: Option<Figure>,
+}
+
+/// The service for a group of clients.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Group {
+    /// `all`, the name of a region, `majority` or `minority`.
+    pub name: String,
+    /// Requests that change nothing.
+    pub reads: Service,
+    /// All other requests.
+    pub writes: Service,
+}
+
+/// Normal operation, or a failure.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Situation {
+    /// `none`, or the failure as `--lose` names it: `node`, `region:eu`.
+    pub name: String,
+    /// Example: `all nodes in eu are down`.
+    pub description: String,
+    /// All clients.
+    pub all: Group,
+    /// The clients of each region. Empty without regions.
+    pub regions: Vec<Group>,
+    /// The clients on the majority and on the minority side. Empty unless the failure is a partition.
+    pub sides: Vec<Group>,
+    /// The longest time during the failure in which no write was acknowledged. It equals the duration of the failure if
+    /// none was.
+    pub write_outage_ms: Option<Figure>,
+    /// The number of acknowledged writes that were lost.
+    pub lost_writes: Option<Figure>,
+    /// The share of reads that missed a write which had been acknowledged before they began, from 0 to 1.
+    pub stale_reads: Option<Figure>,
+    /// The 99th percentile, over all reads, of the time since the first write that a read missed was acknowledged.
+    pub staleness_p99_ms: Option<Figure>,
+    /// The longest time for which a prepared transaction held its locks and waited for the decision.
+    pub blocked_ms: Option<Figure>,
+    /// For each plan, the node that led when the measurement began. Empty for systems without a leader.
+    pub leaders: Vec<String>,
+    /// The course of the runs.
+    pub course: Course,
+    /// The 1st to the 99th percentile of the latency of reads, over all plans. Empty with too few answers.
+    pub read_percentiles_ms: Vec<f64>,
+    /// The same for writes.
+    pub write_percentiles_ms: Vec<f64>,
+}
+
+/// Throughput and latency over time, in intervals of equal length. Time counts from the end of the warm-up.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Course {
+    /// The length of an interval.
+    pub interval_ms: f64,
+    /// The start and the end of the failure. Absent if there is none, or if its time differs between the plans.
+    pub failure_ms: Option<[f64; 2]>,
+    /// The requests that arrived in each interval.
+    pub intervals: Vec<Interval>,
+}
+
+/// The requests that arrived in one interval, over all plans.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Interval {
+    /// Reads per second that were answered within the deadline.
+    pub reads_per_second: f64,
+    /// Writes per second that were answered within the deadline.
+    pub writes_per_second: f64,
+    /// The median latency of the answered reads.
+    pub read_p50_ms: Option<f64>,
+    /// The median latency of the answered writes.
+    pub write_p50_ms: Option<f64>,
+}
