@@ -17,5 +17,9 @@ pub mod packet;
 pub mod process;
 pub mod read_ages;
 pub mod replicated_log;
+pub mod route;
 pub mod store;
 pub mod twins;
+
+/// The number of requests that a node works on at a time. It leaves room for 2,000 concurrent clients and a retry of each.
+pub(crate) const MAX_PENDING: usize = 4_096;

@@ -6,6 +6,7 @@ use serde_json::json;
 use shakedown_checkers::invariants::{Invariant, Options};
 use shakedown_checkers::{ModelName, Subject, Value};
 
+use crate::final_state;
 use crate::set::WRITES_KEPT;
 use crate::workload::{final_reads_at_each, probed_key, unique, unique_for_probe};
 use crate::{Check, FinalRead, Invocation, Workload};
@@ -154,6 +155,13 @@ impl Workload for Registers {
         let kept = Check::invariant(WRITES_KEPT, Invariant::Staleness, newest).in_the_last_look();
         let levels = Check::Levels(Subject::Objects(ModelName::Kv));
         if self.deletes { vec![levels] } else { vec![levels, kept] }
+    }
+
+    /// A retried write may take effect after any other one, so only a register that ends up empty shows a loss.
+    fn checks_with_repeats(&self) -> Vec<Check> {
+        let something = final_state::with_repeated_writes(|_, read| *read != Value::Nil);
+        let levels = Check::Levels(Subject::Objects(ModelName::Kv));
+        if self.deletes { vec![levels] } else { vec![levels, something] }
     }
 }
 

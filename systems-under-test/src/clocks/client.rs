@@ -5,6 +5,8 @@ use std::time::Duration;
 use shakedown_workloads::{Invoke, Outcome, Registers, RegistersOperation};
 
 use crate::parts::asker::Asker;
+use crate::parts::process::NodeId;
+use crate::parts::route::Route;
 use crate::system;
 
 use super::PORT;
@@ -15,13 +17,14 @@ use super::store::Known;
 pub const PATIENCE: Duration = Duration::from_millis(200);
 
 /// The number of operations after which a client moves to another node, on average. A write there can depend on one
-/// that the node has not received.
+/// that the node has not received. A client with a route stays at its near node.
 const STAY: u64 = 8;
 
 /// A client of the store.
 pub struct Client {
     context: system::Client,
     asker: Asker,
+    route: Route,
     node: usize,
     /// The number of the last request.
     number: u64,
@@ -31,8 +34,9 @@ pub struct Client {
 impl Client {
     /// Creates a client that knows nothing.
     pub fn new(context: system::Client) -> Client {
-        let node = context.number as usize % context.cluster.len();
-        Client { asker: Asker::new(&context, PORT), context, node, number: 0, known: Known::default() }
+        let route = Route::of(&context);
+        let node = route.nearest().map_or(context.number as usize % context.cluster.len(), usize::from);
+        Client { asker: Asker::new(&context, PORT), context, route, node, number: 0, known: Known::default() }
     }
 
     async fn perform(&mut self, operation: &RegistersOperation) -> Outcome<Option<i64>> {
@@ -56,7 +60,8 @@ impl Client {
             }
             Some((Answer::Refused, _)) => Outcome::Fail("the clock of the node is too far behind".to_owned()),
             None => {
-                self.node = (self.node + 1) % self.context.cluster.len();
+                let next = (self.node + 1) % self.context.cluster.len();
+                self.node = self.route.after(self.node as NodeId).map_or(next, usize::from);
                 match value {
                     Some(_) => Outcome::Info("no answer".to_owned()),
                     None => Outcome::Fail("no answer".to_owned()),
@@ -69,7 +74,7 @@ impl Client {
 impl Invoke<Registers> for Client {
     async fn invoke(&mut self, operation: &RegistersOperation) -> Outcome<Option<i64>> {
         let chance = &self.context.chance;
-        if chance.next_u64().is_multiple_of(STAY) {
+        if self.route.is_empty() && chance.next_u64().is_multiple_of(STAY) {
             self.node = (chance.next_u64() % self.context.cluster.len() as u64) as usize;
         }
         self.perform(operation).await

@@ -6,6 +6,8 @@ use shakedown_workloads::set::SetOperation;
 use shakedown_workloads::{Invoke, Outcome, Set};
 
 use crate::parts::asker::Asker;
+use crate::parts::process::NodeId;
+use crate::parts::route::Route;
 use crate::system;
 
 use super::PORT;
@@ -22,6 +24,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 pub struct LockClient {
     context: system::Client,
     asker: Asker,
+    route: Route,
     /// The node to ask first.
     node: usize,
     /// The number of the last question.
@@ -31,9 +34,10 @@ pub struct LockClient {
 impl LockClient {
     /// Creates a client that has not contacted any node yet.
     pub fn new(context: system::Client) -> LockClient {
-        let node = context.number as usize % context.cluster.len();
+        let route = Route::of(&context);
+        let node = route.nearest().map_or(context.number as usize % context.cluster.len(), usize::from);
         let asker = Asker::new(&context, PORT);
-        LockClient { context, asker, node, question: 0 }
+        LockClient { context, asker, route, node, question: 0 }
     }
 
     /// Tries nodes until the holder answers. Operations are idempotent, so retries are safe.
@@ -45,14 +49,19 @@ impl LockClient {
                     self.node = usize::from(holder);
                 }
                 Some(Reply::NotHolder(_)) => {
-                    self.node = (self.node + 1) % self.context.cluster.len();
+                    self.switch_node();
                     self.context.clock.sleep(PAUSE).await;
                 }
-                None => self.node = (self.node + 1) % self.context.cluster.len(),
+                None => self.switch_node(),
                 answer => return answer,
             }
         }
         None
+    }
+
+    fn switch_node(&mut self) {
+        let next = (self.node + 1) % self.context.cluster.len();
+        self.node = self.route.after(self.node as NodeId).map_or(next, usize::from);
     }
 
     /// Asks one node.

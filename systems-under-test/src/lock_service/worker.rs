@@ -19,7 +19,7 @@ const WORK: Duration = Duration::from_millis(4);
 /// The time after which an unanswered access is repeated.
 const PATIENCE: Duration = Duration::from_millis(30);
 /// The largest number of jobs that wait for the next batch.
-const MAX_WAITING: usize = 256;
+const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
 /// An operation of a client that awaits its answer.
 #[derive(Clone, Debug)]

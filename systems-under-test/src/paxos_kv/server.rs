@@ -14,7 +14,7 @@ use super::Bug;
 /// The number of applied slots after which a snapshot is taken.
 const SNAPSHOT_AFTER: Slot = 128;
 /// The maximum number of pending requests; more are refused.
-const MAX_WAITING: usize = 256;
+const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
 /// An action for the driver. Actions must be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -37,7 +37,7 @@ mod upkeep;
 pub use output::{CacheEvent, Output};
 
 /// The maximum number of operations that a node coordinates at a time.
-const MAX_OPERATIONS: usize = 256;
+const MAX_OPERATIONS: usize = crate::parts::MAX_PENDING;
 
 /// The increment of `Server::next_disk`. With an increment of 1, the second disk of process 1 would get the same number
 /// as the first disk of process 2.

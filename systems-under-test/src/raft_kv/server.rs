@@ -19,7 +19,7 @@ const SNAPSHOT_AFTER: Index = 128;
 /// The number of applied entries after which a process with early snapshots takes one.
 const EAGER_SNAPSHOT_AFTER: Index = 32;
 /// The maximum number of pending requests; more are refused.
-const MAX_WAITING: usize = 256;
+const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
 /// An action for the driver. Actions must be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

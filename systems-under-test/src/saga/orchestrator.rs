@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(30);
 /// The time within which a client must place its order.
 const OPENING: Duration = Duration::from_secs(2);
 /// The maximum number of open sagas. Further ones are refused at once.
-pub const OPEN: usize = 128;
+pub const OPEN: usize = crate::parts::MAX_PENDING;
 /// The number of ended sagas that are remembered.
 const ENDED: usize = 64;
 /// The number of consecutive failures after which a compensation is reported to the client. It's repeated nevertheless.

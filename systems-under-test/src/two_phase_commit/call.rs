@@ -15,6 +15,8 @@ use std::time::Duration;
 use shakedown_workloads::Outcome;
 use shakedown_workloads::txn::{Found, Next, Program, Step as Action};
 
+use crate::parts::route::Route;
+
 use super::message::{Age, Ask, NodeId, Reason, Reply, Request, TransactionAnswer, TransactionId};
 use super::shard_of;
 
@@ -47,6 +49,7 @@ pub struct Caller {
     /// Unique, also among clients that replace each other.
     number: u64,
     nodes: NodeId,
+    route: Route,
     coordinator: NodeId,
     /// The number of attempts so far, over all transactions.
     sequence: u32,
@@ -73,7 +76,13 @@ struct Call {
 impl Caller {
     /// Creates a client of a cluster with `nodes` nodes that starts with `coordinator`.
     pub fn new(number: u64, nodes: NodeId, coordinator: NodeId) -> Caller {
-        Caller { number, nodes, coordinator, sequence: 0, call: Call::default() }
+        Caller { number, nodes, route: Route::default(), coordinator, sequence: 0, call: Call::default() }
+    }
+
+    /// Follows a route instead of choosing coordinators at random.
+    #[must_use]
+    pub fn with_route(self, route: Route) -> Caller {
+        Caller { coordinator: route.nearest().unwrap_or(self.coordinator), route, ..self }
     }
 
     /// Switches to another coordinator.
@@ -123,7 +132,7 @@ impl Caller {
     }
 
     /// Handles the end of an attempt or a pause. `choice` is a random number that selects the next coordinator if one
-    /// is needed.
+    /// is needed and the client has no route.
     pub fn timeout<P: Program>(&mut self, program: &P, now: Duration, choice: u64) -> Step<P::Answer> {
         let Call { until, asked, request, .. } = &self.call;
         let Some(request) = request else { return self.attempt(program, now) };
@@ -139,7 +148,8 @@ impl Caller {
         }
         let (is_last, is_first) = (request.ask == Ask::Commit, request.part == 0);
         let step = 1 + choice % (u64::from(self.nodes).max(2) - 1);
-        self.coordinator = ((u64::from(self.coordinator) + step) % u64::from(self.nodes)) as NodeId;
+        let random = ((u64::from(self.coordinator) + step) % u64::from(self.nodes)) as NodeId;
+        self.coordinator = self.route.after(self.coordinator).unwrap_or(random);
         match (is_last, is_first) {
             (true, _) => Step::Done(Outcome::Info("its coordinator does not answer".to_owned())),
             (false, true) if is_late => Step::Done(Outcome::Fail("no coordinator answers".to_owned())),

@@ -4,6 +4,7 @@ use shakedown_workloads::txn::Program;
 use shakedown_workloads::{Invoke, Outcome, Workload};
 
 use crate::parts::asker::Asker;
+use crate::parts::route::Route;
 use crate::system;
 
 use super::PORT;
@@ -23,7 +24,8 @@ impl TwoPhaseCommitClient {
     pub fn new(context: system::Client) -> TwoPhaseCommitClient {
         let nodes = context.cluster.len();
         let number = u64::from(context.session) << 32 | (u64::from(context.number) + 1);
-        let caller = Caller::new(number, nodes as NodeId, (context.number as usize % nodes) as NodeId);
+        let caller = Caller::new(number, nodes as NodeId, (context.number as usize % nodes) as NodeId)
+            .with_route(Route::of(&context));
         TwoPhaseCommitClient { asker: Asker::new(&context, PORT), context, caller }
     }
 

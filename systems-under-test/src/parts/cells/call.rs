@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use shakedown_workloads::Outcome;
 
+use crate::parts::route::Route;
 use crate::raft::NodeId;
 
 use super::Holds;
@@ -105,6 +106,7 @@ pub enum Step {
 pub struct Caller {
     client: u32,
     nodes: u8,
+    route: Route,
     holds: Holds,
     /// The node that receives the next request.
     home: NodeId,
@@ -141,6 +143,7 @@ impl Caller {
         Caller {
             client,
             nodes,
+            route: Route::default(),
             holds,
             home,
             lives: BTreeMap::new(),
@@ -151,6 +154,12 @@ impl Caller {
         }
     }
 
+    /// Follows a route instead of choosing nodes at random.
+    #[must_use]
+    pub fn with_route(self, route: Route) -> Caller {
+        Caller { home: route.nearest().unwrap_or(self.home), route, ..self }
+    }
+
     /// The node that receives the next request.
     pub fn home(&self) -> NodeId {
         self.home
@@ -158,6 +167,7 @@ impl Caller {
 
     /// Sends future requests to this node.
     pub fn ask_at(&mut self, node: NodeId) {
+        self.route.take_declined();
         self.home = node;
     }
 
@@ -166,18 +176,19 @@ impl Caller {
         self.nodes > 1
     }
 
-    /// Sends future requests to another node. `choose` provides a random number and is called only if there is a
-    /// choice.
+    /// Sends future requests to another node, the next one of the route if there is one. `choose` provides a random
+    /// number and is called only if there is a choice.
     pub fn switch_node(&mut self, choose: impl FnOnce() -> u64) {
         if self.can_switch() {
             let others = u64::from(self.nodes) - 1;
-            let step = 1 + choose() % others;
-            self.home = ((u64::from(self.home) + step) % (others + 1)) as NodeId;
+            let random = || ((u64::from(self.home) + 1 + choose() % others) % (others + 1)) as NodeId;
+            self.home = self.route.after(self.home).unwrap_or_else(random);
         }
     }
 
     /// Starts an operation. An unfinished one is abandoned.
     pub fn begin(&mut self, call: Call, now: Duration) -> Step {
+        self.home = self.route.take_declined().unwrap_or(self.home);
         match (call, self.holds) {
             (Call::Write { key, value }, holds) => {
                 // Only siblings depend on what the client has read before.
@@ -237,6 +248,9 @@ impl Caller {
                 self.found(call, values, now)
             }
             (Stage::Read, _) => {
+                if answer.is_some() {
+                    self.route.declined_by(self.home);
+                }
                 if !matches!(call, Call::Read { local: true, .. }) {
                     self.switch_node(choose);
                 }
@@ -382,6 +396,17 @@ mod tests {
         let late = Reply { number: first.1.number, node: 0, life: 5, answer: found(Vec::new()) };
         assert_eq!(caller.reply(&late, AT, || 0), None);
         assert_eq!(caller.timeout(AT + PATIENCE, || 0), Step::Done(Outcome::Info("timeout".to_owned())));
+    }
+
+    #[test]
+    fn a_client_with_a_route_leaves_only_silent_nodes_for_good() {
+        let mut caller = caller(Holds::Register).with_route(Route::new(vec![2, 1, 0]));
+        let read = Call::Read { key: 1, local: false };
+        let first = sent(caller.begin(read, AT));
+        let second = sent(caller.timeout(AT, || 0));
+        let third = sent(answer(&mut caller, &second, CellAnswer::Refused));
+        answer(&mut caller, &third, found(Vec::new()));
+        assert_eq!([first.0, second.0, third.0, sent(caller.begin(read, AT)).0], [2, 1, 0, 1]);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use shakedown_workloads::{
 };
 
 use crate::parts::link::{Link, Parted};
+use crate::parts::route::Route;
 use crate::raft::NodeId;
 use crate::system::{self, Address};
 
@@ -53,7 +54,8 @@ impl<P: CellPacket> CellClient<P> {
         let nodes = context.cluster.len();
         let home = (context.number as usize % nodes) as NodeId;
         let choices = if options.stays_home { 1 } else { nodes as u8 };
-        let caller = Caller::new((context.number, context.session), home, choices, options.holds);
+        let caller = Caller::new((context.number, context.session), home, choices, options.holds)
+            .with_route(Route::of(&context));
         CellClient { context, options, link: None, caller }
     }
 
@@ -112,10 +114,11 @@ impl<P: CellPacket> CellClient<P> {
     }
 
     /// Lets every third client switch to another node now and then, so that the guarantees of a session are also tested
-    /// across nodes.
+    /// across nodes. A client with a route stays at its near node.
     fn maybe_switch_node(&mut self) {
         let chance = &self.context.chance;
-        if self.context.number % 3 == 2 && chance.next_u64().is_multiple_of(4) && self.caller.can_switch() {
+        let roams = self.context.route().is_none() && self.context.number % 3 == 2;
+        if roams && chance.next_u64().is_multiple_of(4) && self.caller.can_switch() {
             self.caller.switch_node(|| chance.next_u64());
             tracing::info!(event = "client-switched-nodes");
         }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use shakedown_workloads::Outcome;
 
+use crate::parts::route::Route;
 use crate::raft::{Index, NodeId};
 
 use super::Flaw;
@@ -59,6 +60,7 @@ pub struct Caller {
     /// Identifies the client in requests without a session. No other client has this number.
     number: u64,
     nodes: NodeId,
+    route: Route,
     options: Options,
     session: Option<u64>,
     /// The number of sessions requested so far.
@@ -89,6 +91,8 @@ struct Call {
     asked: Option<NodeId>,
     /// The number of earlier attempts with this request.
     earlier: u32,
+    /// The last node that was taken from the route, and not named by a redirect.
+    routed: Option<NodeId>,
 }
 
 impl Caller {
@@ -98,6 +102,7 @@ impl Caller {
             // Session numbers are log indices, which never reach the highest bit.
             number: 1 << 63 | number,
             nodes,
+            route: Route::default(),
             options,
             session: None,
             sessions: 0,
@@ -111,8 +116,16 @@ impl Caller {
         }
     }
 
+    /// Follows a route instead of choosing nodes at random.
+    #[must_use]
+    pub fn with_route(self, route: Route) -> Caller {
+        let home = route.nearest().unwrap_or(self.home);
+        Caller { route, home, leader: home, ..self }
+    }
+
     /// Starts an operation. The previous one must be complete.
     pub fn begin(&mut self, operation: StoreOperation, now: Duration) -> Step {
+        self.home = self.route.take_declined().unwrap_or(self.home);
         self.request(operation, now + PATIENCE, now)
     }
 
@@ -137,6 +150,9 @@ impl Caller {
         }
         let Some(leader) = leader.filter(|leader| *leader != reply.node) else {
             call.asked = None;
+            if self.bypasses_log() {
+                self.route.declined_by(reply.node);
+            }
             return Some(Step::Pause(PAUSE));
         };
         call.earlier += 1;
@@ -144,16 +160,32 @@ impl Caller {
         Some(self.attempt(now))
     }
 
-    /// Handles the end of an attempt or a pause by asking another node, selected with the random number `choice`.
+    /// Handles the end of an attempt or a pause by asking another node: the next one of the route, or else one
+    /// selected with the random number `choice`.
     pub fn timeout(&mut self, now: Duration, choice: u64) -> Step {
         let nodes = u64::from(self.nodes);
         let step = 1 + choice % (nodes.max(2) - 1);
-        let node = self.target();
-        *node = ((u64::from(*node) + step) % nodes) as NodeId;
+        let failed = *self.target();
+        let routed = self.next_on_route(failed);
+        *self.target() = routed.unwrap_or(((u64::from(failed) + step) % nodes) as NodeId);
         if let Some(call) = &mut self.call {
             call.earlier += 1;
+            call.routed = routed;
         }
         self.attempt(now)
+    }
+
+    /// Handles answers that contradict each other by asking again. A client with a route keeps its node, which has not
+    /// failed.
+    pub fn contradiction(&mut self, now: Duration) -> Step {
+        if self.route.is_empty() { Step::Pause(Duration::ZERO) } else { self.attempt(now) }
+    }
+
+    /// Redirects do not move the position on the route. Otherwise a deposed leader and the follower after it could keep
+    /// a client between them.
+    fn next_on_route(&self, failed: NodeId) -> Option<NodeId> {
+        let position = self.call.as_ref().and_then(|call| call.routed).unwrap_or(failed);
+        self.route.after(position).filter(|next| *next != failed).or(self.route.after(failed))
     }
 
     /// Sends the next operation to this node first.
@@ -187,7 +219,7 @@ impl Caller {
                 Request { session, sequence: self.sequence, operation: operation.clone(), at_least: self.seen }
             }
         };
-        self.call = Some(Call { operation, until, request, asked: None, earlier: 0 });
+        self.call = Some(Call { operation, until, request, asked: None, earlier: 0, routed: None });
         if let Some(node) = self.first.take() {
             *self.target() = node;
         }
@@ -212,9 +244,14 @@ impl Caller {
 
     /// The node for the current request: reads and writes can have different ones.
     fn target(&mut self) -> &mut NodeId {
+        if self.bypasses_log() { &mut self.home } else { &mut self.leader }
+    }
+
+    /// True if the current request is a read that does not go through the log.
+    fn bypasses_log(&self) -> bool {
         let is_read =
             self.call.as_ref().is_some_and(|call| matches!(call.request.operation, StoreOperation::Read { .. }));
-        if is_read && !self.options.logs_reads { &mut self.home } else { &mut self.leader }
+        is_read && !self.options.logs_reads
     }
 
     /// Derives the outcome from an answer other than a redirect.
@@ -331,6 +368,25 @@ mod tests {
         assert_eq!(caller.reply(&answer(0, &request, StoreAnswer::Redirect(None)), NOW), Some(Step::Pause(PAUSE)));
         assert_eq!(sent(caller.timeout(NOW, 1)).0, 2);
         assert_eq!(sent(caller.reply(&answer(2, &request, StoreAnswer::Redirect(Some(1))), NOW).unwrap()).0, 1);
+    }
+
+    #[test]
+    fn timeouts_follow_the_route_past_a_deposed_leader() {
+        let mut caller = caller(LOGGED).with_route(Route::new(vec![2, 0, 1]));
+        let (nearest, open) = sent(caller.begin(write(3), NOW));
+        assert_eq!((nearest, sent(caller.timeout(NOW, 1)).0), (2, 0));
+        assert_eq!(sent(caller.reply(&answer(0, &open, StoreAnswer::Redirect(Some(2))), NOW).unwrap()).0, 2);
+        assert_eq!([(); 2].map(|()| sent(caller.timeout(NOW, 1)).0), [1, 2]);
+    }
+
+    #[test]
+    fn local_reads_return_to_a_near_node_that_knew_no_leader() {
+        let mut caller = caller(Options::default()).with_route(Route::new(vec![2, 0, 1]));
+        let (_, read) = sent(caller.begin(StoreOperation::Read { key: 1 }, NOW));
+        caller.reply(&answer(2, &read, StoreAnswer::Redirect(None)), NOW);
+        assert_eq!(sent(caller.timeout(NOW, 1)).0, 0);
+        caller.reply(&answer(0, &read, StoreAnswer::Done(None)), NOW);
+        assert_eq!(sent(caller.begin(StoreOperation::Read { key: 1 }, NOW)).0, 2);
     }
 
     #[test]

@@ -1,14 +1,15 @@
 //! The client of the store: connects a [`Caller`] to the network and implements the workloads.
 
 use std::marker::PhantomData;
-use std::time::Duration;
 
 use serde::{Serialize, de::DeserializeOwned};
 use shakedown_workloads::{
-    Append, AppendOperation, Bank, BankOperation, Invoke, Kv, KvOperation, Outcome, Set, SetOperation, bank,
+    Append, AppendOperation, Bank, BankOperation, Invoke, Kv, KvOperation, Outcome, Registers, RegistersOperation, Set,
+    SetOperation, bank,
 };
 
 use crate::parts::asker::Asker;
+use crate::parts::route::Route;
 use crate::raft::NodeId;
 use crate::system;
 
@@ -85,7 +86,8 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
     pub fn with_trust(context: system::Client, nodes: NodeId, options: Options, trust: T) -> StoreClient<P, T> {
         let home = (context.chance.next_u64() % u64::from(nodes)) as NodeId;
         let number = u64::from(context.session) << 32 | (u64::from(context.number) + 1);
-        let caller = Caller::new(number, nodes, options, home);
+        let route = Route::of(&context).among(|node| node < nodes);
+        let caller = Caller::new(number, nodes, options, home).with_route(route);
         StoreClient { asker: Asker::new(&context, PORT), context, caller, nodes, trust, packets: PhantomData }
     }
 
@@ -116,7 +118,7 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
         let accept = |packet: P| match trust.hear(packet) {
             Heard::TooLittle => None,
             Heard::Reply(reply) => caller.reply(&reply, clock.now()).map(|step| (Some(reply), step)),
-            Heard::Contradiction => Some((None, Step::Pause(Duration::ZERO))),
+            Heard::Contradiction => Some((None, caller.contradiction(clock.now()))),
         };
         match self.asker.ask_all(&questions, ATTEMPT, accept).await {
             Some((reply, step)) => {
@@ -151,6 +153,14 @@ pub(crate) fn map<A, B>(outcome: Outcome<A>, value: impl FnOnce(A) -> B) -> Outc
         Outcome::Ok(ok) => Outcome::Ok(value(ok)),
         Outcome::Fail(why) => Outcome::Fail(why),
         Outcome::Info(why) => Outcome::Info(why),
+    }
+}
+
+/// The number in a register, if it holds one.
+fn number(value: Option<Value>) -> Option<i64> {
+    match value {
+        Some(Value::Int(value)) => Some(value),
+        Some(Value::List(_)) | None => None,
     }
 }
 
@@ -189,11 +199,24 @@ serves!(
             StoreOperation::Cas { key, expected: expected.map(Value::Int), new: Value::Int(new) }
         }
     },
-    |value| match value {
-        Some(Value::Int(value)) => Some(value),
-        Some(Value::List(_)) | None => None,
-    }
+    number
 );
+
+impl<P: StorePacket, T: Trust<P>> Invoke<Registers> for StoreClient<P, T> {
+    async fn invoke(&mut self, operation: &RegistersOperation) -> Outcome<Option<i64>> {
+        let operation = match *operation {
+            RegistersOperation::Read { key } => StoreOperation::Read { key },
+            RegistersOperation::Write { key, value } => StoreOperation::Write { key, value: Value::Int(value) },
+            RegistersOperation::Delete { .. } => return Outcome::Fail("nothing can be deleted".to_owned()),
+        };
+        map(self.perform(operation).await, number)
+    }
+
+    async fn invoke_at(&mut self, node: &str, operation: &RegistersOperation) -> Outcome<Option<i64>> {
+        self.ask_first(node);
+        Invoke::<Registers>::invoke(self, operation).await
+    }
+}
 
 serves!(
     Append,

@@ -1,7 +1,7 @@
 //! The replicated state machine: values by key, and the client sessions that prevent retried writes from being applied
 //! twice (thesis §6.3).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,12 +11,14 @@ use super::message::{Command, StoreAnswer, StoreOperation, Value};
 /// The idle time after which a session expires, in milliseconds of the leaders' clocks.
 const SESSION_TIMEOUT: u64 = 3_000;
 /// The maximum number of sessions. Beyond it, the one that has been idle longest is removed.
-const MAX_SESSIONS: usize = 256;
+const MAX_SESSIONS: usize = 16_384;
 
 /// The state machine. Equal logs lead to equal states.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Machine {
     state: State,
+    /// The time of the latest operation and the number of each session, so that expiry needs no search.
+    by_activity: BTreeSet<(u64, u64)>,
     without_sessions: bool,
     flaw: Option<Flaw>,
 }
@@ -59,7 +61,7 @@ impl Machine {
     /// Creates an empty state machine. Without sessions, retried operations are applied again.
     pub fn new(without_sessions: bool, flaw: Option<Flaw>) -> Machine {
         let without_sessions = without_sessions || flaw == Some(Flaw::NoClientSessions);
-        Machine { state: State::default(), without_sessions, flaw }
+        Machine { state: State::default(), by_activity: BTreeSet::new(), without_sessions, flaw }
     }
 
     /// The value of a key.
@@ -89,6 +91,8 @@ impl Machine {
             return Applied { answer: Some(StoreAnswer::NoSession), ..applied };
         }
         let latest = known.map(|known| {
+            self.by_activity.remove(&(known.active, *session));
+            self.by_activity.insert((clock, *session));
             known.active = clock;
             (known.sequence, known.answer.clone())
         });
@@ -110,24 +114,30 @@ impl Machine {
 
     fn open(&mut self, index: u64) -> StoreAnswer {
         if self.state.sessions.len() >= MAX_SESSIONS {
-            let idle = self.state.sessions.iter().min_by_key(|(_, session)| session.active).map(|(id, _)| *id);
-            idle.map(|id| self.state.sessions.remove(&id));
+            self.remove_longest_idle();
         }
         let session = Session { sequence: 0, answer: StoreAnswer::Session(index), active: self.state.clock };
-        self.state.sessions.insert(index, session);
+        if let Some(replaced) = self.state.sessions.insert(index, session) {
+            self.by_activity.remove(&(replaced.active, index));
+        }
+        self.by_activity.insert((self.state.clock, index));
         StoreAnswer::Session(index)
+    }
+
+    fn remove_longest_idle(&mut self) {
+        if let Some((_, session)) = self.by_activity.pop_first() {
+            self.state.sessions.remove(&session);
+        }
     }
 
     /// The number of sessions that have expired at this time.
     fn ended_at(&self, now: u64) -> usize {
-        self.state.sessions.values().filter(|session| session.active + SESSION_TIMEOUT < now).count()
+        self.by_activity.iter().take_while(|(active, _)| active + SESSION_TIMEOUT < now).count()
     }
 
     fn expire(&mut self, now: u64) -> usize {
         let ended = self.ended_at(now);
-        if ended > 0 {
-            self.state.sessions.retain(|_, session| session.active + SESSION_TIMEOUT >= now);
-        }
+        (0..ended).for_each(|_| self.remove_longest_idle());
         ended
     }
 
@@ -172,6 +182,7 @@ impl Machine {
             Ok(state) => self.state = state,
             Err(_) => return false,
         }
+        self.by_activity = self.state.sessions.iter().map(|(id, session)| (session.active, *id)).collect();
         true
     }
 
@@ -258,6 +269,21 @@ mod tests {
             assert_eq!(other.apply(11, &write(7, 1, 10), 0).repeated, repeated, "{flaw:?}");
         }
         assert!(!Machine::new(false, None).restore(&[255; 3]));
+    }
+
+    #[test]
+    fn thousands_of_sessions_survive_a_snapshot_and_only_idle_ones_expire() {
+        let mut one = Machine::new(false, None);
+        for index in 1..=5_000 {
+            one.apply(index, &command(0, 0, 0, StoreOperation::OpenSession), 0);
+        }
+        let read = |session, at| command(session, 1, at, StoreOperation::Read { key: 1 });
+        for session in 1..=2_000 {
+            assert_eq!(one.apply(5_000 + session, &read(session, 10), 0).answer, Some(StoreAnswer::Done(None)));
+        }
+        let mut other = Machine::new(false, None);
+        assert!(other.restore(&one.encode()) && other == one);
+        assert_eq!(other.apply(7_001, &read(1, SESSION_TIMEOUT + 1), 0).expired, 3_000);
     }
 
     #[test]

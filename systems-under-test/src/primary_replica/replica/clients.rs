@@ -12,7 +12,7 @@ use super::super::policy::Reads;
 use super::{Output, Replica, ReplicaEvent};
 
 /// The largest number of pending requests of a kind. More writes are refused, and the oldest reads dropped.
-const MAX_WAITING: usize = 256;
+const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
 /// The answer to an operation whose entry is applied.
 #[derive(Clone, Debug)]

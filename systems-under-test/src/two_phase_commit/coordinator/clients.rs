@@ -10,7 +10,7 @@ use super::super::output::{Context, Output, TransactionEvent};
 use super::{Coordinator, EXECUTION, OpenTransaction};
 
 /// The maximum number of open transactions. Further ones are refused at once, so that the client can try another node.
-pub const OPEN: usize = 128;
+pub const OPEN: usize = 2_048;
 /// The maximum number of sessions. A client whose session was dropped can still begin transactions.
 const SESSIONS: usize = 2 * OPEN;
 
@@ -83,19 +83,26 @@ impl Coordinator {
                 context,
             );
         }
-        let idle = |(client, session): (&u64, &Session)| match session.id {
-            Some(id) if self.open.contains_key(&id) => None,
-            id => Some((id, *client)),
-        };
-        if self.sessions.len() >= SESSIONS
-            && let Some((_, oldest)) = self.sessions.iter().filter_map(idle).min()
-        {
-            self.sessions.remove(&oldest);
+        if self.sessions.len() >= SESSIONS {
+            self.drop_idle_sessions();
         }
         self.sessions.insert(client, Session { sequence, part, address: from, answer: None, id: None, named: None });
         let mut open = OpenTransaction::new((client, sequence), age, context.clock(), context.now);
         open.until = context.now + EXECUTION;
         self.take_steps(open, steps, context);
+    }
+
+    /// Drops the older half of the sessions without an open transaction, so that few requests pay for the search.
+    fn drop_idle_sessions(&mut self) {
+        let idle = |(client, session): (&u64, &Session)| match session.id {
+            Some(id) if self.open.contains_key(&id) => None,
+            id => Some((id, *client)),
+        };
+        let mut idle: Vec<_> = self.sessions.iter().filter_map(idle).collect();
+        idle.sort_unstable();
+        for (_, client) in &idle[..idle.len() / 2] {
+            self.sessions.remove(client);
+        }
     }
 
     fn go_on(&mut self, client: (u64, u32), id: Option<TransactionId>, ask: Ask, context: &mut Context) {
