@@ -25,8 +25,8 @@ pub enum Action {
 pub struct Clients {
     me: NodeId,
     process: u32,
-    /// The number of each client's last change.
-    changes: BTreeMap<u32, u64>,
+    /// The number of the last change in each session of a client.
+    changes: BTreeMap<(u32, u32), u64>,
 }
 
 impl Clients {
@@ -37,11 +37,12 @@ impl Clients {
 
     /// Registers a request, and returns what to do.
     pub fn admit(&mut self, request: Request) -> Action {
-        let Request { client, number, ask, .. } = request;
+        let sender = request.sender();
+        let Request { number, ask, .. } = request;
         match ask {
             Ask::Read { .. } => Action::Read,
             Ask::Change(change, process) if process == self.process => {
-                let last = self.changes.entry(client).or_default();
+                let last = self.changes.entry(sender).or_default();
                 if number <= *last {
                     return Action::Ignore;
                 }
@@ -78,5 +79,8 @@ mod tests {
         assert_eq!(clients.admit(request(5, 4)), Action::Change(Change::Count(1)));
         assert_eq!(clients.admit(request(5, 4)), Action::Ignore);
         assert!(matches!(clients.admit(request(6, 3)), Action::Reply(Reply { life: 4, .. })));
+        for session in [2, 1] {
+            assert_eq!(clients.admit(request(session << 32 | 1, 4)), Action::Change(Change::Count(1)));
+        }
     }
 }

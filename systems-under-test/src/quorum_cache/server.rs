@@ -92,8 +92,8 @@ pub struct Server {
     mint: Mint,
     /// The operations that the node coordinates, by id.
     operations: LiteMap<u64, Box<Open>>,
-    /// The number of the last change requested by each client.
-    changes: BTreeMap<u32, u64>,
+    /// The number of the last change requested by each session of a client.
+    changes: BTreeMap<(u32, u32), u64>,
     /// The id of the last operation.
     last: u64,
     /// Messages from the node to itself.
@@ -226,17 +226,18 @@ impl Server {
 
     /// Handles a client's request.
     pub fn request(&mut self, from: Address, request: Request, time: Time, out: &mut Vec<Output>) {
-        let Request { client, number, key, ask, seen } = request;
+        let sender = request.sender();
+        let Request { number, key, ask, seen, .. } = request;
         let (change, local) = match ask {
             Ask::Greeting => return self.reply(from, number, CellAnswer::Greeting, out),
             Ask::Read { local } => (None, local),
             Ask::Change(_, life) if life != self.life => return self.reply(from, number, CellAnswer::Greeting, out),
             Ask::Change(change, _) => {
                 // A duplicated or delayed datagram. A refused change must stay refused.
-                if self.changes.get(&client).is_some_and(|last| *last >= number) {
+                if self.changes.get(&sender).is_some_and(|last| *last >= number) {
                     return;
                 }
-                self.changes.insert(client, number);
+                self.changes.insert(sender, number);
                 (Some(change), false)
             }
         };

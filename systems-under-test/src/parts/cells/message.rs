@@ -12,7 +12,7 @@ use super::version::{Context, Stamp};
 pub struct Request {
     /// The client.
     pub client: u32,
-    /// The request's number. It increases, also across clients that replace each other.
+    /// The request's number. The upper half is the client's session, and the lower half increases.
     pub number: u64,
     /// The key.
     pub key: u32,
@@ -20,6 +20,13 @@ pub struct Request {
     pub ask: Ask,
     /// The time of the latest stamp that the client has seen. Its writes get a later one.
     pub seen: u64,
+}
+
+impl Request {
+    /// The client and its session. Under a load test, many sessions of one client run at the same time.
+    pub fn sender(&self) -> (u32, u32) {
+        (self.client, (self.number >> 32) as u32)
+    }
 }
 
 /// The action that a client requests.
