@@ -294,8 +294,9 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
     fn settle(&self, plan: &Plan) -> Result<(ModeInfo, W), PlanError> {
         let mode = mode_of(plan, &self.info, self.workload.name())?;
         // Plans of schema 1 have no parameters.
-        let defaults = plan.parameters.is_null().then(|| self.workload.parameters());
-        let parameters = defaults.as_ref().unwrap_or(&plan.parameters);
+        let planned = plan.workload_parameters();
+        let defaults = planned.is_null().then(|| self.workload.parameters());
+        let parameters = defaults.as_ref().unwrap_or(&planned);
         let workload =
             self.workload.with_parameters(parameters).map_err(|problem| invalid_at("parameters", problem))?;
         check_load(plan, workload.name(), workload.open_load().is_some())?;

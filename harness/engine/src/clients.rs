@@ -58,6 +58,8 @@ pub struct Shared {
     entered: Notify,
     clients: u32,
     stop_ms: u64,
+    /// True if the plan makes operations arrive at fixed times, whatever the workload.
+    has_open_load: bool,
 }
 
 impl Shared {
@@ -76,7 +78,12 @@ impl Shared {
             entered: Notify::new(),
             clients,
             stop_ms,
+            has_open_load: false,
         }
+    }
+
+    pub(crate) fn with_open_load(self, has_open_load: bool) -> Shared {
+        Shared { has_open_load, ..self }
     }
 
     pub fn enter(&self, phase: Phase) {
@@ -149,7 +156,7 @@ pub async fn client(shared: Rc<Shared>, task: Task, begin: impl Fn() -> Box<dyn 
         }
         client.done_until(Phase::Faults).await;
     }
-    if client.system_client.has_open_load() {
+    if client.shared.has_open_load || client.system_client.has_open_load() {
         client = arrivals(client, operations, &begin).await;
     } else {
         for Step { after_ms, at, operation } in operations {

@@ -130,6 +130,13 @@ impl Nemesis {
         }
     }
 
+    /// Gives the clients of each region a host of their own, with these names.
+    pub(crate) fn with_regional_clients(mut self, names: impl Iterator<Item = String>) -> Nemesis {
+        let hosts = (self.cluster.nodes.len()..).map(|host| (0, host));
+        self.cluster.holders.extend(names.zip(hosts));
+        self
+    }
+
     /// Sets the function that names the kinds of datagrams.
     pub fn with_kinds(self, kind_of: impl Fn(&[u8]) -> Option<&'static str> + 'static) -> Nemesis {
         Nemesis { kind_of: Box::new(kind_of), ..self }
@@ -138,7 +145,7 @@ impl Nemesis {
     /// Observes an event of a node. Some faults wait for events, others target the holder of a role.
     pub fn observe(&mut self, host: Host, event: &str, role: Option<&str>, epoch: Option<u64>, now: u64) {
         let holders = &mut self.cluster.holders;
-        if matches!(event, "role" | "stopped") {
+        if matches!(event, "role" | "stopped") && host < self.cluster.nodes.len() {
             holders.retain(|held, (_, holder)| *holder != host || event == "role" && role == Some(held));
         }
         if let ("role", Some(role), true) = (event, role, host < self.cluster.nodes.len()) {

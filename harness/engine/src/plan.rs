@@ -4,6 +4,8 @@
 //! A `Scenario` draws plans from seeds, and reduction makes them smaller. The operations are JSON, so
 //! that a plan can be read without knowing its workload.
 
+mod deployment;
+mod regions;
 mod validation;
 
 use std::borrow::Cow;
@@ -18,6 +20,9 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::faults::HALVES;
 
 pub use crate::faults::FaultKind;
+pub(crate) use deployment::MOST_REGIONS;
+pub use deployment::{Deployment, Region};
+pub use regions::{Regions, RegionsError};
 pub(crate) use validation::invalid_at;
 pub use validation::{MOST_NODES, offered, refusal};
 
@@ -50,7 +55,7 @@ pub struct Plan {
     pub defect: Option<String>,
     /// The workload that chooses and checks the operations.
     pub workload: String,
-    /// The workload's parameters.
+    /// The workload's parameters. The key `deployment` is reserved for the [`Deployment`].
     #[serde(default, skip_serializing_if = "Json::is_null")]
     pub parameters: Json,
     /// The seed of all randomness during the run: latencies, election timeouts, torn writes.

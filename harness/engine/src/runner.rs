@@ -18,14 +18,14 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use shakedown_checkers::history::EventPosition;
 use shakedown_results::Phases;
-use shakedown_system::{Clock, System};
+use shakedown_system::System;
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::chance::Seed;
 use crate::clients::{FaultCommand, Phase, Shared, Step};
-use crate::faults::{CLIENTS, DiskLoss, HALVES};
+use crate::faults::{CLIENTS, DiskLoss};
 use crate::nemesis::{Action, Nemesis};
-use crate::plan::{Plan, PlanError};
+use crate::plan::{Plan, PlanError, Region};
 use crate::simulation::disk::{self, SimulatedDisk};
 use crate::simulation::engine::{self, Engine, SharedHost, StepError, Turmoil};
 use crate::simulation::fabric::Fabric;
@@ -38,7 +38,6 @@ use crate::simulation::machine;
 use crate::simulation::mailboxes::Mailboxes;
 use crate::simulation::shared;
 use crate::simulation::spans;
-use crate::simulation::time;
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
 use execution::landmarks;
@@ -108,16 +107,15 @@ fn execute(
     options: Options<'_>,
 ) -> Execution {
     let planned: usize = operations.iter().map(Vec::len).sum();
-    let shared = Rc::new(Shared::new(plan.clients.len() as u32, plan.stop_ms));
-    let of_clients = if plan.clients_are_apart() { &HALVES[..] } else { &[CLIENTS] };
-    let names = plan.nodes.iter().map(String::as_str).chain(of_clients.iter().copied());
-    let names: Arc<[Arc<str>]> = names.map(Arc::from).collect();
+    let deployment = plan.deployment();
+    let shared = Rc::new(Shared::new(plan.clients.len() as u32, plan.stop_ms).with_open_load(deployment.open_load));
+    let names = hosts::names(plan, &deployment);
     let recording = Recording::begin(names.to_vec());
     spans::begin(options.plan_hash);
     let mailboxes = Arc::new(Mailboxes::new(Arc::clone(&names)));
     let machine = |name: &String| Machine {
         disk: Arc::new(SimulatedDisk::new(plan.sync_ms, Seed(plan.seed).below(&format!("disk/{name}")))),
-        clock: Clock::new(time::elapsed),
+        clock: hosts::clock(&deployment),
         version: Rc::new(Cell::new(1)),
         second: Rc::default(),
     };
@@ -142,16 +140,12 @@ fn execute(
         _disks: mounted,
         mailboxes,
         engine,
-        fabric: Fabric::new(
-            Seed(plan.seed).below("fabric").0,
-            plan.branch.map(|branch| (branch.at_ms, Seed(branch.seed).below("fabric").0)),
-            &names,
-            plan.latency_ms,
-        ),
+        fabric: hosts::fabric(plan, &deployment, &names),
         nemesis: Nemesis::new(&plan.nodes, plan.clients_are_apart(), &plan.faults)
+            .with_regional_clients(deployment.regions.iter().map(Region::clients))
             .with_versions(cluster.versions())
             .with_kinds(move |datagram| system.message_kind(datagram)),
-        observers: Observers::new(cluster.invariants(), &plan.nodes),
+        observers: Observers::new(cluster.invariants(), plan),
         nodes: plan.nodes.clone(),
         clients: plan.clients.len(),
         may_block: cluster.may_block(),

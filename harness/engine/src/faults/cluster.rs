@@ -21,7 +21,8 @@ pub struct Cluster {
     pub nodes: Vec<String>,
     /// True if each half of the clients has a host of its own.
     pub clients_are_apart: bool,
-    /// The newest holder of each role, with its epoch. A role without a known holder is absent.
+    /// The newest holder of each role, with its epoch. A role without a known holder is absent. With regions, the
+    /// host of each region's clients is listed here too, under its name.
     pub holders: BTreeMap<String, (u64, Host)>,
     /// The node whose event started the fault.
     pub there: Option<Host>,
@@ -35,28 +36,36 @@ impl Cluster {
 
     /// The name of a host.
     pub fn name(&self, host: Host) -> String {
-        let clients = || if self.clients_are_apart { HALVES[host - self.nodes.len()] } else { CLIENTS };
+        let clients = || match self.holders.iter().find(|(_, (_, holder))| *holder == host) {
+            Some((of_region, _)) => of_region.as_str(),
+            None if self.clients_are_apart => HALVES[host - self.nodes.len()],
+            None => CLIENTS,
+        };
         self.nodes.get(host).map_or_else(clients, String::as_str).to_owned()
     }
 
     /// The hosts of all clients.
     pub fn clients(&self) -> Range<Host> {
-        self.nodes.len()..self.nodes.len() + 1 + usize::from(self.clients_are_apart)
+        let first = self.nodes.len();
+        let of_regions = self.holders.values().filter(|(_, host)| *host >= first).count();
+        first..first + if of_regions > 0 { of_regions } else { 1 + usize::from(self.clients_are_apart) }
     }
 
     /// Resolves names of nodes, roles and clients to hosts. A role without a holder resolves to no host.
     pub fn hosts(&self, names: &[String]) -> Vec<Host> {
-        let of = |name: &String| {
+        let of = |name: &String| -> Vec<Host> {
             if name == CLIENTS {
-                return self.clients();
+                return self.clients().collect();
             }
             if name == THERE {
-                return self.there.map_or(0..0, |host| host..host + 1);
+                return self.there.into_iter().collect();
             }
-            let half = HALVES.iter().position(|half| half == name).and_then(|half| self.clients().nth(half));
-            let node = self.nodes.iter().position(|node| node == name).or(half);
-            let host = node.or_else(|| self.holders.get(name).map(|(_, holder)| *holder));
-            host.map_or(0..0, |host| host..host + 1)
+            // With regions, a half is the clients of every other region.
+            if let Some(half) = HALVES.iter().position(|half| half == name) {
+                return self.clients().skip(half).step_by(2).collect();
+            }
+            let node = self.nodes.iter().position(|node| node == name);
+            node.or_else(|| self.holders.get(name).map(|(_, holder)| *holder)).into_iter().collect()
         };
         let mut hosts: Vec<Host> = names.iter().flat_map(of).collect();
         hosts.sort_unstable();
@@ -78,7 +87,7 @@ impl Cluster {
     pub(super) fn list(&self, names: &[String]) -> String {
         let name = |name: &String| match (self.holders.get(name).filter(|_| !self.nodes.contains(name)), self.there) {
             (_, Some(host)) if name == THERE => self.nodes[host].clone(),
-            (Some((_, host)), _) => format!("{} ({name})", self.nodes[*host]),
+            (Some((_, host)), _) if *host < self.nodes.len() => format!("{} ({name})", self.nodes[*host]),
             _ => name.clone(),
         };
         match self.nodes.iter().all(|node| names.contains(node)) && names.len() == self.nodes.len() {

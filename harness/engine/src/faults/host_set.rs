@@ -1,12 +1,12 @@
 //! Fixed-size bit sets of hosts, for the rules that apply to links.
 
-use crate::plan::MOST_NODES;
+use crate::plan::{MOST_NODES, MOST_REGIONS};
 use crate::simulation::host::Host;
 
 const WORDS: usize = 8;
 
-// Clients have up to two hosts.
-const _: () = assert!(MOST_NODES + 2 <= 64 * WORDS);
+// Clients have a host in each region.
+const _: () = assert!(MOST_NODES + MOST_REGIONS <= 64 * WORDS);
 
 /// A set of hosts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

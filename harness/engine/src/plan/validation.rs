@@ -7,7 +7,7 @@ use shakedown_workloads::OpenLoad;
 
 use crate::faults::{Group, LateMessage, THERE, is_of_clients};
 
-use super::{Fault, FaultKind, Moment, PLAN_SCHEMA, Plan, PlanError};
+use super::{Fault, FaultKind, Moment, PLAN_SCHEMA, Plan, PlanError, Region};
 
 /// The largest number of nodes in a plan.
 pub const MOST_NODES: usize = 500;
@@ -26,6 +26,7 @@ impl Plan {
             return Err(invalid_at("clients", "expected at least one client".to_owned()));
         }
         self.validate_times()?;
+        self.validate_deployment()?;
         // The name becomes a directory name.
         if !self.name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.+".contains(&b)) || self.name.starts_with('.') {
             let expected = "expected letters, digits, hyphens, underscores, dots and plus signs";
@@ -122,6 +123,7 @@ impl Plan {
                 format!("{} does not guarantee recovery if only {} are healed", system.name, self.healed.join(", "));
             return Err(invalid_at("healed", problem));
         }
+        let regional: Vec<String> = self.deployment().regions.iter().map(Region::clients).collect();
         for (at, fault) in self.faults.iter().enumerate() {
             if let Some(problem) = refusal(fault.fault.name(), system, mode) {
                 return Err(invalid_at(format!("faults[{at}].fault"), problem));
@@ -136,7 +138,7 @@ impl Plan {
             for target in fault.fault.groups().into_iter().flatten() {
                 // Clients have no process, disk or clock that a fault could target.
                 let is_of_network = FaultKind::group(fault.fault.name()) == Some(Group::Network);
-                let is_known = is_of_clients(target) && is_of_network
+                let is_known = (is_of_clients(target) || regional.contains(target)) && is_of_network
                     || mode.roles.contains(&target.as_str())
                     || target == THERE && matches!(fault.begins, Moment::On { .. });
                 if !self.nodes.contains(target) && !is_known {

@@ -75,7 +75,7 @@ impl Execution {
     /// If a part of the trace is in a file.
     pub fn observe_again(&mut self, plan: &Plan, invariants: Vec<Box<dyn Invariant>>) {
         assert!(self.trace_file.is_none(), "the invariants need the whole trace");
-        let mut observers = Observers::new(invariants, &plan.nodes);
+        let mut observers = Observers::new(invariants, plan);
         self.findings.retain(|finding| !observers.know(finding.name));
         for event in &self.trace {
             observers.observe(event, &mut self.findings);

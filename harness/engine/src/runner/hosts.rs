@@ -1,4 +1,4 @@
-//! Creates the hosts of a run: one for each node, and one or two for the clients.
+//! Creates the hosts of a run: one for each node, and one for all clients, for each half or for each region.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -8,17 +8,50 @@ use shakedown_system::{Client, Clock, Disk, Local, Node, SeededRng};
 
 use crate::chance::Seed;
 use crate::clients::{self, Shared, Step, Task};
-use crate::faults::Group;
+use crate::faults::{CLIENTS, Group, HALVES};
 use crate::operator;
-use crate::plan::{Fault, FaultKind, Plan};
+use crate::plan::{Deployment, Fault, FaultKind, Plan, Region};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::engine::{self, HostBackend, Process};
+use crate::simulation::fabric::Fabric;
 use crate::simulation::host::{Host, Instance};
 use crate::simulation::host_context;
 use crate::simulation::mailboxes::Mailboxes;
 use crate::simulation::second_process::SecondProcess;
 use crate::simulation::time;
 use crate::untyped::{Begin, Cluster};
+
+/// The names of all hosts: the nodes, then the hosts of the clients.
+pub(super) fn names(plan: &Plan, deployment: &Deployment) -> Arc<[Arc<str>]> {
+    let of_clients: Vec<String> = match &deployment.regions[..] {
+        [] if plan.clients_are_apart() => HALVES.map(str::to_owned).into(),
+        [] => vec![CLIENTS.to_owned()],
+        regions => regions.iter().map(Region::clients).collect(),
+    };
+    plan.nodes.iter().chain(&of_clients).map(|name| Arc::from(name.as_str())).collect()
+}
+
+/// Creates the clock of a machine, at the start of the run.
+pub(super) fn clock(deployment: &Deployment) -> Clock {
+    let clock = Clock::new(time::elapsed);
+    if deployment.timeout_factor > 1 {
+        clock.speed_up(1.0 / f64::from(deployment.timeout_factor));
+    }
+    clock
+}
+
+/// Creates the network between the hosts.
+pub(super) fn fabric(plan: &Plan, deployment: &Deployment, hosts: &[Arc<str>]) -> Fabric {
+    let seed = |seed| Seed(seed).below("fabric").0;
+    let branch = plan.branch.map(|branch| (branch.at_ms, seed(branch.seed)));
+    let fabric = Fabric::new(seed(plan.seed), branch, hosts, plan.latency_ms);
+    if deployment.regions.is_empty() {
+        return fabric;
+    }
+    let of_nodes = plan.nodes.iter().map(|node| deployment.region_of(node).expect("the plan is valid"));
+    let regions: Vec<usize> = of_nodes.chain(0..deployment.regions.len()).collect();
+    fabric.with_round_trips(|from, to| deployment.rtt(regions[from], regions[to]))
+}
 
 pub(super) fn nodes(
     plan: &Plan,
@@ -68,8 +101,7 @@ pub(super) fn nodes(
     nodes.iter().enumerate().map(host).collect()
 }
 
-/// Creates the client hosts: one for all clients, or one for each half. They are numbered after the nodes. The operator
-/// runs on the first client host.
+/// Creates the client hosts, which are numbered after the nodes. The operator runs on the first one.
 pub(super) fn clients(
     plan: &Plan,
     operations: Vec<Vec<Step>>,
@@ -83,7 +115,11 @@ pub(super) fn clients(
     // Stand-ins take no part in the final reads.
     let stand_ins = cluster.stand_ins();
     let healed: Arc<[String]> = plan.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();
+    let deployment = plan.deployment();
+    let route = |client| deployment.route(&plan.nodes, client as u32).map(Arc::from);
+    let routes: Rc<[Option<Arc<[usize]>>]> = (0..plan.clients.len()).map(route).collect();
     let process = |(host, operations): (Host, Vec<_>)| {
+        let (clock, routes) = (clock(&deployment), Rc::clone(&routes));
         let (cluster, shared, mailboxes) = (Rc::clone(cluster), Rc::clone(shared), Arc::clone(mailboxes));
         let (nodes, healed, begin) = (nodes.clone(), Arc::clone(&healed), Rc::clone(begin));
         let has_operator = host == nodes.len() && cluster.has_operator() && plan.faults.iter().any(may_need_operator);
@@ -91,10 +127,12 @@ pub(super) fn clients(
         let operations = RefCell::new(operations);
         let process = move || {
             let (nodes, mailboxes) = (nodes.clone(), Arc::clone(&mailboxes));
+            let (clock, routes) = (clock.clone(), Rc::clone(&routes));
             let client = Rc::new(move |number, session, stream: &str| {
                 let backend = Arc::new(HostBackend::new(Instance::first(host), Arc::clone(&mailboxes)));
                 let chance = SeededRng::new(seed.stream(stream));
-                Client::new(number, session, nodes.clone(), Clock::new(time::elapsed), chance, backend)
+                Client::new(number, session, nodes.clone(), clock.clone(), chance, backend)
+                    .with_route(routes.get(number as usize).cloned().flatten())
             });
             for (number, operations) in operations.take() {
                 let (sessions, context) = (Cell::new(0), Rc::clone(&client));

@@ -4,18 +4,21 @@ use shakedown_checkers::Claim;
 use shakedown_system::{Invariant, Observation};
 
 use super::{Finding, host_name};
+use crate::plan::Plan;
 use crate::simulation::host_context::TraceEvent;
 
 pub(super) struct Observers {
     /// Each invariant, with a flag that is set once it is broken. Only its first violation is reported.
     invariants: Vec<(Box<dyn Invariant>, bool)>,
     nodes: Vec<String>,
+    /// Invariants compare times with the system's timeouts, so their time passes as slowly as the system's.
+    timeout_factor: u64,
 }
 
 impl Observers {
-    pub fn new(invariants: Vec<Box<dyn Invariant>>, nodes: &[String]) -> Observers {
+    pub fn new(invariants: Vec<Box<dyn Invariant>>, plan: &Plan) -> Observers {
         let invariants = invariants.into_iter().map(|invariant| (invariant, false)).collect();
-        Observers { invariants, nodes: nodes.to_vec() }
+        Observers { invariants, nodes: plan.nodes.clone(), timeout_factor: plan.deployment().timeout_factor.into() }
     }
 
     pub fn know(&self, name: &str) -> bool {
@@ -24,7 +27,7 @@ impl Observers {
 
     /// Adds a finding for each invariant that the event breaks.
     pub fn observe(&mut self, event: &TraceEvent, findings: &mut Vec<Finding>) {
-        let observed = Observed { event, nodes: &self.nodes };
+        let observed = Observed { event, nodes: &self.nodes, timeout_factor: self.timeout_factor };
         for (invariant, broken) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
             if let Err(violation) = invariant.observe(&observed) {
                 *broken = true;
@@ -51,18 +54,22 @@ impl Observers {
     }
 
     pub fn figures(&self) -> Vec<(&'static str, u64)> {
-        self.invariants.iter().flat_map(|(invariant, _)| invariant.figures()).collect()
+        let in_true_time = |(name, figure): (&'static str, u64)| {
+            (name, if name.ends_with("-ns") { figure.saturating_mul(self.timeout_factor) } else { figure })
+        };
+        self.invariants.iter().flat_map(|(invariant, _)| invariant.figures()).map(in_true_time).collect()
     }
 }
 
 struct Observed<'a> {
     event: &'a TraceEvent,
     nodes: &'a [String],
+    timeout_factor: u64,
 }
 
 impl Observation for Observed<'_> {
     fn at(&self) -> u64 {
-        self.event.time
+        self.event.time / self.timeout_factor
     }
 
     fn node(&self) -> &str {

@@ -18,20 +18,22 @@ pub(super) struct Timetable {
     stop_ms: u64,
     recovery_ms: u64,
     quiet_ms: u64,
+    final_reads_ms: u64,
     healed: Vec<String>,
 }
 
 impl Timetable {
     pub fn of(plan: &Plan, has_setup: bool) -> Timetable {
         let Plan { stop_ms, recovery_ms, quiet_ms, .. } = *plan;
-        Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, healed: plan.healed.clone() }
+        let final_reads_ms = FINAL_READS_MS * u64::from(plan.deployment().timeout_factor);
+        Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, final_reads_ms, healed: plan.healed.clone() }
     }
 }
 
 impl Run {
     /// Returns the times of the phases, and the position of the first event after the idle phase.
     pub(super) async fn through_all_phases(&mut self, timetable: Timetable) -> (Phases, Option<EventPosition>) {
-        let Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, ref healed } = timetable;
+        let Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, final_reads_ms, ref healed } = timetable;
         if has_setup {
             self.set_up(recovery_ms).await;
         }
@@ -47,7 +49,7 @@ impl Run {
             self.end_remaining_faults(recovery_ms).await;
         }
         let rests = (recovered.is_some() || self.may_block) && !self.broken && quiet_ms > 0;
-        let quiet = if rests { Some(self.rest_and_read(quiet_ms).await) } else { None };
+        let quiet = if rests { Some(self.rest_and_read(quiet_ms, final_reads_ms).await) } else { None };
         let phases = Phases { begun, healed: healed_at, recovered, ended: self.time() };
         if recovered.is_some() && quiet.is_some() && !self.broken && healed.len() == self.nodes.len() {
             self.observers.finish(phases.ended, &mut self.findings);
@@ -97,18 +99,18 @@ impl Run {
     ///
     /// A fault may have delayed messages by seconds, and replicas may differ until these arrive. The idle phase
     /// therefore lasts until some time after the last of them.
-    async fn rest_and_read(&mut self, quiet_ms: u64) -> EventPosition {
+    async fn rest_and_read(&mut self, quiet_ms: u64, final_reads_ms: u64) -> EventPosition {
         self.shared.enter(Phase::Quiet);
         let last_arrival = self.mailboxes.last_arrival().unwrap_or(0);
         self.advance_until((self.step + quiet_ms).max(last_arrival + quiet_ms / 2), |_| false).await;
         self.shared.note("last-look".to_owned(), "all clients");
         let quiet = self.shared.history.borrow().next_position();
         self.shared.enter(Phase::FinalReads);
-        let mut until = self.step + FINAL_READS_MS;
+        let mut until = self.step + final_reads_ms;
         while !self.broken && self.step < until && !self.all_done() {
             self.advance().await;
             if self.shared.has_seen.take() {
-                until = self.step + FINAL_READS_MS;
+                until = self.step + final_reads_ms;
             }
         }
         if !self.broken && !self.may_block && !self.all_done() {

@@ -58,6 +58,8 @@ pub struct Fabric {
     /// the clients.
     hosts: Vec<u64>,
     latency_ms: [u64; 2],
+    /// For each direction, the least latency. It exceeds that of `latency_ms` between regions.
+    least_ms: Vec<u64>,
     /// For each direction, the last step with a message and the number of messages in it.
     numbers: Vec<(u64, u64)>,
     /// For each direction, the arrival of the last part of a stream.
@@ -81,6 +83,7 @@ impl Fabric {
             seed,
             then,
             latency_ms,
+            least_ms: vec![latency_ms[0]; hosts.len() * hosts.len()],
             numbers: vec![(0, 0); hosts.len() * hosts.len()],
             streams: vec![0; hosts.len() * hosts.len()],
             counts: Messages::default(),
@@ -88,6 +91,17 @@ impl Fabric {
             digest: Xxh3::new(),
             hosts,
         }
+    }
+
+    /// Sets the mean round-trip time of each pair of hosts for which `rtt_ms` has one. Latencies vary as much as others.
+    pub(crate) fn with_round_trips(mut self, rtt_ms: impl Fn(Host, Host) -> Option<u64>) -> Fabric {
+        let (hosts, jitter) = (self.hosts.len(), self.latency_ms[1] - self.latency_ms[0]);
+        for (from, to) in (0..hosts).flat_map(|from| (0..hosts).map(move |to| (from, to))) {
+            let Some(rtt) = rtt_ms(from, to).filter(|_| from != to) else { continue };
+            // One direction gets the odd millisecond.
+            self.least_ms[from * hosts + to] = (rtt.saturating_sub(jitter) + u64::from(from < to)) / 2;
+        }
+        self
     }
 
     /// Accepts a message that was sent in this step, and decides when it arrives.
@@ -109,7 +123,7 @@ impl Fabric {
         self.counts.sent += 1;
         let [least, most] = self.latency_ms;
         let seed = self.then.filter(|(from, _)| step >= *from).map_or(self.seed, |(_, seed)| seed);
-        let latency = least + mix(&[seed, number]) % (most - least + 1);
+        let latency = self.least_ms[direction] + mix(&[seed, number]) % (most - least + 1);
         let due = match (carriage, rules.delivery(from, to, number)) {
             (Carriage::Stream | Carriage::StreamEnd, _) if rules.holds(from, to) => Due::Held,
             (Carriage::Stream | Carriage::StreamEnd, Delivery::Lost(_)) => {
@@ -175,7 +189,8 @@ impl Fabric {
         if rules.holds(from, to) {
             return Due::Held;
         }
-        self.in_order(self.direction(from, to), step + self.latency_ms[0], carriage)
+        let direction = self.direction(from, to);
+        self.in_order(direction, step + self.least_ms[direction], carriage)
     }
 
     /// Sets the size and the cause of the latest message. Returns its position in [`passages`](Fabric::passages).

@@ -1,0 +1,190 @@
+//! The place of each node and client, and the settings that follow from it. A plan keeps them under
+//! `parameters.deployment`.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use super::{Plan, PlanError, RegionsError, invalid_at, offered};
+use crate::faults::CLIENTS;
+
+/// The key in [`Plan::parameters`] that does not belong to the workload.
+const KEY: &str = "deployment";
+
+/// The largest number of regions.
+pub(crate) const MOST_REGIONS: usize = 12;
+/// The longest round trip between regions, in milliseconds.
+const MOST_RTT_MS: u64 = 2_000;
+const MOST_TIMEOUT_FACTOR: u32 = 1_000;
+
+/// The deployment of a run. By default, all hosts are in one place and each client waits for its answers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Deployment {
+    /// The regions. Clients are spread over them round-robin.
+    pub regions: Vec<Region>,
+    /// The mean round-trip time of each pair of regions, in milliseconds. Within a region that is not paired with
+    /// itself, [`Plan::latency_ms`] applies.
+    pub rtt_ms: Vec<(String, String, u64)>,
+    /// All clocks run slower by this factor, which lengthens every timeout and lease.
+    pub timeout_factor: u32,
+    /// True if [`Step::after_ms`](super::Step::after_ms) counts from the previous invocation, answered or not.
+    pub open_load: bool,
+}
+
+/// A region, with clients and any number of nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Region {
+    /// The name, such as `eu`.
+    pub name: String,
+    /// The names of its nodes.
+    pub nodes: Vec<String>,
+}
+
+impl Region {
+    /// The host of the region's clients, such as `clients-eu`. Network faults can name it.
+    pub fn clients(&self) -> String {
+        format!("{CLIENTS}-{}", self.name)
+    }
+}
+
+impl Default for Deployment {
+    fn default() -> Deployment {
+        Deployment { regions: Vec::new(), rtt_ms: Vec::new(), timeout_factor: 1, open_load: false }
+    }
+}
+
+impl Deployment {
+    /// The index of a node's region.
+    pub fn region_of(&self, node: &str) -> Option<usize> {
+        self.regions.iter().position(|region| region.nodes.iter().any(|name| name == node))
+    }
+
+    /// The round-trip time between two regions, by their indices.
+    pub(crate) fn rtt(&self, one: usize, other: usize) -> Option<u64> {
+        let (one, other) = (&self.regions[one].name, &self.regions[other].name);
+        self.rtt_ms.iter().find(|(a, b, _)| (a, b) == (one, other) || (a, b) == (other, one)).map(|(.., rtt)| *rtt)
+    }
+
+    /// The nodes in the order in which a client asks them: nearest first. Clients of one region begin with different
+    /// nodes, which spreads the load.
+    pub(crate) fn route(&self, nodes: &[String], client: u32) -> Option<Vec<usize>> {
+        let home = (client as usize).checked_rem(self.regions.len())?;
+        let distance = |node: &usize| match self.region_of(&nodes[*node]) {
+            Some(region) if region != home => (self.rtt(home, region).unwrap_or(0), 1 + region),
+            _ => (0, 0),
+        };
+        let mut route: Vec<usize> = (0..nodes.len()).collect();
+        route.sort_by_cached_key(distance);
+        for equally_near in route.chunk_by_mut(|one, other| distance(one) == distance(other)) {
+            equally_near.rotate_left(client as usize / self.regions.len() % equally_near.len());
+        }
+        Some(route)
+    }
+
+    /// Checks that names are usable, and that each pair of regions has one round-trip time.
+    pub(super) fn check_regions(&self) -> Result<(), RegionsError> {
+        let names: Vec<&str> = self.regions.iter().map(|region| &*region.name).collect();
+        if names.len() > MOST_REGIONS {
+            return Err(RegionsError::Regions(format!(
+                "found {} regions, expected at most {MOST_REGIONS}",
+                names.len()
+            )));
+        }
+        for (at, name) in names.iter().enumerate() {
+            let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+            if !is_plain || !name.starts_with(|first: char| first.is_ascii_alphabetic()) || name.len() > 32 {
+                let expected =
+                    "expected up to 32 letters, digits and hyphens that begin with a letter, such as eu-west";
+                return Err(RegionsError::Regions(format!("found the region {name:?}, {expected}")));
+            }
+            if names[..at].contains(name) {
+                return Err(RegionsError::Regions(format!("{name} is listed twice; list it once, with all its nodes")));
+            }
+        }
+        self.check_round_trips(&names).map_err(RegionsError::RoundTrips)
+    }
+
+    fn check_round_trips(&self, names: &[&str]) -> Result<(), String> {
+        for (at, (one, other, rtt)) in self.rtt_ms.iter().enumerate() {
+            if let Some(unknown) = [one, other].into_iter().find(|name| !names.contains(&name.as_str())) {
+                return Err(format!("there is no region {unknown:?}; {}", offered(unknown, names)));
+            }
+            if !(2..=MOST_RTT_MS).contains(rtt) {
+                return Err(format!("{one}-{other}: found {rtt}ms, expected 2ms to {MOST_RTT_MS}ms"));
+            }
+            if self.rtt_ms[..at].iter().any(|(a, b, _)| (a, b) == (one, other) || (a, b) == (other, one)) {
+                return Err(format!("{one}-{other} is listed twice; a round trip covers both directions"));
+            }
+        }
+        let pairs = (0..names.len()).flat_map(|one| (one + 1..names.len()).map(move |other| (one, other)));
+        let missing = pairs.filter(|(one, other)| self.rtt(*one, *other).is_none());
+        let missing: Vec<String> =
+            missing.map(|(one, other)| format!("{}-{}=80ms", names[one], names[other])).collect();
+        match missing.is_empty() {
+            true => Ok(()),
+            false => Err(format!("each pair of regions needs a round-trip time; add {}", missing.join(","))),
+        }
+    }
+}
+
+impl Plan {
+    /// The deployment. An invalid one counts as the default; [`Plan::validate`] reports it.
+    pub fn deployment(&self) -> Deployment {
+        self.read_deployment().unwrap_or_default()
+    }
+
+    /// Replaces the deployment.
+    ///
+    /// # Errors
+    /// If the workload has parameters that are not a JSON object.
+    pub fn with_deployment(mut self, deployment: &Deployment) -> Result<Plan, PlanError> {
+        if !self.parameters.is_null() && !self.parameters.is_object() {
+            return Err(invalid_at("parameters", "regions need a workload whose parameters are an object".to_owned()));
+        }
+        self.parameters[KEY] = serde_json::to_value(deployment).expect("a deployment serializes to JSON");
+        Ok(self)
+    }
+
+    /// The parameters without the deployment.
+    pub fn workload_parameters(&self) -> Cow<'_, Json> {
+        let Some(all) = self.parameters.as_object().filter(|all| all.contains_key(KEY)) else {
+            return Cow::Borrowed(&self.parameters);
+        };
+        let mut own = all.clone();
+        own.shift_remove(KEY);
+        Cow::Owned(if own.is_empty() { Json::Null } else { Json::Object(own) })
+    }
+
+    fn read_deployment(&self) -> Result<Deployment, serde_json::Error> {
+        self.parameters.get(KEY).map_or_else(|| Ok(Deployment::default()), Deployment::deserialize)
+    }
+
+    /// Checks the deployment. A region may list a node that the plan lacks, since reduction removes nodes.
+    pub(super) fn validate_deployment(&self) -> Result<(), PlanError> {
+        let invalid = |field: &str, problem| invalid_at(format!("parameters.{KEY}.{field}"), problem);
+        let deployment =
+            self.read_deployment().map_err(|error| invalid_at(format!("parameters.{KEY}"), error.to_string()))?;
+        deployment.check_regions().map_err(|error| match error {
+            RegionsError::Regions(problem) => invalid("regions", problem),
+            RegionsError::RoundTrips(problem) => invalid("rtt_ms", problem),
+        })?;
+        if !(1..=MOST_TIMEOUT_FACTOR).contains(&deployment.timeout_factor) {
+            let problem = format!("found {}, expected 1 to {MOST_TIMEOUT_FACTOR}", deployment.timeout_factor);
+            return Err(invalid("timeout_factor", problem));
+        }
+        for node in self.nodes.iter().filter(|_| !deployment.regions.is_empty()) {
+            let places = deployment.regions.iter().filter(|region| region.nodes.contains(node)).count();
+            if deployment.regions.iter().any(|region| region.clients() == *node) {
+                return Err(invalid_at("nodes", format!("{node} is the name of a region's clients")));
+            }
+            if places != 1 {
+                return Err(invalid("regions", format!("{node} is in {places} regions, expected one")));
+            }
+        }
+        Ok(())
+    }
+}
