@@ -17,6 +17,7 @@ mod output;
 mod progress;
 #[cfg(test)]
 mod reference;
+mod regions;
 mod replay;
 mod report;
 mod run;
