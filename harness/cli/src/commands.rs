@@ -21,6 +21,7 @@ mod regions;
 mod replay;
 mod report;
 mod run;
+mod seeds;
 mod selection;
 mod shrink;
 mod suite;

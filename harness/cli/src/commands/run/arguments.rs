@@ -8,7 +8,7 @@ use shakedown_engine::parse_shard;
 use shakedown_results::journal::MOST_SEEDS;
 
 use crate::commands::selection::{ScenarioArguments, Wanted, is_default_suite};
-use crate::commands::{CliError, unknown};
+use crate::commands::{CliError, seeds, unknown};
 
 #[derive(Args)]
 pub(in crate::commands) struct RunArguments {
@@ -17,8 +17,9 @@ pub(in crate::commands) struct RunArguments {
     /// Run a single seed
     #[arg(long, conflicts_with = "seeds", value_name = "N")]
     pub(in crate::commands) seed: Option<u64>,
-    /// Run the seeds from A up to but not including B [default: 0..12; in the default suite 0..4; with --defect 0..200]
-    #[arg(long, value_name = "A..B")]
+    /// Run the first N seeds, or those from A up to but not including B [default: 12; in the default suite 4; with
+    /// --defect 200]
+    #[arg(long, value_name = "N|A..B")]
     pub(in crate::commands) seeds: Option<String>,
     /// Read the runs from a suite file: see `docs/file-formats.md`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "mode", "workload", "faults", "nodes", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
@@ -71,7 +72,7 @@ impl RunArguments {
     pub fn seeds(&self, of_suite: Option<&str>, runs: usize) -> Result<Range<u64>, CliError> {
         match (self.seed, self.seeds.as_deref().or(of_suite)) {
             (Some(seed), _) => Ok(seed..seed.saturating_add(1)),
-            (None, Some(text)) => range(text),
+            (None, Some(text)) => seeds::range(text),
             // More seeds than fit into any time limit.
             (None, None) if self.at_most.is_some() => Ok(0..MOST_SEEDS / runs.max(1) as u64),
             (None, None) if self.what.defect.is_some() => Ok(0..200),
@@ -95,22 +96,6 @@ impl RunArguments {
         match self.require_reach.iter().find(|mark| !known.contains(&mark.as_str())) {
             Some(mark) => Err(unknown("mark", mark, &known)),
             None => Ok(self.require_reach.clone()),
-        }
-    }
-}
-
-fn range(text: &str) -> Result<Range<u64>, CliError> {
-    let ends = text.split_once("..").and_then(|(from, to)| Some((from.parse().ok()?, to.parse().ok()?)));
-    match ends {
-        Some((from, to)) if from < to && to - from <= MOST_SEEDS => Ok(from..to),
-        _ => {
-            let example = match text.parse::<u64>() {
-                Ok(number) if number > 0 => format!("0..{number}, or --seed {number} for this seed alone"),
-                _ => "0..100".to_owned(),
-            };
-            Err(CliError(format!(
-                "--seeds {text:?}: expected A..B with A below B, at most a million seeds, for example {example}"
-            )))
         }
     }
 }
