@@ -49,6 +49,8 @@ pub struct Nemesis {
     restarting: Vec<Host>,
     /// The nodes that are healed, once healing has started.
     healed: Option<Vec<bool>>,
+    /// All clocks run slower than true time by this factor.
+    timeout_factor: u64,
     /// The current time, in milliseconds.
     now: u64,
     /// No fault begins, ends or acts before this time, so most steps can skip the faults.
@@ -125,6 +127,7 @@ impl Nemesis {
             newest: 1,
             restarting: Vec::new(),
             healed: None,
+            timeout_factor: 1,
             now: 0,
             idle_until: 0,
         }
@@ -135,6 +138,10 @@ impl Nemesis {
         let hosts = (self.cluster.nodes.len()..).map(|host| (0, host));
         self.cluster.holders.extend(names.zip(hosts));
         self
+    }
+
+    pub(crate) fn with_timeout_factor(self, factor: u32) -> Nemesis {
+        Nemesis { timeout_factor: factor.into(), ..self }
     }
 
     /// Sets the function that names the kinds of datagrams.
@@ -290,7 +297,7 @@ impl Nemesis {
         let now = self.now;
         let explains = |fault: &&mut ActiveFault| {
             let Effect::Disk { fault: what, .. } = fault.plan.fault.begin(&self.cluster) else { return false };
-            let until = fault.ended.map(|ended| ended + AFTERMATH_MS);
+            let until = fault.ended.map(|ended| ended + AFTERMATH_MS * self.timeout_factor);
             fault.disk_effects_on.contains(&node)
                 && match what {
                     DiskFault::SlowSync(_) => false,

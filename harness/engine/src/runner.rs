@@ -143,6 +143,7 @@ fn execute(
         fabric: hosts::fabric(plan, &deployment, &names),
         nemesis: Nemesis::new(&plan.nodes, plan.clients_are_apart(), &plan.faults)
             .with_regional_clients(deployment.regions.iter().map(Region::clients))
+            .with_timeout_factor(deployment.timeout_factor)
             .with_versions(cluster.versions())
             .with_kinds(move |datagram| system.message_kind(datagram)),
         observers: Observers::new(cluster.invariants(), plan),

@@ -169,11 +169,11 @@ impl Nemesis {
                     }
                     ClockFault::Drift(rate) => {
                         actions.push(Action::SpeedClock { node, factor: 1.0 / rate });
-                        self.record_skew(id, ((rate - 1.0).abs() * since as f64) as u64);
+                        self.record_skew(id, ((rate - 1.0).abs() * since as f64) as u64 / self.timeout_factor);
                     }
                     ClockFault::Freeze => {
                         self.resume_clock(node, actions);
-                        self.record_skew(id, since);
+                        self.record_skew(id, since / self.timeout_factor);
                     }
                 },
                 Some(Effect::Network(_) | Effect::Repeat { .. } | Effect::Reset { .. }) => {}
@@ -225,7 +225,7 @@ impl Nemesis {
     fn resume_clock(&mut self, node: Host, actions: &mut Vec<Action>) {
         let (holders, since) = &mut self.frozen[node];
         if *holders == 1 {
-            let stood = (self.now - *since) as i64 * MILLISECOND;
+            let stood = (self.now - *since) as i64 * MILLISECOND / self.timeout_factor as i64;
             actions.push(Action::SpeedClock { node, factor: 1.0 / FROZEN });
             actions.push(Action::MoveClock { node, by: stood });
         }

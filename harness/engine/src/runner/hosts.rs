@@ -116,7 +116,9 @@ pub(super) fn clients(
     let stand_ins = cluster.stand_ins();
     let healed: Arc<[String]> = plan.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();
     let deployment = plan.deployment();
-    let route = |client| deployment.route(&plan.nodes, client as u32).map(Arc::from);
+    // Stand-ins are listed last, and clients do not count them as nodes.
+    let own_nodes = plan.nodes.split(|node| stand_ins.contains(node)).next().unwrap_or_default();
+    let route = |client| deployment.route(own_nodes, client as u32).map(Arc::from);
     let routes: Rc<[Option<Arc<[usize]>>]> = (0..plan.clients.len()).map(route).collect();
     let process = |(host, operations): (Host, Vec<_>)| {
         let (clock, routes) = (clock(&deployment), Rc::clone(&routes));
