@@ -100,6 +100,8 @@ pub mod stand_ins {
 
 pub use shakedown_checkers::{self as checkers, Claim, Level, Rule};
 #[doc(inline)]
+pub use shakedown_engine::plan::Regions;
+#[doc(inline)]
 pub use shakedown_engine::{
     ClaimFor, Recovers, Schedules, Summary, Test, TestFailure, faults, fs, net, plan, scenario, test, traceparent,
 };

@@ -13,4 +13,4 @@ pub use shakedown_system::{
 pub use shakedown_workloads::{Check, Invocation, Invoke, Kv, Look, Outcome, Requests, Workload};
 
 pub use crate::scenario::{Rollout, Scenario};
-pub use crate::{Recovers, Schedules, Test, test};
+pub use crate::{Recovers, Regions, Schedules, Test, test};

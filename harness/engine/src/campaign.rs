@@ -26,6 +26,12 @@ pub struct Job<'a> {
     pub keep: bool,
 }
 
+impl Job<'_> {
+    pub fn run_name(&self) -> String {
+        self.pairing.run_name(self.scenario, &self.seed.to_string())
+    }
+}
+
 pub struct Campaign<'a> {
     /// The directory for kept runs; `None` keeps none.
     pub out: Option<&'a Path>,
@@ -100,7 +106,7 @@ impl Campaign<'_> {
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
         judged.record.place = job.scenario.place.clone();
-        judged.record.replay = job.scenario.command(job.pairing.workload(), job.seed);
+        judged.record.replay = job.pairing.command(job.scenario, &job.seed.to_string());
         judged.record.seconds = (begun.elapsed() + machine::time_apart() - apart).as_secs_f64();
         if let Some(again) = again.filter(|again| again.record.events_hash != judged.record.events_hash) {
             judged.record.verdict = VerdictWord::Invalid;

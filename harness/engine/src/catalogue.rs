@@ -17,11 +17,14 @@ use crate::scenario::Scenario;
 use crate::simulation::machine::{self, Schedules};
 use fit::{check_load, check_scenario, mode_of, planted_bug};
 
+mod deployed;
 mod fit;
 mod lines;
 mod plan_text;
 mod replanned;
 
+#[doc(hidden)]
+pub use deployed::Deployed;
 pub use plan_text::plan_text;
 #[doc(hidden)]
 pub use replanned::Replanned;
@@ -37,6 +40,16 @@ pub trait Pairing: Send + Sync {
     /// True if operations arrive at planned times, so that the system can be overloaded.
     fn has_open_load(&self) -> bool {
         false
+    }
+    /// The name of a seed's run.
+    #[doc(hidden)]
+    fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
+        scenario.run_name(self.workload(), seed)
+    }
+    /// The command that runs a seed.
+    #[doc(hidden)]
+    fn command(&self, scenario: &Scenario, seed: &str) -> String {
+        scenario.command(self.workload(), seed)
     }
     /// Draws the plan of a seed.
     ///

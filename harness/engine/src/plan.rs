@@ -6,6 +6,7 @@
 
 mod deployment;
 mod regions;
+mod stretch;
 mod validation;
 
 use std::borrow::Cow;

@@ -112,8 +112,13 @@ impl Scenario {
 
     /// The command that runs a seed.
     pub fn command(&self, workload: &str, seed: impl Display) -> String {
+        self.command_with(workload, "", seed)
+    }
+
+    /// Like [`Scenario::command`], with more options.
+    pub(crate) fn command_with(&self, workload: &str, more: &str, seed: impl Display) -> String {
         let [system, mode, workload] = [&*self.system, &*self.mode, workload].map(quoted);
-        let options = self.arguments();
+        let options = self.arguments() + more;
         format!("shakedown run {system} --mode {mode} --workload {workload}{options} --keep all --seed {seed}")
     }
 

@@ -19,9 +19,9 @@ use shakedown_results::{Place, RunRecord, plural};
 use shakedown_system::{FaultName, System, SystemInfo};
 use shakedown_workloads::{Check, Invoke, OpenLoad, Workload};
 
-use crate::catalogue::pair_with;
+use crate::catalogue::{Deployed, Pairing, pair_with};
 use crate::judge::judged_claims;
-use crate::plan::{FaultKind, PlanError, invalid_at, offered, refusal};
+use crate::plan::{FaultKind, PlanError, Regions, invalid_at, offered, refusal};
 use crate::scenario::{Rollout, Scenario};
 use crate::simulation::machine::Schedules;
 use crate::stand_ins::{StandIn, Surrounded};
@@ -40,7 +40,8 @@ pub struct Test<S, W> {
     workload: W,
     claims: Vec<Claim>,
     seeds: Range<u64>,
-    nodes: u32,
+    nodes: Option<u32>,
+    regions: Option<Regions>,
     clients: u32,
     operations: Option<usize>,
     time: Duration,
@@ -64,7 +65,8 @@ pub fn test<S: System + Send + Sync>(system: S) -> Test<S, ()> {
         workload: (),
         claims: Vec::new(),
         seeds: 0..40,
-        nodes: 3,
+        nodes: None,
+        regions: None,
         clients: 5,
         operations: None,
         time: Duration::from_secs(6),
@@ -92,6 +94,7 @@ impl<S> Test<S, ()> {
             claims,
             seeds,
             nodes,
+            regions: self.regions,
             clients,
             operations,
             time,
@@ -127,7 +130,15 @@ impl<S, W> Test<S, W> {
 
     /// Sets the number of nodes.
     pub fn nodes(self, nodes: u32) -> Test<S, W> {
-        Test { nodes, ..self }
+        Test { nodes: Some(nodes), ..self }
+    }
+
+    /// Places the nodes in regions, which also sets their number. Clients are spread over the regions round-robin, and
+    /// [`Client::home`](shakedown_system::Client::home) is the nearest node. Stand-ins run in the first region.
+    ///
+    /// The timeouts of the service are under test, so they do not grow with the round trips.
+    pub fn regions(self, regions: Regions) -> Test<S, W> {
+        Test { regions: Some(regions), ..self }
     }
 
     /// Sets the number of clients.
@@ -299,16 +310,15 @@ where
         let faults = self.faults.as_deref().map(known_kinds).transpose().map_err(test_failure)?;
         self.validate_workload().map_err(test_failure)?;
         let rollout = self.validate_versions().map_err(test_failure)?;
-        let Test { system, workload, claims, seeds, nodes, clients, operations, .. } = self;
+        let nodes = number_of_nodes(self.nodes, self.regions.as_ref()).map_err(test_failure)?;
+        let Test { system, workload, claims, seeds, clients, operations, .. } = self;
         let time = self.time.max(self.least_time);
         let system = Surrounded { system, versions: self.versions.unwrap_or_default(), stand_ins: self.stand_ins };
         let pairing = pair_with(system, &claims, workload, self.schedules);
+        let pairing = Deployed::new(&*pairing, self.regions);
         validate_for(pairing.system(), faults.as_deref().unwrap_or_default(), rollout).map_err(test_failure)?;
         if seeds.is_empty() {
             return Err(test_failure(invalid_at("seeds", format!("the range {seeds:?} is empty"))));
-        }
-        if nodes == 0 {
-            return Err(test_failure(invalid_at("nodes", "expected at least one".to_owned())));
         }
         let scenario = Scenario {
             nodes: Some(nodes),
@@ -324,7 +334,7 @@ where
         let name = name_of_the_test();
         let out = self.out.unwrap_or_else(|| target().join("shakedown").join(folder_of(&name)));
         let call = CALLS.replace(CALLS.get() + 1) + 1;
-        let test = ErasedTest { pairing: &*pairing, scenario, out, name, call };
+        let test = ErasedTest { pairing: &pairing, scenario, out, name, call };
         let wanted = env::var(CALL).ok().and_then(|call| call.parse().ok()).unwrap_or(1);
         if let Some(path) = env::var_os(REPLAY).filter(|_| call == wanted) {
             return test.replay(Path::new(&path));
@@ -367,6 +377,18 @@ where
                 Err(invalid_at("versions", problem))
             }
         }
+    }
+}
+
+/// Checks the regions, and that they agree with the number of nodes.
+fn number_of_nodes(nodes: Option<u32>, regions: Option<&Regions>) -> Result<u32, PlanError> {
+    regions.map_or(Ok(()), Regions::check).map_err(|problem| invalid_at("regions", problem.to_string()))?;
+    match (nodes, regions.map(|regions| regions.nodes() as u32)) {
+        (Some(nodes), Some(placed)) if nodes != placed => {
+            Err(invalid_at("nodes", format!("found {nodes}, but the regions have {placed}; remove .nodes({nodes})")))
+        }
+        (Some(0), None) => Err(invalid_at("nodes", "expected at least one".to_owned())),
+        (nodes, placed) => Ok(nodes.or(placed).unwrap_or(3)),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The column beside the explanation: facts about the run, claims, remaining guarantees and other anomalies.
 
+use serde_json::Value as Json;
 use shakedown_checkers::History;
 
 use super::RunPage;
@@ -26,11 +27,11 @@ pub struct Aside {
 
 impl Aside {
     pub fn of(analysis: &Analysis<'_>) -> Aside {
-        let RunPage { record, history, trace, .. } = analysis.page;
+        let RunPage { record, history, trace, plan, .. } = analysis.page;
         Aside {
             replay: visible(&record.replay),
             replays_test: record.replay.contains("SHAKEDOWN_REPLAY="),
-            facts: facts(record, history, trace.len(), analysis.end),
+            facts: facts(record, history, trace.len(), analysis.end).into_iter().chain(regions(record, plan)).collect(),
             claims: claims(record),
             claims_note: claims_note(record),
             fingerprint: record.fingerprint.iter().map(|level| visible(level)).collect(),
@@ -127,6 +128,28 @@ fn extent(record: &RunRecord, lines: usize, end: u64) -> Fact {
     let [nodes, faults, lines] = [(record.nodes.len(), "node"), (record.faults, "fault"), (lines, "trace line")]
         .map(|(count, what)| counted(count as u64, what));
     Fact::new("", format!("{} s, {nodes}, {faults}, {lines}", seconds(end)))
+}
+
+/// Lists the regions of the plan with their nodes, the round trips, and the factor of the timeouts.
+fn regions(record: &RunRecord, plan: &Json) -> Option<Fact> {
+    let deployment = &plan["parameters"]["deployment"];
+    let region = |region: &Json| {
+        // A region still lists the nodes that shrinking has removed.
+        let nodes = region["nodes"].as_array()?.iter().filter_map(Json::as_str);
+        let nodes: Vec<&str> = nodes.filter(|node| record.nodes.iter().any(|left| left == node)).collect();
+        let nodes = if nodes.is_empty() { "only clients".to_owned() } else { nodes.join(" ") };
+        Some(format!("{} ({nodes})", region["name"].as_str()?))
+    };
+    let round_trip =
+        |pair: &Json| Some(format!("{}-{} {} ms", pair[0].as_str()?, pair[1].as_str()?, pair[2].as_u64()?));
+    let regions: Vec<String> = deployment["regions"].as_array()?.iter().filter_map(region).collect();
+    let round_trips: Vec<String> =
+        deployment["rtt_ms"].as_array().into_iter().flatten().filter_map(round_trip).collect();
+    let factor = deployment["timeout_factor"].as_u64().filter(|factor| *factor > 1);
+    let timeouts = factor.map(|factor| format!("timeouts {factor} times as long")).unwrap_or_default();
+    let mut parts = vec![regions.join(", "), round_trips.join(", "), timeouts];
+    parts.retain(|part| !part.is_empty());
+    (!regions.is_empty()).then(|| Fact::new("regions", clipped(&parts.join("; "), 400)))
 }
 
 fn recovery(record: &RunRecord) -> Fact {

@@ -6,6 +6,7 @@ use std::process::Command;
 use clap::Args;
 use serde_json::json;
 use shakedown_built_in::pairings;
+use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::determinism::{self, Diagnosis};
 
 use super::selection::{ScenarioArguments, wanted};
@@ -25,7 +26,7 @@ pub(super) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, 
     let mut status = Status::Held;
     for (pairing, scenario) in wanted(&arguments.what, &pairings)? {
         let plan = pairing.draw(&scenario, arguments.seed)?;
-        let Diagnosis { judged, differs } = determinism::diagnose(pairing, plan, elsewhere)?;
+        let Diagnosis { judged, differs } = determinism::diagnose(&pairing, plan, elsewhere)?;
         let record = &judged.record;
         if differs.is_some() {
             status = Status::Differs;

@@ -12,11 +12,12 @@ use shakedown_engine::campaign;
 use shakedown_results::directory;
 use shakedown_system::ModeInfo;
 
+use super::selection::system_and_mode;
 use super::{CliError, Status, print, unknown};
 
 #[derive(Args)]
 pub(super) struct ExploreArguments {
-    /// The system
+    /// The system, alone or with a mode: raft-kv, raft-kv/log
     system: String,
     /// The mode of the system [default: all modes that can be explored]
     #[arg(long)]
@@ -35,10 +36,11 @@ pub(super) struct ExploreArguments {
 pub(super) fn explore(arguments: &ExploreArguments, json: bool) -> Result<Status, CliError> {
     let explorers = explorers();
     let names: Vec<&str> = explorers.iter().map(|explorer| explorer.system().name.as_str()).collect();
+    let (name, mode) = system_and_mode(&arguments.system, arguments.mode.as_deref())?;
     let explorer = explorers
         .iter()
-        .find(|explorer| explorer.system().name == arguments.system)
-        .ok_or_else(|| unknown("system to explore", &arguments.system, &names))?;
+        .find(|explorer| explorer.system().name == name)
+        .ok_or_else(|| unknown("system to explore", name, &names))?;
     let system = explorer.system();
     let named = |name: &String| {
         let names: Vec<&str> = system.defects.iter().map(|defect| defect.name).collect();
@@ -46,7 +48,7 @@ pub(super) fn explore(arguments: &ExploreArguments, json: bool) -> Result<Status
     };
     let defect = arguments.defect.as_ref().map(named).transpose()?;
     let explored = || system.modes.iter().filter(|mode| explorer.explores(mode));
-    let asked = arguments.mode.as_deref().or(defect.map(|defect| defect.mode));
+    let asked = mode.or(defect.map(|defect| defect.mode));
     let modes: Vec<_> = explored().filter(|mode| asked.is_none_or(|asked| asked == mode.name)).collect();
     if modes.is_empty() {
         let known: Vec<&str> = explored().map(|mode| mode.name.as_str()).collect();

@@ -3,6 +3,7 @@
 //!
 //! Other testers can write the same JSON Lines, and `--score` prints the same table for them.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -22,12 +23,12 @@ use shakedown_results::{RunRecord, VerdictWord, visible};
 use shakedown_system::DefectInfo;
 
 use super::durations::simulated_time;
-use super::selection::{Refused, faults, faults_for_defect, nodes_for_defect};
+use super::selection::{Refused, faults, faults_for_defect, nodes_for_defect, system_and_mode};
 use super::{CliError, Status, print, unknown};
 
 #[derive(Args)]
 pub(super) struct HuntArguments {
-    /// The system whose defects are planted [default: all systems]
+    /// The system whose defects are planted, alone or with a mode: raft-kv, raft-kv/log [default: all systems]
     system: Option<String>,
     /// Plant only these defects, comma-separated
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
@@ -159,16 +160,24 @@ pub(super) fn hunt(arguments: &HuntArguments, json: bool) -> Result<Status, CliE
 fn defects(arguments: &HuntArguments, pairings: &[Box<dyn Pairing>]) -> Result<Vec<(String, DefectInfo)>, CliError> {
     let mut systems: Vec<&str> = pairings.iter().map(|pairing| pairing.system().name.as_str()).collect();
     systems.dedup();
-    if let Some(system) = arguments.system.as_ref().filter(|system| !systems.contains(&system.as_str())) {
+    let (wanted, mode) = arguments.system.as_deref().map(|name| system_and_mode(name, None)).transpose()?.unzip();
+    if let Some(system) = wanted.filter(|system| !systems.contains(system)) {
         return Err(unknown("system", system, &systems));
     }
     let mut all: Vec<(String, DefectInfo)> = Vec::new();
     for system in pairings.iter().map(|pairing| pairing.system()) {
-        if arguments.system.as_ref().is_none_or(|wanted| *wanted == system.name) {
+        if wanted.is_none_or(|wanted| wanted == system.name) {
             let is_new = |defect: &&DefectInfo| all.iter().all(|(_, known)| known.name != defect.name);
             let new: Vec<DefectInfo> = system.defects.iter().filter(is_new).copied().collect();
             all.extend(new.into_iter().map(|defect| (system.name.clone(), defect)));
         }
+    }
+    if let Some(mode) = mode.flatten() {
+        let modes: Vec<&str> = all.iter().map(|(_, defect)| defect.mode).collect::<BTreeSet<_>>().into_iter().collect();
+        if !modes.contains(&mode) {
+            return Err(unknown("mode with defects", mode, &modes));
+        }
+        all.retain(|(_, defect)| defect.mode == mode);
     }
     let names: Vec<&str> = all.iter().map(|(_, defect)| defect.name).collect();
     if let Some(defect) = arguments.defects.iter().find(|defect| !names.contains(&defect.as_str())) {

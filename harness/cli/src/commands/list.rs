@@ -70,8 +70,18 @@ struct Item {
     summary: String,
 }
 
+/// The name under which a mode such as `raft-kv/log` is listed.
+fn mode_named(name: &str) -> Result<String, CliError> {
+    let modes: Vec<String> = items(What::Modes).into_iter().map(|item| item.name.replace(' ', "/")).collect();
+    let modes: Vec<&str> = modes.iter().map(String::as_str).collect();
+    if modes.contains(&name) { Ok(name.replace('/', " ")) } else { Err(unknown("mode", name, &modes)) }
+}
+
 /// Returns the kind and the system to list. Both may be given in any order.
 fn selection(arguments: &ListArguments) -> Result<(Option<What>, Option<String>), CliError> {
+    if let (Some(name), None) = (arguments.what.as_ref().filter(|name| name.contains('/')), &arguments.system) {
+        return Ok((Some(What::Modes), Some(mode_named(name)?)));
+    }
     let systems: Vec<String> = items(What::Systems).into_iter().map(|item| item.name).collect();
     let systems: Vec<&str> = systems.iter().map(String::as_str).collect();
     let kinds: Vec<String> = What::value_variants().iter().map(What::name).collect();
@@ -105,7 +115,7 @@ pub(super) fn list(arguments: &ListArguments, json: bool) -> Result<Status, CliE
                 .summary
                 .rsplit_once(" (")
                 .is_some_and(|(_, systems)| systems.trim_end_matches(')').split(", ").any(|system| system == wanted)),
-            _ => item.name.split(' ').next() == Some(wanted),
+            _ => item.name == wanted || item.name.split(' ').next() == Some(wanted),
         };
         system.as_deref().is_none_or(is_of)
     };

@@ -32,7 +32,7 @@ use super::durations::wall_time;
 use super::ending::{EarlierCampaign, Ending};
 use super::interrupts::on_interrupt;
 use super::progress::{Activity, Progress};
-use super::selection::{Wanted, wanted};
+use super::selection::{Selected, wanted};
 use super::{CliError, Status, command, print, program, suite, warn};
 pub(super) use arguments::{Keep, RunArguments};
 use destination::Destination;
@@ -106,7 +106,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
 
 /// The campaign that the arguments describe.
 struct Request<'a> {
-    wanted: Vec<Wanted<'a>>,
+    wanted: Vec<Selected<'a>>,
     seeds: Range<u64>,
     /// The number of this shard, from 0, and of all shards.
     shard: (u64, u64),
@@ -125,6 +125,7 @@ impl<'a> Request<'a> {
             None => (wanted(&arguments.what, pairings)?, None),
         };
         note_longer_runs(&wanted);
+        note_regions(&wanted);
         Ok(Request {
             seeds: arguments.seeds(of_suite.as_deref(), wanted.len())?,
             shard: arguments.shard()?,
@@ -221,11 +222,28 @@ fn run_missing(
 }
 
 /// Warns about plans that were made longer than requested, to give the system time to recover before the load ends.
-fn note_longer_runs(wanted: &[Wanted<'_>]) {
-    let is_longer = |(pairing, scenario): &&Wanted<'_>| pairing.has_open_load() && scenario.stop_ms < OpenLoad::MIN_MS;
+fn note_longer_runs(wanted: &[Selected<'_>]) {
+    let is_longer =
+        |(pairing, scenario): &&Selected<'_>| pairing.has_open_load() && scenario.stop_ms < OpenLoad::MIN_MS;
     if let Some((pairing, _)) = wanted.iter().find(is_longer) {
         let (name, least) = (&pairing.system().name, OpenLoad::MIN_MS / 1_000);
         warn(format_args!("note: {name} runs for {least}s, since the load must go on after a fault"));
+    }
+}
+
+/// States each set of regions, with the factor by which it lengthens the timeouts and the run.
+fn note_regions(wanted: &[Selected<'_>]) {
+    let mut noted = HashSet::new();
+    for (pairing, _) in wanted {
+        let Some(regions) = pairing.regions().filter(|_| noted.insert(pairing.arguments())) else { continue };
+        let sizes: Vec<String> = regions.sizes().iter().map(|(name, nodes)| format!("{name}={nodes}")).collect();
+        let (rtt, factor) = (regions.longest_rtt_ms(), pairing.timeout_factor());
+        if factor > 1 {
+            let sizes = sizes.join(",");
+            warn(format_args!(
+                "note: {sizes} are up to {rtt}ms apart, so timeouts and runs are {factor} times as long"
+            ));
+        }
     }
 }
 
@@ -233,7 +251,7 @@ fn note_longer_runs(wanted: &[Wanted<'_>]) {
 /// campaign has covered every system.
 fn missing_jobs<'a>(
     keep: Keep,
-    wanted: &'a [Wanted<'a>],
+    wanted: &'a [Selected<'a>],
     seeds: Range<u64>,
     shard: (u64, u64),
     known: &[RunRecord],
@@ -245,10 +263,10 @@ fn missing_jobs<'a>(
         .flat_map(|seed| {
             wanted.iter().map(move |(pairing, scenario)| {
                 let keep = keep == Keep::All || keep == Keep::Failing && seed == first;
-                Job { pairing: *pairing, scenario, seed, keep }
+                Job { pairing, scenario, seed, keep }
             })
         })
-        .filter(|job| known.is_empty() || !is_known.contains(&*job.scenario.run_name(job.pairing.workload(), job.seed)))
+        .filter(|job| known.is_empty() || !is_known.contains(&*job.run_name()))
         .collect()
 }
 
@@ -330,10 +348,10 @@ fn has_build_id(program: &[u8]) -> bool {
 }
 
 /// The description of the campaign for its journal.
-fn record_of(wanted: &[Wanted<'_>], seeds: Range<u64>) -> Result<CampaignRecord, CliError> {
-    let subject = |(pairing, scenario): &Wanted<'_>| Subject {
-        runs: scenario.run_name(pairing.workload(), "{seed}"),
-        command: scenario.command(pairing.workload(), "{seed}"),
+fn record_of(wanted: &[Selected<'_>], seeds: Range<u64>) -> Result<CampaignRecord, CliError> {
+    let subject = |(pairing, scenario): &Selected<'_>| Subject {
+        runs: pairing.run_name(scenario, "{seed}"),
+        command: pairing.command(scenario, "{seed}"),
     };
     Ok(CampaignRecord {
         schema: CAMPAIGN_SCHEMA.to_owned(),
@@ -353,13 +371,14 @@ fn position(seed: u64, run: &str, of: &CampaignRecord) -> (u64, Option<usize>) {
 
 /// True if the known runs are in order, and the next job comes after all of them.
 fn is_followed_by(known: &[RunRecord], next: Option<&Job<'_>>, of: &CampaignRecord) -> bool {
-    let next = next.map(|job| position(job.seed, &job.scenario.run_name(job.pairing.workload(), job.seed), of));
+    let next = next.map(|job| position(job.seed, &job.run_name(), of));
     known.iter().map(|record| position(record.seed, &record.run, of)).chain(next).is_sorted()
 }
 
 /// The options that all runs share. Users append them to system, mode and workload.
-fn options(wanted: &[Wanted<'_>]) -> String {
-    let mut all: Vec<String> = wanted.iter().map(|(_, scenario)| scenario.arguments()).collect();
+fn options(wanted: &[Selected<'_>]) -> String {
+    let mut all: Vec<String> =
+        wanted.iter().map(|(pairing, scenario)| scenario.arguments() + &pairing.arguments()).collect();
     all.dedup();
     if let [options] = &*all { options.clone() } else { " …".to_owned() }
 }

@@ -1,9 +1,11 @@
 //! Selects the runs that the command line or a suite file asks for: systems, modes, workloads, faults and seeds.
 
+mod placement;
+
 use std::collections::BTreeSet;
 
 use clap::Args;
-use shakedown_engine::catalogue::Pairing;
+use shakedown_engine::catalogue::{Deployed, Pairing};
 use shakedown_engine::faults::Group;
 use shakedown_engine::plan::{FaultKind, MOST_NODES, refusal};
 use shakedown_engine::scenario::{Rollout, Scenario, is_damaging};
@@ -11,12 +13,13 @@ use shakedown_results::plural;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
 use super::durations::simulated_time;
+use super::regions::regions;
 use super::{CliError, limits, unknown};
 
 // The options that describe a run, except for the seeds.
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub(super) struct ScenarioArguments {
-    /// The system under test
+    /// The system under test, alone or with a mode: raft-kv, raft-kv/log
     pub(super) system: Option<String>,
     /// The mode of the system [default: all modes]
     #[arg(long)]
@@ -31,6 +34,13 @@ pub(super) struct ScenarioArguments {
     /// Number of nodes [default: mostly 3, sometimes more]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MOST_NODES as i64))]
     pub(super) nodes: Option<u32>,
+    /// Regions with their numbers of nodes: eu=2,us=2,asia=1. Each region has clients. The timeouts of the system grow
+    /// with the longest round trip, and --time and all faults are stretched by the same factor
+    #[arg(long, value_name = "LIST")]
+    pub(super) regions: Option<String>,
+    /// The round-trip time of each pair of regions: eu-us=80ms,eu-asia=210ms,us-asia=150ms
+    #[arg(long, value_name = "LIST")]
+    pub(super) rtt: Option<String>,
     /// Number of clients
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(super) clients: u32,
@@ -96,8 +106,62 @@ pub(super) fn nodes_for_defect(defect: &str) -> Option<u32> {
 /// A system with a workload, and the settings of its runs.
 pub(super) type Wanted<'a> = (&'a dyn Pairing, Scenario);
 
-/// Returns every requested combination of system, mode and workload.
+/// Like [`Wanted`], in the regions that the user asked for.
+pub(super) type Selected<'a> = (Deployed<'a>, Scenario);
+
+/// Splits a name such as `raft-kv/log`. `mode` is the value of `--mode`.
+pub(super) fn system_and_mode<'a>(
+    name: &'a str,
+    mode: Option<&'a str>,
+) -> Result<(&'a str, Option<&'a str>), CliError> {
+    match (name.split_once('/'), mode) {
+        (None, _) => Ok((name, mode)),
+        (Some((_, named)), Some(mode)) if named != mode => {
+            Err(CliError(format!("--mode {mode}: {name} already names the mode {named}; leave out one of them")))
+        }
+        (Some((system, named)), _) => Ok((system, Some(named))),
+    }
+}
+
+impl ScenarioArguments {
+    /// The same arguments, with the mode of a name such as `raft-kv/log` moved to `mode`.
+    fn with_mode_apart(&self) -> Result<ScenarioArguments, CliError> {
+        let Some(name) = &self.system else { return Ok(self.clone()) };
+        let (system, mode) = system_and_mode(name, self.mode.as_deref())?;
+        Ok(ScenarioArguments { system: Some(system.to_owned()), mode: mode.map(str::to_owned), ..self.clone() })
+    }
+}
+
+/// Returns every requested combination of system, mode and workload, in its regions. Unless a system is named, those
+/// that cannot run in the regions are left out.
 pub(super) fn wanted<'a>(
+    arguments: &ScenarioArguments,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<Vec<Selected<'a>>, CliError> {
+    let arguments = &arguments.with_mode_apart()?;
+    let regions = regions(arguments.regions.as_deref(), arguments.rtt.as_deref(), arguments.nodes)?;
+    let (mut selected, mut refusals) = (Vec::new(), Vec::new());
+    for (pairing, mut scenario) in combinations(arguments, pairings)? {
+        if let Some((regions, mode)) = regions.as_ref().zip(pairing.system().mode(&scenario.mode)) {
+            if let Some(problem) = placement::refusal(regions, pairing, mode, scenario.defect.as_deref()) {
+                refusals.push(problem);
+                continue;
+            }
+            // The regions state the number of nodes, in the name and the command of a run too.
+            scenario.nodes = None;
+        }
+        let pairing = Deployed::new(pairing, regions.clone()).with_longer_timeouts();
+        // A plan with one operation is enough to check that the system supports the other settings.
+        pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
+        selected.push((pairing, scenario));
+    }
+    match refusals.into_iter().next() {
+        Some(problem) if selected.is_empty() || arguments.system.is_some() => Err(CliError(problem)),
+        _ => Ok(selected),
+    }
+}
+
+fn combinations<'a>(
     arguments: &ScenarioArguments,
     pairings: &'a [Box<dyn Pairing>],
 ) -> Result<Vec<Wanted<'a>>, CliError> {
@@ -142,8 +206,6 @@ pub(super) fn wanted<'a>(
                 stop_ms,
                 ..scenario_of(arguments, system, mode, rollout)?
             };
-            // A plan with one operation is enough to check that the system supports the other settings.
-            pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
             wanted.push((*pairing, scenario));
         }
     }

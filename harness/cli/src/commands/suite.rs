@@ -19,7 +19,7 @@ use toml::Spanned;
 
 use super::CliError;
 use super::selection::ScenarioArguments;
-use super::selection::{Wanted, wanted};
+use super::selection::{Selected, wanted};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -38,6 +38,8 @@ struct Row {
     workload: Option<String>,
     faults: Option<String>,
     nodes: Option<u32>,
+    regions: Option<String>,
+    rtt: Option<String>,
     clients: Option<u32>,
     operations: Option<u32>,
     time: Option<String>,
@@ -55,6 +57,8 @@ impl From<Row> for ScenarioArguments {
             workload: row.workload,
             faults: row.faults.unwrap_or_else(|| "all".to_owned()),
             nodes: row.nodes,
+            regions: row.regions,
+            rtt: row.rtt,
             clients: row.clients.unwrap_or(10),
             operations: row.operations,
             time: row.time.unwrap_or_else(|| "6s".to_owned()),
@@ -69,7 +73,7 @@ impl From<Row> for ScenarioArguments {
 pub(super) fn read<'a>(
     file: &Path,
     pairings: &'a [Box<dyn Pairing>],
-) -> Result<(Vec<Wanted<'a>>, Option<String>), CliError> {
+) -> Result<(Vec<Selected<'a>>, Option<String>), CliError> {
     let name = file.display();
     let text = std::fs::read_to_string(file).map_err(|error| CliError(format!("{name}: {error}")))?;
     // Editors on Windows begin files with a byte order mark.
@@ -87,7 +91,7 @@ pub(super) fn read<'a>(
         for (pairing, mut scenario) in of_row {
             scenario.place = Some(Place { file: path_in_repository(file), line: line as u32 });
             // Rows may overlap: each run is done once.
-            let name = scenario.run_name(pairing.workload(), 0);
+            let name = pairing.run_name(&scenario, "0");
             if names.insert(name) {
                 all.push((pairing, scenario));
             }

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use crate::catalogue::JudgedRun;
 use crate::faults::{THERE, largest_minority};
-use crate::plan::{LASTING_MS, Moment, Plan};
+use crate::plan::{ClientPlan, LASTING_MS, Moment, Plan};
 use crate::runner::MILLISECOND;
 use crate::scenario::is_damaging;
 
@@ -145,10 +145,14 @@ impl Search<'_> {
                 plan
             },
         );
-        let mut plan = self.best.plan.clone();
-        plan.clients.retain(|client| !client.operations.is_empty());
-        if !plan.clients.is_empty() && plan.clients.len() < self.best.plan.clients.len() {
-            self.take_first(vec![plan]);
+        // Renumbering moves clients to other regions. If the failure needs their places, empty clients fill the gaps.
+        let plan = &self.best.plan;
+        let regions = plan.deployment().regions.len().max(1);
+        let fewer = [1, regions].map(|regions| busy_clients(&plan.clients, regions)).into_iter();
+        let fewer = fewer.filter(|clients| (1..plan.clients.len()).contains(&clients.len()));
+        let candidates: Vec<Plan> = fewer.map(|clients| Plan { clients, ..plan.clone() }).collect();
+        if !candidates.is_empty() {
+            self.take_first(candidates);
         }
     }
 
@@ -253,14 +257,28 @@ impl Search<'_> {
     }
 }
 
+/// The clients that have operations, each with the lowest free number of its region.
+fn busy_clients(clients: &[ClientPlan], regions: usize) -> Vec<ClientPlan> {
+    let mut packed = Vec::new();
+    for region in 0..regions {
+        let busy = clients.iter().skip(region).step_by(regions).filter(|client| !client.operations.is_empty());
+        for (number, client) in (region..).step_by(regions).zip(busy) {
+            packed.resize(packed.len().max(number + 1), ClientPlan { operations: Vec::new() });
+            packed[number] = client.clone();
+        }
+    }
+    packed
+}
+
 /// Keeps only the operations for which `stays` is true. They keep their times, counted from `from`, the new start.
 fn keep_operations(plan: &mut Plan, times: &[Vec<Invoked>], from: u64, stays: impl Fn(usize, usize) -> bool) {
+    let is_open = plan.deployment().open_load;
     for (number, client) in plan.clients.iter_mut().enumerate() {
         let (mut free_at, mut left) = (from, Vec::new());
         for (nth, mut step) in client.operations.drain(..).enumerate().filter(|(nth, _)| stays(number, *nth)) {
             if let Some(invoked) = times[number].get(nth) {
                 step.after_ms = invoked.at_ms.saturating_sub(free_at);
-                free_at = invoked.until_ms;
+                free_at = if is_open { invoked.at_ms } else { invoked.until_ms };
             }
             left.push(step);
         }

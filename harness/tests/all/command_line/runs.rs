@@ -204,7 +204,7 @@ fn unknown_names_are_rejected_with_suggestions_on_one_line() {
         (&["run", "--workload", "x"], "there is no workload \"x\"; available: kv, register"),
         (&["run", "--defect", "x"], "there is no defect \"x\"; available: abort-after-yes"),
         (&["run", "--faults", "kill,rings"], "there is no fault \"rings\"; did you mean ring? available: partition"),
-        (&["run", "--seeds", "5..5"], "expected A..B with A below B"),
+        (&["run", "--seeds", "5..5"], "expected N, or A..B with A below B"),
         (&["run", "--time", "6"], "expected a time up to an hour with its unit"),
         (&["check", "--model", "graph", "x"], "there is no model \"graph\"; available: register"),
     ];

@@ -4,10 +4,11 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::parse_shard;
 use shakedown_results::journal::MOST_SEEDS;
 
-use crate::commands::selection::{ScenarioArguments, Wanted, is_default_suite};
+use crate::commands::selection::{ScenarioArguments, Selected, is_default_suite};
 use crate::commands::{CliError, seeds, unknown};
 
 #[derive(Args)]
@@ -22,7 +23,7 @@ pub(in crate::commands) struct RunArguments {
     #[arg(long, value_name = "N|A..B")]
     pub(in crate::commands) seeds: Option<String>,
     /// Read the runs from a suite file: see `docs/file-formats.md`
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "mode", "workload", "faults", "nodes", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "mode", "workload", "faults", "nodes", "regions", "rtt", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
     pub(in crate::commands) suite: Option<PathBuf>,
     /// Continue an interrupted campaign in the same directory, or begin a new one; the time of --for starts over
     #[arg(long)]
@@ -88,7 +89,7 @@ impl RunArguments {
     }
 
     /// Checks that some selected system has each required mark.
-    pub fn required_marks(&self, wanted: &[Wanted<'_>]) -> Result<Vec<String>, CliError> {
+    pub fn required_marks(&self, wanted: &[Selected<'_>]) -> Result<Vec<String>, CliError> {
         let modes = wanted.iter().flat_map(|(pairing, _)| &pairing.system().modes);
         let mut known: Vec<&str> = modes.flat_map(|mode| mode.marks).map(|(mark, _)| *mark).collect();
         known.sort_unstable();
