@@ -17,9 +17,11 @@ mod output;
 mod progress;
 #[cfg(test)]
 mod reference;
+mod regions;
 mod replay;
 mod report;
 mod run;
+mod seeds;
 mod selection;
 mod shrink;
 mod suite;

@@ -17,11 +17,14 @@ use crate::scenario::Scenario;
 use crate::simulation::machine::{self, Schedules};
 use fit::{check_load, check_scenario, mode_of, planted_bug};
 
+mod deployed;
 mod fit;
 mod lines;
 mod plan_text;
 mod replanned;
 
+#[doc(hidden)]
+pub use deployed::Deployed;
 pub use plan_text::plan_text;
 #[doc(hidden)]
 pub use replanned::Replanned;
@@ -37,6 +40,16 @@ pub trait Pairing: Send + Sync {
     /// True if operations arrive at planned times, so that the system can be overloaded.
     fn has_open_load(&self) -> bool {
         false
+    }
+    /// The name of a seed's run.
+    #[doc(hidden)]
+    fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
+        scenario.run_name(self.workload(), seed)
+    }
+    /// The command that runs a seed.
+    #[doc(hidden)]
+    fn command(&self, scenario: &Scenario, seed: &str) -> String {
+        scenario.command(self.workload(), seed)
     }
     /// Draws the plan of a seed.
     ///
@@ -294,8 +307,9 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
     fn settle(&self, plan: &Plan) -> Result<(ModeInfo, W), PlanError> {
         let mode = mode_of(plan, &self.info, self.workload.name())?;
         // Plans of schema 1 have no parameters.
-        let defaults = plan.parameters.is_null().then(|| self.workload.parameters());
-        let parameters = defaults.as_ref().unwrap_or(&plan.parameters);
+        let planned = plan.workload_parameters();
+        let defaults = planned.is_null().then(|| self.workload.parameters());
+        let parameters = defaults.as_ref().unwrap_or(&planned);
         let workload =
             self.workload.with_parameters(parameters).map_err(|problem| invalid_at("parameters", problem))?;
         check_load(plan, workload.name(), workload.open_load().is_some())?;
