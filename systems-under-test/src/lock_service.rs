@@ -13,6 +13,8 @@
 //! - [`voter`] grants the lock, each time with a greater token. `fence` cuts off a silent holder.
 //! - [`worker`] reads and writes under the lock, and [`resource`] may refuse old tokens (Kleppmann 2016).
 //!
+//! The last node is also the lock server, unless the cluster has a node named [`LOCK_SERVER`].
+//!
 //! These are pure state machines, and [`node`] drives them. `policy` holds the differences between the modes.
 //! `invariants` turns the trace into a log of holders, and judges it with the checkers' rules for locks.
 
@@ -20,6 +22,7 @@ pub mod candidate;
 pub mod client;
 pub mod fence;
 pub mod invariants;
+mod layout;
 pub mod message;
 pub mod node;
 pub mod policy;
@@ -43,6 +46,8 @@ use crate::system::{
     Address, Client, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
     SystemWithModes,
 };
+
+pub use layout::LOCK_SERVER;
 
 use client::LockClient;
 use message::{Access, NodeId, Packet, Reply, Token};

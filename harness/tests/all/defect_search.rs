@@ -17,6 +17,14 @@ pub fn serving(system: &str, workload: &str) -> Box<dyn Pairing> {
     all.find(|pairing| pairing.system().name == system && pairing.workload() == workload).expect("the name is known")
 }
 
+/// Counts the calls of a function that began and succeeded within a span of milliseconds.
+pub fn served(run: &JudgedRun, function: &str, span_ms: Range<u64>) -> usize {
+    let is_within = |time: Option<u64>| time.is_some_and(|ns| span_ms.contains(&(ns / 1_000_000)));
+    let calls = run.execution.history.operations().filter(|call| call.function() == function);
+    let timely = calls.filter(|call| is_within(call.invoked_at()) && is_within(call.completed_at()));
+    timely.filter(|call| call.outcome() == shakedown_checkers::Outcome::Ok).count()
+}
+
 /// Runs several seeds on two threads, optionally until the first failure.
 pub fn run(pairing: &dyn Pairing, scenario: &Scenario, seeds: Range<u64>, until_first: bool) -> Vec<RunRecord> {
     let jobs: Vec<Job<'_>> = seeds.map(|seed| Job { pairing, scenario, seed, keep: false }).collect();

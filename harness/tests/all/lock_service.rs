@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 
 use shakedown::faults::{Bridge, ClockDrift, ClockJump, FaultKind, Kill, LateMessage, Partition, Pause};
-use shakedown::plan::Fault;
+use shakedown::plan::{Fault, Plan};
 use shakedown::scenario::Scenario;
+use shakedown_built_in::LOCK_SERVER;
 use shakedown_results::VerdictWord;
 
-use crate::defect_search::{Pinned, Planted, at, find_all, find_pinned, names, on, serving};
+use crate::defect_search::{Pinned, Planted, at, find_all, find_pinned, names, on, served, serving};
 
 const NAME: &str = "lock-service";
 
@@ -135,6 +136,42 @@ fn modes_show_the_anomalies_they_allow() {
             }
         }
         assert!(missing.is_empty(), "{mode} never broke {missing:?}");
+    }
+}
+
+/// Draws a plan for five nodes, of which the fourth is the lock server.
+fn with_lock_server(scenario: Scenario, seed: u64) -> Plan {
+    let scenario = Scenario { nodes: Some(5), stop_ms: 2_500, ..scenario };
+    let plan = serving(NAME, "set").draw(&scenario, seed).unwrap();
+    let text = serde_json::to_string(&plan).unwrap().replace("\"n4\"", &format!("{LOCK_SERVER:?}"));
+    serde_json::from_str(&text).unwrap()
+}
+
+#[test]
+fn only_a_quorum_survives_the_lock_server() {
+    for (mode, survives) in [("lease-fenced", false), ("quorum-lock", true)] {
+        let plan = with_lock_server(Scenario { faults: Some(Vec::new()), ..Scenario::new(NAME, mode) }, 0);
+        let faults = vec![at(0, 600, 1_800, kill(&[LOCK_SERVER]))];
+        let run = serving(NAME, "set").run(Plan { faults, ..plan }).unwrap();
+        assert_eq!(run.record.verdict, VerdictWord::Valid, "{mode}");
+        assert!(served(&run, "add", 600..900) > 0, "{mode} serves until the lease ends");
+        assert_eq!(served(&run, "add", 900..2_400) > 0, survives, "{mode}");
+    }
+}
+
+#[test]
+fn every_mode_keeps_its_claims_with_a_lock_server_of_its_own() {
+    let pairing = serving(NAME, "set");
+    for mode in &pairing.system().modes {
+        let plan = |seed| with_lock_server(Scenario::new(NAME, &mode.name), seed);
+        let paused = Plan { faults: pauses(), ..plan(0) };
+        for (nth, plan) in [paused].into_iter().chain((0..6).map(plan)).enumerate() {
+            let record = pairing.run(plan).unwrap().record;
+            assert_eq!(record.verdict, VerdictWord::Valid, "{} {:?}", record.run, record.anomalies.first());
+            if mode.name == "stonith" && nth == 0 {
+                assert!(record.reach["fenced"] > 0, "the lock server cuts off a paused holder at the resource");
+            }
+        }
     }
 }
 

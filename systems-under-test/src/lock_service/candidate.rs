@@ -89,6 +89,12 @@ impl Candidate {
         }
     }
 
+    /// Asks only this lock server for the lock.
+    #[must_use]
+    pub fn with_server(self, server: NodeId) -> Candidate {
+        Candidate { voters: vec![server], ..self }
+    }
+
     /// Adds a planted defect.
     #[must_use]
     pub fn with_bug(self, bug: Option<Bug>) -> Candidate {

@@ -11,6 +11,7 @@ use crate::parts::route::Route;
 use crate::system;
 
 use super::PORT;
+use super::layout::Layout;
 use super::message::{Operation, Packet, Reply};
 
 /// The time after which another node is asked.
@@ -34,7 +35,8 @@ pub struct LockClient {
 impl LockClient {
     /// Creates a client that has not contacted any node yet.
     pub fn new(context: system::Client) -> LockClient {
-        let route = Route::of(&context);
+        let layout = Layout::of(&context.cluster);
+        let route = Route::of(&context).among(|node| layout.competes(node));
         let node = route.nearest().map_or(context.number as usize % context.cluster.len(), usize::from);
         let asker = Asker::new(&context, PORT);
         LockClient { context, asker, route, node, question: 0 }

@@ -10,7 +10,8 @@ use crate::system::{Address, Failure, Node, Socket};
 
 use super::candidate::Candidate;
 use super::fence::{Attempt, Device, Fenced};
-use super::message::{Access, Accessed, NodeId, Packet, Process, Record, Reply, Token, Vote};
+use super::layout::Layout;
+use super::message::{Access, Accessed, Claim, NodeId, Packet, Process, Record, Reply, Token, Vote};
 use super::policy::{Policy, Voters};
 use super::resource::Resource;
 use super::voter::Voter;
@@ -24,8 +25,8 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
     if segments.is_empty() {
         journal.roll(&[]).await?;
     }
-    let last = node.cluster.len() - 1;
-    let is_last = node.number() == last;
+    let layout = Layout::of(&node.cluster);
+    let is_last = node.number() == usize::from(layout.resource);
     let mut resource = Resource::new(policy.checks_tokens);
     let mut granted = None;
     for record in segments.iter().flat_map(|(_, records)| records) {
@@ -38,15 +39,22 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
     }
     let process = Process { node: node.number() as NodeId, start: node.start };
     let now = node.clock.monotonic();
-    let holder = (!is_last).then(|| Holder {
-        process,
-        candidate: Candidate::new(process, policy, last as NodeId, now, node.chance.clone()).with_bug(bug),
-        worker: Worker::new(process),
+    let holder = layout.competes(process.node).then(|| {
+        let candidate = Candidate::new(process, policy, layout.resource, now, node.chance.clone()).with_bug(bug);
+        let candidate = if policy.voters == Voters::Server { candidate.with_server(layout.server) } else { candidate };
+        Holder { process, candidate, worker: Worker::new(process) }
     });
-    tracing::info!(event = "role", role = if is_last { "storage" } else { STANDBY });
+    let role = match holder {
+        Some(_) => STANDBY,
+        None if is_last => "storage",
+        None => "voter",
+    };
+    tracing::info!(event = "role", role);
     let voter = Voter::new(policy, is_last);
     let mut driver = Driver {
         node,
+        layout,
+        fences_remotely: policy.fences && layout.is_split(),
         socket,
         journal,
         has_wall_clock: policy.voters == Voters::Independent,
@@ -106,6 +114,10 @@ const JOINED_AGAIN: u32 = 1 << 16;
 
 struct Driver {
     node: Node,
+    layout: Layout,
+    /// True if the fencing device reaches the resource over the network. The lock server then sends the resource a
+    /// release for the process to cut off, and the resource returns it once the cut is durable.
+    fences_remotely: bool,
     socket: Socket,
     /// It keeps all records, since runs are short.
     journal: Journal<Record>,
@@ -114,12 +126,12 @@ struct Driver {
     voter: Voter,
     /// Used on the last node only.
     resource: Resource,
-    /// Used on the last node only.
+    /// Used on the lock server only.
     device: Device,
     /// The nodes that were cut off, to be reported once this is durable.
     fenced: Vec<NodeId>,
     bug: Option<Bug>,
-    /// All nodes but the last one.
+    /// `None` on the lock server and the resource.
     holder: Option<Holder>,
     /// Changes to make durable before the answers are sent.
     records: Vec<Record>,
@@ -166,6 +178,7 @@ impl Driver {
     }
 
     fn receive(&mut self, from: Address, packet: Packet, now: Duration, out: &mut Vec<Output>) {
+        let is_fencing = self.is_fencing(&from);
         match (packet, &mut self.holder) {
             (Packet::Claim(round, claim), _) => {
                 let time = self.lease_time();
@@ -180,6 +193,7 @@ impl Driver {
                 self.records.extend(record);
                 self.answers.push((from, Packet::Vote(round, vote)));
             }
+            (Packet::Release(claim), _) if is_fencing => self.fence_remotely(from, claim, now),
             (Packet::Release(claim), _) => {
                 let time = self.lease_time();
                 let is_holder = from.host == self.node.cluster[usize::from(claim.process.node)];
@@ -245,13 +259,44 @@ impl Driver {
                     tracing::info!(event = "defect-bit");
                     self.cut_off(rival);
                 }
+                if self.fences_remotely {
+                    return;
+                }
             }
         }
         self.voter.fenced(target, now);
     }
 
+    /// True if a release from this sender is part of fencing.
+    fn is_fencing(&self, from: &Address) -> bool {
+        let is_sender = |node: NodeId| from.host == self.node.cluster[usize::from(node)];
+        self.fences_remotely && (is_sender(self.layout.server) || is_sender(self.layout.resource))
+    }
+
+    /// Cuts off a process on the resource, or frees its lock on the lock server. If either message is lost, the next
+    /// claim begins another attempt.
+    fn fence_remotely(&mut self, from: Address, claim: Claim, now: Duration) {
+        if self.node.number() == usize::from(self.layout.resource) {
+            self.record_cut(claim.process);
+            self.answers.push((from, Packet::Release(claim)));
+        } else if self.voter.is_held_by(claim.process, now) {
+            tracing::info!(event = "fenced", holder = &*self.node.cluster[usize::from(claim.process.node)]);
+            self.voter.fenced(claim.process, now);
+        }
+    }
+
     fn cut_off(&mut self, process: Process) {
-        self.fenced.push(process.node);
+        if self.fences_remotely {
+            let host = Arc::clone(&self.node.cluster[usize::from(self.layout.resource)]);
+            // A cut holds for every token of the process.
+            self.answers.push((Address { host, port: PORT }, Packet::Release(Claim { process, token: 0 })));
+        } else {
+            self.fenced.push(process.node);
+            self.record_cut(process);
+        }
+    }
+
+    fn record_cut(&mut self, process: Process) {
         let record = Record::Fenced(process);
         self.resource.replay(&record);
         self.records.push(record);
@@ -265,7 +310,7 @@ impl Driver {
         match output {
             Output::Claim(voter, round, claim) => send(voter, &Packet::Claim(round, claim)),
             Output::Release(voter, claim) => send(voter, &Packet::Release(claim)),
-            Output::Access(access) => send(self.node.cluster.len() as NodeId - 1, &Packet::Access(access)),
+            Output::Access(access) => send(self.layout.resource, &Packet::Access(access)),
             Output::Reply(client, question, reply) => {
                 packet::send(&self.socket, &client, &Packet::Reply(question, reply));
             }

@@ -7,7 +7,7 @@ use super::message::NodeId;
 /// The nodes that grant the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Voters {
-    /// The last node alone.
+    /// The lock server alone.
     Server,
     /// A majority of all nodes. Each keeps the greatest token on its disk.
     Majority,

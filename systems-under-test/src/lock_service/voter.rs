@@ -74,6 +74,11 @@ impl Voter {
         }
     }
 
+    /// True if this process holds the lock.
+    pub fn is_held_by(&self, process: Process, now: Duration) -> bool {
+        self.granted.is_some_and(|granted| granted.process == process && now < self.until)
+    }
+
     fn highest(&self) -> Token {
         self.granted.filter(|_| self.keeps_tokens).map_or(0, |granted| granted.token)
     }
