@@ -10,7 +10,7 @@ use super::process::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Route {
     nodes: Vec<NodeId>,
-    /// The first node that answered the current operation without serving it.
+    /// The nearest node that answered the current operation without serving it.
     declined: Option<NodeId>,
 }
 
@@ -49,12 +49,10 @@ impl Route {
 
     /// Notes that a node is reachable but cannot serve the current operation, for example during an election.
     pub fn declined_by(&mut self, node: NodeId) {
-        if !self.is_empty() {
-            self.declined.get_or_insert(node);
-        }
+        self.declined = self.nodes.iter().copied().find(|known| *known == node || Some(*known) == self.declined);
     }
 
-    /// Takes the first node that declined the last operation. The next operation starts there, since a short outage
+    /// Takes the nearest node that declined the last operation. The next operation starts there, since a short outage
     /// would otherwise leave the client at a far node for good.
     pub fn take_declined(&mut self) -> Option<NodeId> {
         self.declined.take()

@@ -141,7 +141,7 @@ impl Server {
         self.restore(out);
         self.apply(out);
         let taken = self.paxos.memory().snapshot.as_ref().map_or(0, |snapshot| snapshot.slot);
-        if self.applied >= taken + SNAPSHOT_AFTER {
+        if self.applied >= taken + self.machine.snapshot_interval(SNAPSHOT_AFTER) {
             self.take_snapshot(out);
         }
     }

@@ -247,7 +247,7 @@ impl Server {
         }
         let taken = self.raft.snapshot().map_or(0, |snapshot| snapshot.index);
         let after = if self.raft.compacts_eagerly() { EAGER_SNAPSHOT_AFTER } else { SNAPSHOT_AFTER };
-        if self.applied >= taken + after {
+        if self.applied >= taken + self.machine.snapshot_interval(after) {
             self.take_snapshot(out);
         }
     }

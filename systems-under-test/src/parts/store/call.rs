@@ -73,6 +73,8 @@ pub struct Caller {
     leader: NodeId,
     /// The node that receives reads.
     home: NodeId,
+    /// True once a node that does not lead has answered a read. Only a client with a route notes it.
+    followers_read: bool,
     /// The node that must receive the next operation first, if given.
     first: Option<NodeId>,
     /// The latest log index whose effect the client has seen.
@@ -110,6 +112,7 @@ impl Caller {
             sessionless: 0,
             leader: home,
             home,
+            followers_read: false,
             first: None,
             seen: 0,
             call: None,
@@ -131,6 +134,7 @@ impl Caller {
 
     /// Handles a reply. Returns `None` if it does not belong to the current request.
     pub fn reply(&mut self, reply: &Reply, now: Duration) -> Option<Step> {
+        let bypasses_log = self.bypasses_log();
         let call = self.call.as_mut()?;
         if (reply.session, reply.sequence) != (call.request.session, call.request.sequence) {
             return None;
@@ -141,18 +145,19 @@ impl Caller {
             StoreAnswer::Refused => None,
             answer => {
                 self.seen = self.seen.max(reply.index);
+                self.followers_read |= bypasses_log && !reply.leads && !self.route.is_empty();
                 return Some(self.conclude(answer, now));
             }
         };
+        if bypasses_log && (leader.is_none() || self.followers_read) {
+            self.route.declined_by(reply.node);
+        }
         // A redirect from a node asked earlier says nothing about the current one.
         if call.asked != Some(reply.node) {
             return None;
         }
         let Some(leader) = leader.filter(|leader| *leader != reply.node) else {
             call.asked = None;
-            if self.bypasses_log() {
-                self.route.declined_by(reply.node);
-            }
             return Some(Step::Pause(PAUSE));
         };
         call.earlier += 1;

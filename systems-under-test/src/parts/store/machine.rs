@@ -13,6 +13,9 @@ const SESSION_TIMEOUT: u64 = 3_000;
 /// The maximum number of sessions. Beyond it, the one that has been idle longest is removed.
 const MAX_SESSIONS: usize = 16_384;
 
+/// The number of sessions up to which snapshots are taken at the usual interval.
+const USUAL_SESSIONS: u64 = 256;
+
 /// The state machine. Equal logs lead to equal states.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Machine {
@@ -67,6 +70,12 @@ impl Machine {
     /// The value of a key.
     pub fn read(&self, key: u32) -> Option<&Value> {
         self.state.values.get(&key)
+    }
+
+    /// The least number of entries between two snapshots. It grows with the sessions, which every snapshot copies, so
+    /// that the work for each entry stays constant.
+    pub fn snapshot_interval(&self, usual: u64) -> u64 {
+        usual.max(usual * self.state.sessions.len() as u64 / USUAL_SESSIONS)
     }
 
     /// Applies the log entry at `index`. An operation of a session is applied once and its answer stored. `local` is

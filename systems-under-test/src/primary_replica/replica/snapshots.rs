@@ -47,7 +47,7 @@ impl Replica {
         let last = self.checkpoint.as_ref().map_or(self.log.base().index, |(index, _)| *index);
         // Clients wait for entries that have too few copies. With a planted defect, the state may lack an entry.
         let must_wait = self.leading.as_ref().is_some_and(|leading| leading.copied < last) || self.late.is_some();
-        if self.applied < last + SPAN || must_wait {
+        if self.applied < last + self.machine.snapshot_interval(SPAN) || must_wait {
             return;
         }
         let Some((index, machine)) = self.checkpoint.replace((self.applied, self.machine.clone())) else { return };
