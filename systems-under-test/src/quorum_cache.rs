@@ -17,6 +17,7 @@
 //!
 //! ```text
 //!   ring               virtual nodes, preference lists, versioned views (Dynamo §4.2, §4.3, §6.2)
+//!   quorums            modes with any N, R and W
 //!   mint               unique identifiers of writes (Preguiça et al. 2010)
 //!   operation          quorums, digests, read repair before or after the answer, substitute nodes
 //!                      (Dynamo §4.5, §4.6; Attiya, Bar-Noy & Dolev 1995)
@@ -50,6 +51,7 @@ pub mod mint;
 pub mod node;
 pub mod operation;
 pub mod operator;
+pub mod quorums;
 pub mod record;
 pub mod replica;
 pub mod replicas;
@@ -81,7 +83,7 @@ pub use crate::parts::cells::client::PORT;
 pub use crate::parts::cells::{Holds, call, cell, client, version};
 pub use crate::parts::link;
 
-/// The number of replicas of each key, in a cluster of at least that size.
+/// The number of replicas of each key in the listed modes, in a cluster of at least that size.
 pub const COPIES: usize = 3;
 
 /// The source of the stamps that order writes.
@@ -183,11 +185,11 @@ impl Settings {
         Settings { stamps: Stamps::Quorum, repair: Repair::Before, hints: Hints::Extra, ..Settings::quorums(2, 2) }
     }
 
-    /// The number of replicas per key in a cluster of `nodes` nodes. With sloppy quorums, at least one node must remain
-    /// as a fallback.
-    fn copies(self, nodes: usize) -> usize {
+    /// The number of replicas per key in a cluster of `nodes` nodes, at most `wanted`. With sloppy quorums, at least one
+    /// node must remain as a fallback.
+    fn copies(self, wanted: usize, nodes: usize) -> usize {
         let spare = usize::from(self.hints == Hints::Count && nodes > 2);
-        COPIES.min(nodes - spare)
+        wanted.min(nodes - spare)
     }
 }
 
@@ -195,7 +197,29 @@ impl Settings {
 #[derive(Clone, Copy, Debug)]
 pub struct QuorumCache {
     settings: Settings,
+    /// The number of replicas, if the name of the mode states it. The listed modes also run on fewer than [`COPIES`]
+    /// nodes.
+    copies: Option<usize>,
     bug: Option<Bug>,
+}
+
+impl QuorumCache {
+    fn copies(&self) -> usize {
+        self.copies.unwrap_or(COPIES)
+    }
+
+    /// The number of nodes that may fail: a minority that leaves both quorums to every key.
+    fn tolerated(&self) -> usize {
+        let Settings { reads, writes, .. } = self.settings;
+        self.copies().saturating_sub(reads.max(writes).into()).min((self.copies() - 1) / 2)
+    }
+
+    /// True if the tolerated nodes may also lose their disks. A write quorum must then outlast them, unless it is a
+    /// single disk, which promises no durability.
+    fn tolerates_lost_disks(&self) -> bool {
+        let writes = usize::from(self.settings.writes);
+        self.tolerated() > 0 && (writes == 1 || writes > self.tolerated())
+    }
 }
 
 const EVENTUAL: &[Claim] = &[Claim::Level(Level::Eventual)];
@@ -253,7 +277,7 @@ impl SystemWithModes for QuorumCache {
     const DEFECTS: &'static [Defect<Bug>] = defects::LIST;
 
     fn new(mode: Settings, bug: Option<Bug>) -> QuorumCache {
-        QuorumCache { settings: mode, bug }
+        QuorumCache { settings: mode, copies: None, bug }
     }
 }
 
@@ -261,7 +285,7 @@ impl System for QuorumCache {
     type Client = CellClient<Packet>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        boxed(node::serve(node, self.settings, self.bug))
+        boxed(node::serve_copies(node, self.settings, self.copies(), self.bug))
     }
 
     fn client(&self, client: Client) -> CellClient<Packet> {
@@ -274,27 +298,25 @@ impl System for QuorumCache {
     }
 
     fn properties(&self) -> Properties {
-        let recovery = match (self.settings.reads, self.settings.writes) {
-            // A quorum of every key's replicas must be available.
-            (3, _) | (_, 3) => Recovery::All,
-            _ => Recovery::AllBut(1),
+        let recovery = match self.tolerated() {
+            0 => Recovery::All,
+            missing => Recovery::AllBut(missing),
         };
         Properties {
             moments: &["write-missed-replica", "hint-stored", "replica-repaired"],
             marks: MARKS,
             message_kinds: message_kinds(),
             recovery,
-            copies: Some(COPIES),
+            copies: Some(self.copies()),
+            least_nodes: self.copies.unwrap_or(1),
             client_waits: Some(call::ATTEMPT),
             timeouts: &[operation::PATIENCE, call::PATIENCE],
             // Every datagram has a checksum, and a node whose data is lost or corrupted does not answer until the others have
             // restored it.
-            endures: match recovery {
-                // An acknowledged write may be on a single disk.
-                Recovery::All => vec![FaultName::Corrupt],
-                _ => {
-                    vec![FaultName::Corrupt, FaultName::Wipe, FaultName::Rot, FaultName::LostEntry, FaultName::Misread]
-                }
+            endures: if self.tolerates_lost_disks() {
+                vec![FaultName::Corrupt, FaultName::Wipe, FaultName::Rot, FaultName::LostEntry, FaultName::Misread]
+            } else {
+                vec![FaultName::Corrupt]
             },
             never_meets: vec![FaultName::Stall, FaultName::Reset],
             // Cache entries expire by a clock.
@@ -320,7 +342,8 @@ impl System for QuorumCache {
             vec![Box::new(staleness), Box::<coherence::CacheCoherence>::default()];
         if self.settings.holds == Holds::Register && self.settings.hints != Hints::Count {
             let Settings { writes, stamps, .. } = self.settings;
-            invariants.push(Box::new(stable_answers::StableAnswers::new(writes, stamps == Stamps::Quorum)));
+            let stable = stable_answers::StableAnswers::new(writes, stamps == Stamps::Quorum);
+            invariants.push(Box::new(stable.with_copies(self.copies())));
         }
         // By the stamps of other modes, a new write may be older than a collected tombstone.
         if self.settings.stamps == Stamps::Quorum {

@@ -4,5 +4,8 @@
 #[doc(hidden)]
 pub mod explore;
 mod pairings;
+mod quorums;
 
-pub use pairings::pairings;
+pub use pairings::{pairings, pairings_with};
+pub use shakedown_systems::lock_service::LOCK_SERVER;
+pub use shakedown_systems::quorum_cache::quorums::ModeError;

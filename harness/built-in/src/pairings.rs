@@ -3,7 +3,8 @@
 use shakedown_checkers::Claim;
 use shakedown_checkers::levels::Level;
 use shakedown_engine::catalogue::{Pairing, pair_in};
-use shakedown_system::ModeInfo;
+use shakedown_system::{ModeInfo, SystemWithModes};
+use shakedown_systems::quorum_cache::quorums::{ModeError, Quorums};
 use shakedown_systems::{
     BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, ServiceTiers,
     TwoPhaseCommit,
@@ -13,6 +14,23 @@ use shakedown_workloads::{
     Append, Bank, Cart, Comments, Counter, Kv, ListAppend, LongFork, Registers, Requests, RwRegister, Saga, Set,
     WriteSkew,
 };
+
+use crate::quorums::QuorumPairing;
+
+/// Like [`pairings`], with a `registers` pairing of quorum-cache for each name of the form `nN-rR-wW` or `abd-nN`. Other
+/// names are ignored.
+///
+/// # Errors
+/// If such a name has impossible numbers.
+pub fn pairings_with(modes: &[&str]) -> Result<Vec<Box<dyn Pairing>>, ModeError> {
+    let mut all = pairings();
+    for (at, name) in modes.iter().enumerate() {
+        let Some(quorums) = Quorums::named(name)?.filter(|_| !modes[..at].contains(name)) else { continue };
+        let last = all.iter().rposition(|pairing| pairing.system().name == QuorumCache::NAME);
+        all.insert(last.map_or(all.len(), |last| last + 1), Box::new(QuorumPairing::new(name, quorums)));
+    }
+    Ok(all)
+}
 
 /// Lists each built-in system with each workload that it serves.
 pub fn pairings() -> Vec<Box<dyn Pairing>> {

@@ -25,6 +25,7 @@ mod paxos_kv;
 mod planted_violations;
 mod primary_replica;
 mod quorum_cache;
+mod quorums;
 mod raft_kv;
 mod request_logs;
 mod rollouts;

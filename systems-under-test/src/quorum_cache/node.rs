@@ -15,13 +15,18 @@ use super::record::Record;
 use super::ring::NodeId;
 use super::server::{CacheEvent, Output, Server, Start, Time};
 use super::version::Dot;
-use super::{PORT, Settings};
+use super::{COPIES, PORT, Settings};
 
 /// The minimum number of records before the journal is compacted.
 const COMPACT_AFTER: usize = 200;
 
 /// Runs a node until its process dies.
 pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
+    serve_copies(node, settings, COPIES, bug).await
+}
+
+/// Like [`serve`], with this many replicas of each key.
+pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Option<Bug>) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
     let Opened { mut journal, segments, torn } = match Journal::<Record>::open(node.disk.clone(), None).await {
         Err(corruption @ Corruption::Hole { .. }) => {
@@ -49,7 +54,7 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
         bug,
     };
     let mut out = Vec::new();
-    let server = Server::new(start, time_of(&node), &mut out);
+    let server = Server::with_copies(start, copies, time_of(&node), &mut out);
     if is_new {
         // The state becomes durable together with the first segment. Otherwise a node that has lost its data could crash
         // in between, and restart as a new one.

@@ -71,6 +71,8 @@ pub struct Server {
     /// The number that identifies the next disk, if this process discards its data.
     next_disk: u32,
     settings: Settings,
+    /// The number of replicas of each key (N).
+    copies: usize,
     bug: Option<Bug>,
     view: View,
     /// The ring of the current view, and that of the next one during a change.
@@ -115,6 +117,11 @@ struct Open {
 impl Server {
     /// Creates a node from the records on its disk.
     pub fn new(start: Start, time: Time, out: &mut Vec<Output>) -> Server {
+        Server::with_copies(start, super::COPIES, time, out)
+    }
+
+    /// Like [`Server::new`], with this many replicas of each key.
+    pub fn with_copies(start: Start, copies: usize, time: Time, out: &mut Vec<Output>) -> Server {
         let Start { me, nodes, records, is_replaced, life, settings, bug } = start;
         let is_new = records.is_empty();
         let is_first = is_new && !is_replaced;
@@ -140,6 +147,7 @@ impl Server {
             life,
             next_disk: life,
             settings,
+            copies,
             bug,
             view,
             rings: Vec::new(),

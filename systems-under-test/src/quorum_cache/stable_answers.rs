@@ -44,6 +44,12 @@ impl StableAnswers {
         }
     }
 
+    /// Sets the number of replicas of each key.
+    #[must_use]
+    pub fn with_copies(self, copies: usize) -> StableAnswers {
+        StableAnswers { members: copies, ..self }
+    }
+
     fn copies(&self) -> usize {
         self.nodes.len().min(self.members)
     }
@@ -55,7 +61,8 @@ impl StableAnswers {
         for (key, version) in &self.acknowledged {
             let holders =
                 self.on_disk.get(key).map_or(0, |on_disk| on_disk.values().filter(|held| *held >= version).count());
-            if self.writes > 1 && holders < needed {
+            // Other nodes may still be restoring their copies.
+            if self.writes > 1 && holders + self.restoring.len() < needed {
                 return Err(Violation(format!(
                     "{node} has restored its lost disk, but the acknowledged version {version} of key {key} is on only {holders} of the replicas"
                 )));
@@ -77,7 +84,7 @@ impl Invariant for StableAnswers {
                 self.restoring.insert(seen.node().to_owned());
             }
             "view-changed" => {
-                let members = seen.number("members").map_or(COPIES, |members| members as usize);
+                let members = seen.number("members").map_or(self.members, |members| members as usize);
                 self.members = self.members.min(members);
             }
             "refilled" => {

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use clap::Args;
 use serde_json::json;
-use shakedown_built_in::pairings;
+use shakedown_built_in::pairings_with;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::determinism::{self, Diagnosis};
 
@@ -22,7 +22,7 @@ pub(super) struct DoctorArguments {
 }
 
 pub(super) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, CliError> {
-    let pairings = pairings();
+    let pairings = pairings_with(arguments.what.mode.as_deref().as_slice())?;
     let mut status = Status::Held;
     for (pairing, scenario) in wanted(&arguments.what, &pairings)? {
         let plan = pairing.draw(&scenario, arguments.seed)?;

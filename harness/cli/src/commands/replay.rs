@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
-use shakedown_built_in::pairings;
+use shakedown_built_in::pairings_with;
 use shakedown_checkers::history::write_json_lines;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
@@ -25,8 +25,7 @@ pub(super) struct ReplayArguments {
 }
 
 pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, CliError> {
-    let pairings = pairings();
-    let (file, plan, pairing) = find(&arguments.run, &arguments.out, &pairings)?;
+    let (file, plan, pairing) = find(&arguments.run, &arguments.out)?;
     let is_edited = plan.is_edited();
     // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
     let is_recorded = |folder: &PathBuf| !is_edited && folder.join("history.jsonl").is_file();
@@ -155,11 +154,7 @@ fn recorded_verdict(folder: &Path) -> Result<Option<VerdictWord>, CliError> {
 }
 
 /// Finds the plan for a name or path given by the user, and the pairing that runs it.
-pub(super) fn find<'a>(
-    typed: &Path,
-    out: &Path,
-    pairings: &'a [Box<dyn Pairing>],
-) -> Result<(PathBuf, Plan, &'a dyn Pairing), CliError> {
+pub(super) fn find(typed: &Path, out: &Path) -> Result<(PathBuf, Plan, Box<dyn Pairing>), CliError> {
     let candidates = [typed.to_owned(), typed.join("plan.json"), out.join(typed), out.join(typed).join("plan.json")];
     let file = candidates.into_iter().find(|path| path.is_file()).ok_or_else(|| {
         CliError(format!(
@@ -171,15 +166,19 @@ pub(super) fn find<'a>(
     let plan = Plan::read(&file)?;
     let place = |CliError(trouble)| CliError(format!("{}: {trouble}", file.display()));
     limits::check_plan(&plan).map_err(place)?;
-    let mut served = pairings.iter().filter(|pairing| pairing.system().name == plan.system).peekable();
-    if served.peek().is_none() {
-        let mut systems: Vec<&str> = pairings.iter().map(|pairing| pairing.system().name.as_str()).collect();
+    let pairings = pairings_with(&[&plan.mode]).map_err(|error| place(error.into()))?;
+    let (served, others): (Vec<_>, Vec<_>) =
+        pairings.into_iter().partition(|pairing| pairing.system().name == plan.system);
+    if served.is_empty() {
+        let mut systems: Vec<&str> = others.iter().map(|pairing| pairing.system().name.as_str()).collect();
         systems.dedup();
         return Err(place(unknown("system", &plan.system, &systems)));
     }
-    let workloads: Vec<&str> = served.clone().map(|pairing| pairing.workload()).collect();
-    match served.find(|pairing| pairing.workload() == plan.workload) {
-        Some(pairing) => Ok((file, plan, &**pairing)),
+    let workloads: Vec<&str> = served.iter().map(|pairing| pairing.workload()).collect();
+    // If no pairing has the mode, the first one reports that.
+    let of_workload = served.into_iter().filter(|pairing| pairing.workload() == plan.workload);
+    match of_workload.min_by_key(|pairing| pairing.system().mode(&plan.mode).is_none()) {
+        Some(pairing) => Ok((file, plan, pairing)),
         None => Err(place(unknown("workload", &plan.workload, &workloads))),
     }
 }
@@ -214,7 +213,7 @@ mod tests {
 
     #[test]
     fn the_run_of_another_plan_is_not_replaced() {
-        let pairings = pairings();
+        let pairings = shakedown_built_in::pairings();
         let pairing = pairings.iter().find(|pairing| pairing.system().name == "raft-kv").expect("raft-kv is built in");
         let scenario = Scenario { operations: Some(3), ..Scenario::new("raft-kv", "log") };
         let plan = pairing.draw(&scenario, 1).expect("a valid plan");

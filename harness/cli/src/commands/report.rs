@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use shakedown_built_in::pairings;
 use shakedown_checkers::parallel;
 use shakedown_results::directory::{self, Drawing};
 use shakedown_results::export;
@@ -106,11 +105,10 @@ fn export_failures(folder: &Path, form: Form) -> Result<PathBuf, CliError> {
 
 /// Reruns the plan with other message timings, and stores the turning point with the run.
 fn look_for_turning_point(folder: &Path) -> Result<(), CliError> {
-    let pairings = pairings();
-    let (file, plan, pairing) = find(folder, folder, &pairings)?;
+    let (file, plan, pairing) = find(folder, folder)?;
     let failing = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
     let threads = parallel::cores();
-    let Some(turning) = turning_point(pairing, &failing, threads) else {
+    let Some(turning) = turning_point(&*pairing, &failing, threads) else {
         return Err(CliError(format!("{}: the run has no failure with a known time", failing.record.run)));
     };
     let mut record = directory::read_record(folder)?;

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use shakedown_built_in::pairings;
+use shakedown_built_in::pairings_with;
 use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
@@ -61,7 +61,9 @@ pub(super) fn run(arguments: &RunArguments, json: bool) -> Result<Status, CliErr
 /// Returns the status, and true if the campaign was interrupted before it had run and reduced everything.
 fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), CliError> {
     let begun = Instant::now();
-    let pairings = pairings();
+    let of_suite = arguments.suite.as_deref().map(suite::modes).unwrap_or_default();
+    let modes: Vec<&str> = arguments.what.mode.iter().chain(&of_suite).map(String::as_str).collect();
+    let pairings = pairings_with(&modes)?;
     let request = Request::read(arguments, &pairings)?;
     let of = request.record()?;
     let mut destination = Destination::open(arguments, &of)?;
@@ -69,7 +71,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         run_missing(arguments, json, begun, &request, &of, &mut destination)?;
     let out = destination.out;
     let smaller = match out {
-        Some(out) if !json => shrink_failures(runs.listed(), &pairings, out, threads(arguments), arguments),
+        Some(out) if !json => shrink_failures(runs.listed(), out, threads(arguments), arguments),
         _ => Vec::new(),
     };
     let is_cut_short = !is_interrupted
@@ -388,13 +390,7 @@ const SHRUNK_CAUSES: usize = 3;
 const SMALLER_PLANS: usize = 1_500;
 
 /// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results.
-fn shrink_failures(
-    records: &[RunRecord],
-    pairings: &[Box<dyn Pairing>],
-    out: &Path,
-    threads: usize,
-    arguments: &RunArguments,
-) -> Vec<RunRecord> {
+fn shrink_failures(records: &[RunRecord], out: &Path, threads: usize, arguments: &RunArguments) -> Vec<RunRecord> {
     let mut causes: Vec<String> = Vec::new();
     let mut smaller = Vec::new();
     for record in records.iter().filter(|record| record.verdict == VerdictWord::Invalid) {
@@ -409,14 +405,14 @@ fn shrink_failures(
             continue;
         }
         // The files may have been removed since the run.
-        let Ok((_, plan, pairing)) = super::replay::find(Path::new(folder), out, pairings) else { continue };
+        let Ok((_, plan, pairing)) = super::replay::find(Path::new(folder), out) else { continue };
         let activity = Activity::reducing(&plan);
         let Ok(failing) = pairing.run(plan) else { continue };
         let effort = Effort { runs: SMALLER_PLANS, threads, interrupted: Some(&INTERRUPTED) };
-        let shrunk = shrink_and_report(pairing, failing, effort, &|operations| activity.left(operations));
+        let shrunk = shrink_and_report(&*pairing, failing, effort, &|operations| activity.left(operations));
         let Some(mut shrunk) = shrunk else { continue };
         if !INTERRUPTED.load(Ordering::Relaxed) {
-            shrunk.record.turning_point = quick_turning_point(pairing, &shrunk, threads);
+            shrunk.record.turning_point = quick_turning_point(&*pairing, &shrunk, threads);
         }
         drop(activity);
         if let Err(error) = shrunk.save(out, &campaign::replay) {

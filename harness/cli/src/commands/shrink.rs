@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
-use shakedown_built_in::pairings;
 use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
 use shakedown_engine::shrink::{Effort, shrink_and_report};
@@ -32,14 +31,13 @@ pub(super) struct ShrinkArguments {
 }
 
 pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, CliError> {
-    let pairings = pairings();
-    let (file, plan, pairing) = find(&arguments.run, &arguments.out, &pairings)?;
+    let (file, plan, pairing) = find(&arguments.run, &arguments.out)?;
     let judged = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
     let (run, verdict) = (judged.record.run.clone(), judged.record.verdict);
     let threads = arguments.jobs.map_or_else(parallel::cores, |jobs| jobs as usize);
     let effort = Effort { runs: arguments.runs as usize, threads, interrupted: None };
     let activity = Activity::reducing(&judged.plan);
-    let shrunk = shrink_and_report(pairing, judged, effort, &|operations| activity.left(operations));
+    let shrunk = shrink_and_report(&*pairing, judged, effort, &|operations| activity.left(operations));
     drop(activity);
     let Some(mut shrunk) = shrunk else {
         if json {
@@ -49,7 +47,7 @@ pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
         }
         return Ok(if verdict == VerdictWord::Valid { Status::Held } else { Status::Undecided });
     };
-    shrunk.record.turning_point = quick_turning_point(pairing, &shrunk, threads);
+    shrunk.record.turning_point = quick_turning_point(&*pairing, &shrunk, threads);
     let _root = directory::prepare(&arguments.out)?;
     let folder = shrunk.save(&arguments.out, &campaign::replay)?;
     if json {

@@ -69,6 +69,13 @@ impl From<Row> for ScenarioArguments {
     }
 }
 
+/// The modes that a suite file names. [`read`] reports a file that cannot be read.
+pub(super) fn modes(file: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let rows = toml::from_str(text.trim_start_matches('\u{feff}')).map(|suite: Suite| suite.run).unwrap_or_default();
+    rows.into_iter().filter_map(|row| row.into_inner().mode).collect()
+}
+
 /// Reads a suite file. Returns the runs, and the seeds if the file sets them.
 pub(super) fn read<'a>(
     file: &Path,

@@ -129,7 +129,7 @@ impl Server {
         let (mut groups, mut others) = (Vec::with_capacity(self.rings.len()), Vec::new());
         for ring in &self.rings {
             let mut nodes = ring.clockwise(key);
-            groups.push(nodes.by_ref().take(self.settings.copies(ring.size())).collect::<Vec<_>>());
+            groups.push(nodes.by_ref().take(self.settings.copies(self.copies, ring.size())).collect::<Vec<_>>());
             others.extend(nodes);
         }
         let is_home = |node: &NodeId| groups.iter().any(|group| group.contains(node));
@@ -148,7 +148,10 @@ impl Server {
 
     /// The replicas of a key, in the current ring and in the next one.
     pub(super) fn homes(&self, key: u32) -> NodeSet {
-        self.rings.iter().flat_map(|ring| ring.clockwise(key).take(self.settings.copies(ring.size()))).collect()
+        self.rings
+            .iter()
+            .flat_map(|ring| ring.clockwise(key).take(self.settings.copies(self.copies, ring.size())))
+            .collect()
     }
 
     /// All cells in a range that belong to a node.
