@@ -26,6 +26,7 @@ mod planted_violations;
 mod primary_replica;
 mod quorum_cache;
 mod raft_kv;
+mod regions;
 mod request_logs;
 mod rollouts;
 mod runs;
