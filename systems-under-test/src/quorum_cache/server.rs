@@ -37,7 +37,7 @@ mod upkeep;
 pub use output::{CacheEvent, Output};
 
 /// The maximum number of operations that a node coordinates at a time.
-const MAX_OPERATIONS: usize = 256;
+const MAX_OPERATIONS: usize = crate::parts::MAX_PENDING;
 
 /// The increment of `Server::next_disk`. With an increment of 1, the second disk of process 1 would get the same number
 /// as the first disk of process 2.
@@ -71,6 +71,8 @@ pub struct Server {
     /// The number that identifies the next disk, if this process discards its data.
     next_disk: u32,
     settings: Settings,
+    /// The number of replicas of each key (N).
+    copies: usize,
     bug: Option<Bug>,
     view: View,
     /// The ring of the current view, and that of the next one during a change.
@@ -92,8 +94,8 @@ pub struct Server {
     mint: Mint,
     /// The operations that the node coordinates, by id.
     operations: LiteMap<u64, Box<Open>>,
-    /// The number of the last change requested by each client.
-    changes: BTreeMap<u32, u64>,
+    /// The number of the last change requested by each session of a client.
+    changes: BTreeMap<(u32, u32), u64>,
     /// The id of the last operation.
     last: u64,
     /// Messages from the node to itself.
@@ -115,6 +117,11 @@ struct Open {
 impl Server {
     /// Creates a node from the records on its disk.
     pub fn new(start: Start, time: Time, out: &mut Vec<Output>) -> Server {
+        Server::with_copies(start, super::COPIES, time, out)
+    }
+
+    /// Like [`Server::new`], with this many replicas of each key.
+    pub fn with_copies(start: Start, copies: usize, time: Time, out: &mut Vec<Output>) -> Server {
         let Start { me, nodes, records, is_replaced, life, settings, bug } = start;
         let is_new = records.is_empty();
         let is_first = is_new && !is_replaced;
@@ -140,6 +147,7 @@ impl Server {
             life,
             next_disk: life,
             settings,
+            copies,
             bug,
             view,
             rings: Vec::new(),
@@ -226,17 +234,18 @@ impl Server {
 
     /// Handles a client's request.
     pub fn request(&mut self, from: Address, request: Request, time: Time, out: &mut Vec<Output>) {
-        let Request { client, number, key, ask, seen } = request;
+        let sender = request.sender();
+        let Request { number, key, ask, seen, .. } = request;
         let (change, local) = match ask {
             Ask::Greeting => return self.reply(from, number, CellAnswer::Greeting, out),
             Ask::Read { local } => (None, local),
             Ask::Change(_, life) if life != self.life => return self.reply(from, number, CellAnswer::Greeting, out),
             Ask::Change(change, _) => {
                 // A duplicated or delayed datagram. A refused change must stay refused.
-                if self.changes.get(&client).is_some_and(|last| *last >= number) {
+                if self.changes.get(&sender).is_some_and(|last| *last >= number) {
                     return;
                 }
-                self.changes.insert(client, number);
+                self.changes.insert(sender, number);
                 (Some(change), false)
             }
         };

@@ -19,7 +19,7 @@ const SNAPSHOT_AFTER: Index = 128;
 /// The number of applied entries after which a process with early snapshots takes one.
 const EAGER_SNAPSHOT_AFTER: Index = 32;
 /// The maximum number of pending requests; more are refused.
-const MAX_WAITING: usize = 256;
+const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
 /// An action for the driver. Actions must be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -247,7 +247,7 @@ impl Server {
         }
         let taken = self.raft.snapshot().map_or(0, |snapshot| snapshot.index);
         let after = if self.raft.compacts_eagerly() { EAGER_SNAPSHOT_AFTER } else { SNAPSHOT_AFTER };
-        if self.applied >= taken + after {
+        if self.applied >= taken + self.machine.snapshot_interval(after) {
             self.take_snapshot(out);
         }
     }
