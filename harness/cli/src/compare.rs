@@ -9,6 +9,7 @@
 //! shows what consistency costs without faults (Abadi 2012). If only systems with a leader are compared, other faults
 //! follow the partition: see `leaders.rs`.
 
+pub mod examples;
 mod faults;
 mod guarantees;
 mod leaders;

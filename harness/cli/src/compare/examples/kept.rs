@@ -1,0 +1,97 @@
+//! The minimal plans in `kept.jsonl`, one a line, the plainest of a system first.
+
+use std::sync::LazyLock;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use shakedown_engine::plan::{Branch, ClientPlan, Fault, Plan, Step};
+use shakedown_engine::scenario::Scenario;
+
+use super::trial::Trial;
+
+/// The parts of a plan that differ between examples.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Kept {
+    pub system: String,
+    /// The listed modes in which the plan is worth a run.
+    pub modes: Vec<String>,
+    pub workload: String,
+    #[serde(default, skip_serializing_if = "Json::is_null")]
+    pub parameters: Json,
+    pub seed: u64,
+    pub nodes: u32,
+    pub stop_ms: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<Branch>,
+    pub faults: Vec<Fault>,
+    pub clients: Clients,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Clients {
+    /// For each client, its operations with the pauses before them.
+    Listed(Vec<Vec<(u64, Json)>>),
+    /// The number of clients, whose operations are drawn from the seed. An overload needs thousands of requests.
+    Drawn(u32),
+}
+
+pub fn all() -> &'static [Kept] {
+    static ALL: LazyLock<Vec<Kept>> = LazyLock::new(|| {
+        let parse = |line| serde_json::from_str(line).expect("each line of kept.jsonl is a kept plan");
+        include_str!("kept.jsonl").lines().map(parse).collect()
+    });
+    &ALL
+}
+
+impl Kept {
+    /// Keeps a plan. `is_drawn` says that its operations are still those of its seed.
+    pub fn of(plan: &Plan, is_drawn: bool) -> Kept {
+        let steps = |client: &ClientPlan| {
+            client.operations.iter().map(|step| (step.after_ms, step.operation.clone())).collect()
+        };
+        Kept {
+            system: plan.system.clone(),
+            modes: vec![plan.mode.clone()],
+            workload: plan.workload.clone(),
+            parameters: plan.parameters.clone(),
+            seed: plan.seed,
+            nodes: plan.nodes.len() as u32,
+            stop_ms: plan.stop_ms,
+            branch: plan.branch,
+            faults: plan.faults.clone(),
+            clients: match is_drawn {
+                true => Clients::Drawn(plan.clients.len() as u32),
+                false => Clients::Listed(plan.clients.iter().map(steps).collect()),
+            },
+        }
+    }
+
+    /// Builds the plan for a mode, with more nodes if the mode needs them.
+    pub fn plan(&self, trial: &Trial<'_>) -> Option<Plan> {
+        let (clients, operations) = match self.clients {
+            Clients::Drawn(clients) => (clients, None),
+            Clients::Listed(_) => (1, Some(1)),
+        };
+        let scenario = Scenario {
+            nodes: Some(self.nodes.max(trial.least_nodes())),
+            clients,
+            operations,
+            stop_ms: self.stop_ms,
+            faults: Some(Vec::new()),
+            heal_all: true,
+            ..Scenario::new(trial.system, &trial.mode.name)
+        };
+        let mut plan = trial.pairing(&self.workload)?.draw(&scenario, self.seed).ok()?;
+        if let Clients::Listed(clients) = &self.clients {
+            let step = |(after_ms, operation): &(u64, Json)| Step { after_ms: *after_ms, operation: operation.clone() };
+            let client = |steps: &Vec<(u64, Json)>| ClientPlan { operations: steps.iter().map(step).collect() };
+            plan.clients = clients.iter().map(client).collect();
+        }
+        (plan.parameters, plan.faults) = (self.parameters.clone(), self.faults.clone());
+        (plan.stop_ms, plan.branch) = (self.stop_ms, self.branch);
+        plan.name = format!("{}-{}-example-{}", plan.system, plan.mode, &plan.content_hash()[..6]);
+        Some(plan.sealed())
+    }
+}

@@ -1,0 +1,90 @@
+//! Runs plans in a mode, and judges them by guarantees that the mode does not claim.
+
+use shakedown_checkers::Claim;
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::plan::Plan;
+use shakedown_results::{AnomalyRecord, VerdictWord};
+use shakedown_system::ModeInfo;
+
+use super::reads;
+use crate::compare::guarantees::{WRITES_KEPT, breach};
+
+/// The workloads that read and write registers, and write no value twice.
+pub const REGISTERS: [&str; 2] = ["registers", "kv"];
+
+/// A mode, with all pairings of its system.
+pub struct Trial<'a> {
+    pub system: &'a str,
+    pub mode: &'a ModeInfo,
+    pairings: Vec<&'a dyn Pairing>,
+}
+
+impl<'a> Trial<'a> {
+    pub fn new(pairings: &'a [Box<dyn Pairing>], system: &str, mode: &str) -> Option<Trial<'a>> {
+        let pairings: Vec<&dyn Pairing> =
+            pairings.iter().map(|pairing| &**pairing).filter(|pairing| pairing.system().name == system).collect();
+        let mode = pairings.iter().find_map(|pairing| pairing.system().mode(mode))?;
+        Some(Trial { system: &pairings[0].system().name, mode, pairings })
+    }
+
+    /// The pairings that can run the mode.
+    pub fn pairings(&self) -> impl Iterator<Item = &'a dyn Pairing> {
+        self.pairings.iter().copied().filter(|pairing| pairing.system().mode(&self.mode.name).is_some())
+    }
+
+    pub fn pairing(&self, workload: &str) -> Option<&'a dyn Pairing> {
+        self.pairings().find(|pairing| pairing.workload() == workload)
+    }
+
+    /// The size of the smallest cluster that shows the mode as it is meant: with a minority, and with all replicas.
+    pub fn least_nodes(&self) -> u32 {
+        let copies = self.mode.copies.filter(|copies| *copies <= self.mode.most_nodes);
+        self.mode.least_nodes.max(copies.unwrap_or(0)).max(3) as u32
+    }
+
+    /// Runs a plan, and adds the anomalies that break the `wanted` guarantees to its record. Returns nothing if the
+    /// plan is invalid, or if the run breaks a promise: that shows a bug, not a trade-off.
+    pub fn run(&self, plan: Plan, wanted: &[String]) -> Option<JudgedRun> {
+        let mut run = self.pairing(&plan.workload)?.run(plan).ok()?;
+        let is_excused = run.plan.faults.iter().any(|fault| self.mode.excludes.contains(&fault.fault.name()));
+        if run.record.verdict == VerdictWord::Invalid && !is_excused {
+            return None;
+        }
+        let mut lent: Vec<(&str, Vec<AnomalyRecord>)> = Vec::new();
+        for name in wanted {
+            if breach(&run.record, name).is_some() {
+                continue;
+            }
+            let Some((pairing, lender)) = self.lender(name, &run.plan.workload) else {
+                if self.shows_reads(&run.plan.workload) {
+                    run.record.anomalies.extend(reads::anomaly(&run, name));
+                }
+                continue;
+            };
+            if lent.iter().all(|(known, _)| *known != lender) {
+                let plan = Plan { mode: lender.to_owned(), ..run.plan.clone() };
+                let judged = pairing.judge(plan, run.execution.clone());
+                lent.push((lender, judged.map(|judged| judged.record.anomalies).unwrap_or_default()));
+            }
+            let found = lent.iter().flat_map(|(_, anomalies)| anomalies).find(|anomaly| anomaly.breaks == *name);
+            run.record.anomalies.extend(found.map(|anomaly| AnomalyRecord { claimed: false, ..anomaly.clone() }));
+        }
+        Some(run)
+    }
+
+    /// True if the reads of a workload show the consistency of the mode. A mode with registers may store a set in one,
+    /// and then loses concurrent additions however fresh its reads are.
+    fn shows_reads(&self, workload: &str) -> bool {
+        REGISTERS.contains(&workload) || workload == "set" && REGISTERS.iter().all(|name| self.pairing(name).is_none())
+    }
+
+    /// Finds a mode that claims a rule. Systems check most rules only in such modes, so it must judge the run.
+    fn lender(&self, rule: &str, workload: &str) -> Option<(&'a dyn Pairing, &'a str)> {
+        // Workloads check `writes-kept` in every mode.
+        let is_rule = |claim: &Claim| claim.level().is_none() && claim.name() == rule && rule != WRITES_KEPT;
+        self.pairings.iter().filter(|pairing| pairing.workload() == workload).find_map(|pairing| {
+            let mode = pairing.system().modes.iter().rfind(|mode| mode.claims.iter().any(is_rule))?;
+            Some((*pairing, &*mode.name))
+        })
+    }
+}
