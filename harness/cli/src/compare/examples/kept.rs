@@ -33,8 +33,8 @@ pub struct Kept {
 pub enum Clients {
     /// For each client, its operations with the pauses before them.
     Listed(Vec<Vec<(u64, Json)>>),
-    /// The number of clients, whose operations are drawn from the seed. An overload needs thousands of requests.
-    Drawn(u32),
+    /// The operations are drawn from the seed, since an overload needs thousands of requests.
+    Drawn { count: u32, operations: usize },
 }
 
 pub fn all() -> &'static [Kept] {
@@ -62,7 +62,9 @@ impl Kept {
             branch: plan.branch,
             faults: plan.faults.clone(),
             clients: match is_drawn {
-                true => Clients::Drawn(plan.clients.len() as u32),
+                true => {
+                    Clients::Drawn { count: plan.clients.len() as u32, operations: plan.clients[0].operations.len() }
+                }
                 false => Clients::Listed(plan.clients.iter().map(steps).collect()),
             },
         }
@@ -71,18 +73,11 @@ impl Kept {
     /// Builds the plan for a mode, with more nodes if the mode needs them.
     pub fn plan(&self, trial: &Trial<'_>) -> Option<Plan> {
         let (clients, operations) = match self.clients {
-            Clients::Drawn(clients) => (clients, None),
-            Clients::Listed(_) => (1, Some(1)),
+            Clients::Drawn { count, operations } => (count, operations),
+            Clients::Listed(_) => (1, 1),
         };
-        let scenario = Scenario {
-            nodes: Some(self.nodes.max(trial.least_nodes())),
-            clients,
-            operations,
-            stop_ms: self.stop_ms,
-            faults: Some(Vec::new()),
-            heal_all: true,
-            ..Scenario::new(trial.system, &trial.mode.name)
-        };
+        let nodes = self.nodes.max(trial.least_nodes());
+        let scenario = Scenario { operations: Some(operations), ..trial.scenario(nodes, clients, &[]) };
         let mut plan = trial.pairing(&self.workload)?.draw(&scenario, self.seed).ok()?;
         if let Clients::Listed(clients) = &self.clients {
             let step = |(after_ms, operation): &(u64, Json)| Step { after_ms: *after_ms, operation: operation.clone() };

@@ -4,39 +4,56 @@ use rand::RngExt;
 use serde_json::json;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::chance::Seed;
-use shakedown_engine::faults::{ClockJump, EmptyCache, FaultKind, HALVES, Partition, Pause};
+use shakedown_engine::faults::{ClockDrift, ClockJump, FaultKind, HALVES, Partition, Pause};
 use shakedown_engine::plan::{Fault, Moment, Plan};
 use shakedown_engine::scenario::Scenario;
 use shakedown_system::{ComparedUnder, ModeInfo};
 
 use super::trial::{REGISTERS, Trial};
 
+const CLIENTS: u32 = 6;
+
 /// Draws a plan with these kinds of faults. The seed also chooses the workload and the size of the cluster.
 pub fn draw(trial: &Trial<'_>, faults: &[&'static str], seed: u64) -> Option<Plan> {
     let pairings = plainest(trial);
     let (pairing, round) = (*pairings.get(seed as usize % pairings.len())?, seed / pairings.len() as u64);
-    let is_open = pairing.has_open_load();
-    // Runs of an open load are long, and differ little between seeds.
-    if is_open && round >= 2 {
+    if pairing.has_open_load() {
+        return of_open_load(trial, pairing, faults, seed);
+    }
+    let nodes = trial.least_nodes() + if round % 5 >= 3 { 2 } else { 0 };
+    let scenario = Scenario { operations: Some(70), stop_ms: 1_500, ..trial.scenario(nodes, CLIENTS, faults) };
+    let mut plan = pairing.draw(&scenario, seed).ok().filter(|plan| plan.faults.is_empty() == faults.is_empty())?;
+    let aimed = faults.iter().zip(0..).map(|(kind, id)| aimed_fault(trial.mode, &plan, kind, id));
+    if let Some(aimed) = aimed.collect::<Option<Vec<Fault>>>().filter(|aimed| !aimed.is_empty() && round % 2 == 0) {
+        plan.faults = aimed;
+        // Longer pauses keep the clients busy until the faults end.
+        plan.clients.iter_mut().flat_map(|client| &mut client.operations).for_each(|step| step.after_ms *= 3);
+    }
+    concentrate(&mut plan, [1, 2, 8][round as usize % 3]);
+    Some(plan)
+}
+
+/// Draws a plan with one fault. An overload needs the whole load, but a lost node shows the retries of a few requests.
+fn of_open_load(trial: &Trial<'_>, pairing: &dyn Pairing, faults: &[&'static str], seed: u64) -> Option<Plan> {
+    // These runs are long, and differ little between seeds.
+    if seed >= 3 {
         return None;
     }
-    let scenario = Scenario {
-        nodes: Some(trial.least_nodes() + if is_open || round % 5 >= 3 { 2 } else { 0 }),
-        clients: 6,
-        operations: (!is_open).then_some(40),
-        stop_ms: 1_500,
-        faults: Some(faults.to_vec()),
-        heal_all: true,
-        ..Scenario::new(trial.system, &trial.mode.name)
+    if let ["empty-cache" | "burst"] = faults {
+        let mut plan = pairing.draw(&trial.scenario(trial.least_nodes() + 2, CLIENTS, faults), seed).ok()?;
+        plan.faults.truncate(1);
+        return Some(plan);
+    }
+    let scenario = Scenario { operations: Some(40), ..trial.scenario(trial.least_nodes(), CLIENTS, &[]) };
+    let plan = pairing.draw(&scenario, seed).ok()?;
+    let nodes = vec![plan.nodes.iter().rev().nth(seed as usize)?.clone()];
+    let fault = match faults {
+        ["partition"] => FaultKind::Partition(Partition { sides: vec![nodes] }),
+        ["pause"] => FaultKind::Pause(Pause { nodes }),
+        _ => return None,
     };
-    let mut plan = pairing.draw(&scenario, seed).ok().filter(|plan| plan.faults.is_empty() == faults.is_empty())?;
-    if let (Some(fault), 0) = (aimed_fault(trial.mode, &plan, faults), round % 2) {
-        plan.faults = vec![fault];
-    }
-    if !is_open {
-        concentrate(&mut plan, [1, 2, 8][round as usize % 3]);
-    }
-    Some(plan)
+    let faults = vec![Fault { id: 0, seed, begins: Moment::At { at_ms: 20 }, lasts_ms: 900, fault }];
+    Some(Plan { faults, stop_ms: 1_000, ..plan })
 }
 
 /// The workloads that decide the most guarantees, and whose runs are the easiest to read.
@@ -47,30 +64,30 @@ fn plainest<'a>(trial: &Trial<'a>) -> Vec<&'a dyn Pairing> {
 }
 
 /// The textbook case of a kind of fault, which random schedules seldom hold for long enough.
-fn aimed_fault(mode: &ModeInfo, plan: &Plan, faults: &[&str]) -> Option<Fault> {
+fn aimed_fault(mode: &ModeInfo, plan: &Plan, kind: &str, id: u32) -> Option<Fault> {
     let (at, first) = (|at_ms| Moment::At { at_ms }, &plan.nodes[0]);
-    let (begins, lasts_ms, fault) = match (faults, mode.compared_under) {
-        (["partition"], under) => {
-            let isolated = match under {
-                ComparedUnder::Failovers { role } | ComparedUnder::Pauses { role, .. } => role,
-                _ => mode.roles.iter().copied().find(|role| *role == "leader").unwrap_or(first),
-            };
-            let sides = vec![vec![isolated.to_owned(), HALVES[1].to_owned()]];
-            (at(plan.stop_ms / 4), plan.stop_ms * 2 / 3, FaultKind::Partition(Partition { sides }))
+    let leader = match mode.compared_under {
+        ComparedUnder::Failovers { role } | ComparedUnder::Pauses { role, .. } => role.to_owned(),
+        _ => mode.roles.iter().copied().find(|role| *role == "leader").unwrap_or(first).to_owned(),
+    };
+    let (soon, long) = (at(plan.stop_ms / 4), plan.stop_ms * 2 / 3);
+    let (begins, lasts_ms, fault) = match (kind, mode.compared_under) {
+        ("partition", _) => {
+            (soon, long, FaultKind::Partition(Partition { sides: vec![vec![leader, HALVES[1].to_owned()]] }))
         }
-        (["clock-jump"], _) => {
+        ("clock-drift", _) if mode.drift_bound.is_none() => {
+            (soon, long, FaultKind::ClockDrift(ClockDrift { nodes: vec![leader], rate: 0.2 }))
+        }
+        ("clock-jump", _) => {
             (at(0), plan.stop_ms, FaultKind::ClockJump(ClockJump { nodes: vec![first.clone()], by_ms: -1_500 }))
         }
-        (["pause"], ComparedUnder::Pauses { role, after }) => {
-            let begins = Moment::On { on: after.to_owned(), node: None, nth: 2, plus_ms: plan.seed % 8 };
-            (begins, 450, FaultKind::Pause(Pause { nodes: vec![role.to_owned()] }))
-        }
-        (["empty-cache"], _) => {
-            (at(plan.stop_ms / 4), plan.stop_ms / 5, FaultKind::EmptyCache(EmptyCache { nodes: plan.nodes.clone() }))
+        ("pause", ComparedUnder::Pauses { after, .. }) => {
+            let begins = Moment::On { on: after.to_owned(), node: None, nth: 2 + plan.seed as u32, plus_ms: 6 };
+            (begins, 450, FaultKind::Pause(Pause { nodes: vec![leader] }))
         }
         _ => return None,
     };
-    Some(Fault { id: 0, seed: plan.seed, begins, lasts_ms, fault })
+    Some(Fault { id, seed: plan.seed, begins, lasts_ms, fault })
 }
 
 /// Puts the operations on a few registers, or makes half of them reads of the set.
@@ -80,10 +97,7 @@ fn concentrate(plan: &mut Plan, keys: u64) {
     if has_keys {
         plan.parameters["keys"] = keys.into();
     }
-    // Longer pauses keep the clients busy until the faults end.
-    let stretch = if plan.faults.is_empty() { 1 } else { 3 };
     for step in plan.clients.iter_mut().flat_map(|client| &mut client.operations) {
-        step.after_ms *= stretch;
         if has_keys {
             step.operation["key"] = chance.random_range(0..keys).into();
         } else if plan.workload == "set" && chance.random_bool(0.5) {

@@ -36,10 +36,12 @@ pub const FAULTS: &[&[&str]] = &[
     &["delay"],
     &["pause"],
     &["empty-cache"],
+    &["burst"],
     &["loss"],
     &["power-loss"],
     &["slow-link", "one-way"],
     &["partition", "kill", "pause"],
+    &["clock-drift"],
     &["partition", "loss", "delay", "clock-jump"],
 ];
 
@@ -48,6 +50,9 @@ const CONDITIONS: [&str; 2] = ["partition", "power-loss"];
 
 /// The largest number of operations that a kept plan lists.
 const MOST_OPERATIONS: usize = 60;
+
+/// The number of operations above which a plan is kept as it was drawn. It shows an overload, which needs them all.
+const MOST_REDUCED: usize = 1_000;
 
 /// The [`size`] of an example that ends the search for a smaller one.
 const SMALL: usize = 11;
@@ -69,7 +74,7 @@ pub fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort) -> Vec
                 };
                 let is_drawn = reduced.operations() > MOST_OPERATIONS;
                 let kept = Kept::of(if is_drawn { &run.plan } else { &reduced }, is_drawn);
-                if size(&reduced) <= SMALL || is_drawn {
+                if size(&reduced) <= SMALL || trial.pairings().all(Pairing::has_open_load) {
                     examples.replay(trial, [&kept].into_iter());
                     found.push(kept);
                 } else {
@@ -95,6 +100,9 @@ fn reduce(trial: &Trial<'_>, plan: &Plan, guarantee: &str, effort: Effort) -> Op
     let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()] };
     let effort = shrink::Effort { runs: effort.reductions, threads: 1, interrupted: None };
     let reduced = |plan: Plan| Some(shrink(&aimed, aimed.run(plan).ok()?, effort)?.plan);
+    if plan.operations() > MOST_REDUCED {
+        return Some(plan.clone());
+    }
     let first = reduced(plan.clone())?;
     if base.has_open_load() || size(&first) <= SMALL {
         return Some(first);

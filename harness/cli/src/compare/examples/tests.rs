@@ -8,11 +8,11 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::search::{Effort, FAULTS};
 use super::*;
-use crate::compare::guarantees::Guarantees;
+use crate::compare::guarantees::{Guarantees, STALENESS_BOUNDED};
 
 const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo test --release -p shakedown-cli kept_plans -- --include-ignored";
 
-const THOROUGH: Effort = Effort { faults: FAULTS.len(), plans: 30, reductions: 600 };
+const THOROUGH: Effort = Effort { faults: FAULTS.len(), plans: 24, reductions: 600 };
 
 /// The row of each built-in mode under a partition, before any run.
 fn rows(pairings: &[Box<dyn Pairing>]) -> Vec<ModeRecord> {
@@ -54,12 +54,12 @@ fn sort(plans: &mut [Kept]) {
 }
 
 /// Keeps the plans of a mode that still serve, and searches for the missing ones.
-fn renewed(trial: &Trial<'_>, row: &ModeRecord, known: &[Kept]) -> Vec<Kept> {
+fn renewed(trial: &Trial<'_>, row: &ModeRecord, stored: &[Kept], new: &[Kept]) -> Vec<Kept> {
     let mut examples = without_examples(row);
-    let mut plans = useful(trial, &mut examples, plans_of(row, kept::all()));
+    let mut plans = useful(trial, &mut examples, plans_of(row, stored));
     plans.extend(search::search(trial, &mut examples, THOROUGH));
     // The plan of another mode may show a violation that the search missed.
-    let others = known.iter().chain(kept::all()).filter(|kept| kept.system == row.system);
+    let others = new.iter().chain(stored).filter(|kept| kept.system == row.system);
     plans.extend(useful(trial, &mut examples, others));
     sort(&mut plans);
     useful(trial, &mut without_examples(row), plans.iter())
@@ -70,13 +70,13 @@ fn renewed(trial: &Trial<'_>, row: &ModeRecord, known: &[Kept]) -> Vec<Kept> {
 #[ignore = "searches for minutes if SHAKEDOWN_RENEW is set"]
 fn kept_plans_are_renewed_on_request() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/compare/examples/kept.jsonl");
-    let stored = fs::read_to_string(&path).unwrap();
-    let mut plans: Vec<Kept> = stored.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let before = fs::read_to_string(&path).unwrap();
+    let stored: Vec<Kept> = before.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let (pairings, asked) = (pairings(), std::env::var("SHAKEDOWN_RENEW").unwrap_or_default());
     let is_asked = |system: &String| asked == "1" || asked == *system;
-    plans.retain(|kept| !is_asked(&kept.system));
+    let mut plans: Vec<Kept> = stored.iter().filter(|kept| !is_asked(&kept.system)).cloned().collect();
     for row in rows(&pairings).iter().filter(|row| is_asked(&row.system)) {
-        for kept in renewed(&Trial::new(&pairings, &row.system, &row.mode).unwrap(), row, &plans) {
+        for kept in renewed(&Trial::new(&pairings, &row.system, &row.mode).unwrap(), row, &stored, &plans) {
             match plans.iter_mut().find(|known| **known == Kept { modes: known.modes.clone(), ..kept.clone() }) {
                 Some(known) => known.modes.push(row.mode.clone()),
                 None => plans.push(Kept { modes: vec![row.mode.clone()], ..kept }),
@@ -86,7 +86,7 @@ fn kept_plans_are_renewed_on_request() {
     sort(&mut plans);
     let text: String = plans.iter().map(|kept| serde_json::to_string(kept).unwrap() + "\n").collect();
     if asked.is_empty() {
-        assert!(text == stored, "kept.jsonl was edited; renew it with `{RENEW}`");
+        assert!(text == before, "kept.jsonl was edited; renew it with `{RENEW}`");
     } else {
         fs::write(&path, text).unwrap();
     }
@@ -103,4 +103,92 @@ fn each_kept_plan_still_breaks_a_guarantee() {
         replayed += useful;
     }
     assert_eq!(replayed, kept::all().iter().map(|kept| kept.modes.len()).sum::<usize>(), "a mode is gone");
+}
+
+/// Completes the row of a mode, and checks that each example names a run that shows it.
+fn completed(pairings: &[Box<dyn Pairing>], mut row: ModeRecord) -> (ModeRecord, Vec<JudgedRun>) {
+    let runs = complete(pairings, &mut row);
+    for cell in &row.guarantees {
+        let Some(example) = &cell.example else { continue };
+        let mut named = runs.iter().filter(|run| Some(&run.record.run) == example.run.as_ref());
+        let (Some(run), None) = (named.next(), named.next()) else { panic!("{example:?} does not name one run") };
+        assert!(!cell.claimed && cell.broken > 0 && run.plan.mode == row.mode && run.plan.defect.is_none());
+        assert_eq!(breach(&run.record, &cell.name).unwrap().sentence, example.sentence);
+    }
+    (row, runs)
+}
+
+#[test]
+fn textbook_cells_break_under_the_plainest_fault() {
+    let cells: &[(&str, &str, &str, &[&str])] = &[
+        ("raft-kv", "follower-local", "read-your-writes", &[]),
+        ("raft-kv", "leader-local", "linearizable", &["partition"]),
+        ("raft-kv", "leader-local", "monotonic-reads", &["partition"]),
+        ("raft-kv", "lazy-sync", "writes-kept", &["power-loss"]),
+        ("primary-replica", "async", "writes-kept", &["partition"]),
+        ("quorum-cache", "r1-w1", "read-your-writes", &[]),
+        ("quorum-cache", "read-repair-blocking", "linearizable", &["clock-jump"]),
+        ("quorum-cache", "sloppy", "read-your-writes", &["partition"]),
+        ("multi-primary", "lww", "writes-kept", &[]),
+        ("multi-primary", "lww", "causal-convergence", &["partition"]),
+        ("two-phase-commit", "mvcc-snapshot", "serializable", &[]),
+        ("two-phase-commit", "unlocked-reads", "read-atomic", &[]),
+        ("two-phase-commit", "three-phase", "atomic-commitment", &["partition"]),
+        ("lock-service", "lease", "linearizable", &["pause"]),
+        ("clocks", "wall", "causes-first", &["clock-jump"]),
+        ("clocks", "lamport", "concurrency-shown", &[]),
+    ];
+    let pairings = pairings();
+    let rows = rows(&pairings);
+    for (system, mode, guarantee, at_most) in cells {
+        let row = rows.iter().find(|row| row.system == *system && row.mode == *mode).unwrap();
+        let (row, runs) = completed(&pairings, row.clone());
+        let cell = row.guarantees.iter().find(|cell| cell.name == *guarantee).unwrap();
+        let example = cell.example.as_ref().unwrap_or_else(|| panic!("{system}/{mode} keeps {guarantee}"));
+        let plan = &runs.iter().find(|run| Some(&run.record.run) == example.run.as_ref()).unwrap().plan;
+        let rank = |kind: &str| FAULTS.iter().position(|kinds| kinds.contains(&kind));
+        let is_plain =
+            plan.faults.iter().all(|fault| rank(fault.fault.name()) <= at_most.first().and_then(|k| rank(k)));
+        assert!(is_plain && plan.operations() <= 12, "{system}/{mode}, {guarantee}: {plan:?}");
+    }
+}
+
+#[test]
+fn undecided_cells_are_seldom() {
+    let pairings = pairings();
+    let (mut cells, mut undecided) = (0, Vec::new());
+    for row in rows(&pairings) {
+        let (row, _) = completed(&pairings, row);
+        cells += row.guarantees.len();
+        let open = row.guarantees.iter().filter(|cell| !cell.claimed && cell.example.is_none());
+        undecided.extend(open.map(|cell| format!("{}/{}: {}", row.system, row.mode, cell.name)));
+    }
+    println!("{} of {cells} cells are undecided:\n{}", undecided.len(), undecided.join("\n"));
+    assert!(undecided.len() * 8 < cells);
+}
+
+#[test]
+fn a_plan_that_breaks_nothing_yields_no_example() {
+    let pairings = pairings();
+    let trial = Trial::new(&pairings, "quorum-cache", "abd").unwrap();
+    let mut examples = Examples { open: vec!["linearizable".to_owned()], runs: Vec::new() };
+    let plans = kept::all().iter().filter(|kept| kept.system == "quorum-cache" && kept.plan(&trial).is_some());
+    assert!(plans.clone().count() > 5 && examples.replay(&trial, plans).is_empty());
+}
+
+#[test]
+fn the_short_search_finds_a_minimal_example() {
+    let pairings = pairings();
+    let trial = Trial::new(&pairings, "quorum-cache", "r1-w1").unwrap();
+    let mut examples = Examples { open: vec!["linearizable".to_owned()], runs: Vec::new() };
+    search::search(&trial, &mut examples, search::SHORT);
+    let [run] = &examples.runs[..] else { panic!("expected one run") };
+    assert!(run.plan.operations() <= 5 && run.plan.faults.is_empty(), "{:?}", run.plan);
+}
+
+#[test]
+fn the_bound_on_staleness_is_that_of_the_rule() {
+    let row = &rows(&pairings())[0];
+    let cell = row.guarantees.iter().find(|cell| cell.name == STALENESS_BOUNDED).unwrap();
+    assert!(cell.summary.contains(&format!(" {} ms ", reads::BOUND_MS)), "{}", cell.summary);
 }

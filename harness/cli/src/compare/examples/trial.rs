@@ -3,6 +3,7 @@
 use shakedown_checkers::Claim;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
+use shakedown_engine::scenario::Scenario;
 use shakedown_results::{AnomalyRecord, VerdictWord};
 use shakedown_system::ModeInfo;
 
@@ -40,6 +41,12 @@ impl<'a> Trial<'a> {
     pub fn least_nodes(&self) -> u32 {
         let copies = self.mode.copies.filter(|copies| *copies <= self.mode.most_nodes);
         self.mode.least_nodes.max(copies.unwrap_or(0)).max(3) as u32
+    }
+
+    /// A scenario of the mode in which all faults end.
+    pub fn scenario(&self, nodes: u32, clients: u32, faults: &[&'static str]) -> Scenario {
+        let usual = Scenario::new(self.system, &self.mode.name);
+        Scenario { nodes: Some(nodes), clients, faults: Some(faults.to_vec()), heal_all: true, ..usual }
     }
 
     /// Runs a plan, and adds the anomalies that break the `wanted` guarantees to its record. Returns nothing if the
