@@ -118,16 +118,17 @@ fn completed(pairings: &[Box<dyn Pairing>], mut row: ModeRecord) -> (ModeRecord,
     (row, runs)
 }
 
+/// Each cell names the least plain fault that its example may have.
 #[test]
-fn textbook_cells_break_under_the_plainest_fault() {
+fn textbook_cells_break_under_plain_faults() {
     let cells: &[(&str, &str, &str, &[&str])] = &[
         ("raft-kv", "follower-local", "read-your-writes", &[]),
         ("raft-kv", "leader-local", "linearizable", &["partition"]),
-        ("raft-kv", "leader-local", "monotonic-reads", &["partition"]),
+        ("raft-kv", "leader-local", "monotonic-reads", &["kill"]),
         ("raft-kv", "lazy-sync", "writes-kept", &["power-loss"]),
         ("primary-replica", "async", "writes-kept", &["partition"]),
-        ("quorum-cache", "r1-w1", "read-your-writes", &[]),
-        ("quorum-cache", "read-repair-blocking", "linearizable", &["clock-jump"]),
+        ("quorum-cache", "r1-w1", "read-your-writes", &["partition"]),
+        ("quorum-cache", "read-repair-blocking", "linearizable", &["partition"]),
         ("quorum-cache", "sloppy", "read-your-writes", &["partition"]),
         ("multi-primary", "lww", "writes-kept", &[]),
         ("multi-primary", "lww", "causal-convergence", &["partition"]),
@@ -135,7 +136,7 @@ fn textbook_cells_break_under_the_plainest_fault() {
         ("two-phase-commit", "unlocked-reads", "read-atomic", &[]),
         ("two-phase-commit", "three-phase", "atomic-commitment", &["partition"]),
         ("lock-service", "lease", "linearizable", &["pause"]),
-        ("clocks", "wall", "causes-first", &["clock-jump"]),
+        ("clocks", "wall", "causes-first", &[]),
         ("clocks", "lamport", "concurrency-shown", &[]),
     ];
     let pairings = pairings();
@@ -164,7 +165,7 @@ fn undecided_cells_are_seldom() {
         undecided.extend(open.map(|cell| format!("{}/{}: {}", row.system, row.mode, cell.name)));
     }
     println!("{} of {cells} cells are undecided:\n{}", undecided.len(), undecided.join("\n"));
-    assert!(undecided.len() * 8 < cells);
+    assert!(undecided.len() * 12 < cells);
 }
 
 #[test]
