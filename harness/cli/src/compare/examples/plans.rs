@@ -1,4 +1,6 @@
 //! Draws short plans in which anomalies are likely: few keys, many reads, and long faults.
+//!
+//! No operation names its node: some systems answer such a read locally, without the quorum of their mode.
 
 use rand::RngExt;
 use serde_json::json;
@@ -104,14 +106,4 @@ fn concentrate(plan: &mut Plan, keys: u64) {
             step.operation = json!({"f": "read"});
         }
     }
-}
-
-/// Names a node for each operation. A client that draws its nodes draws others once an operation is removed, which
-/// stops the reduction early.
-pub fn pinned(plan: &Plan, seed: u64) -> Plan {
-    let (mut pinned, mut chance) = (plan.clone(), Seed(seed).stream("nodes"));
-    for step in pinned.clients.iter_mut().flat_map(|client| &mut client.operations) {
-        step.operation["at"] = plan.nodes[chance.random_range(0..plan.nodes.len())].clone().into();
-    }
-    pinned
 }

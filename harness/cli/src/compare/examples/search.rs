@@ -96,19 +96,14 @@ fn size(plan: &Plan) -> usize {
 
 /// Reduces a plan to the parts that it needs to break a guarantee.
 fn reduce(trial: &Trial<'_>, plan: &Plan, guarantee: &str, effort: Effort) -> Option<Plan> {
-    let base = trial.pairing(&plan.workload)?;
-    let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()] };
-    let effort = shrink::Effort { runs: effort.reductions, threads: 1, interrupted: None };
-    let reduced = |plan: Plan| Some(shrink(&aimed, aimed.run(plan).ok()?, effort)?.plan);
     if plan.operations() > MOST_REDUCED {
         return Some(plan.clone());
     }
-    let first = reduced(plan.clone())?;
-    if base.has_open_load() || size(&first) <= SMALL {
-        return Some(first);
-    }
-    let second = (0..4).find_map(|seed| reduced(plans::pinned(plan, seed)));
-    [first].into_iter().chain(second).min_by_key(size).filter(|best| best.operations() <= MOST_OPERATIONS)
+    let base = trial.pairing(&plan.workload)?;
+    let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()] };
+    let effort = shrink::Effort { runs: effort.reductions, threads: 1, interrupted: None };
+    let reduced = shrink(&aimed, aimed.run(plan.clone()).ok()?, effort)?.plan;
+    (base.has_open_load() || reduced.operations() <= MOST_OPERATIONS).then_some(reduced)
 }
 
 /// A pairing whose runs fail only if they break one guarantee, so that reduction preserves its violation.
