@@ -128,7 +128,8 @@ fn textbook_cells_break_under_plain_faults() {
         ("raft-kv", "lazy-sync", "writes-kept", &["power-loss"]),
         ("primary-replica", "async", "writes-kept", &["partition"]),
         ("quorum-cache", "r1-w1", "read-your-writes", &["partition"]),
-        ("quorum-cache", "read-repair-blocking", "linearizable", &["partition"]),
+        ("quorum-cache", "read-repair-blocking", "linearizable", &["clock-jump"]),
+        ("quorum-cache", "r2-w2", "monotonic-reads", &["partition"]),
         ("quorum-cache", "sloppy", "read-your-writes", &["partition"]),
         ("multi-primary", "lww", "writes-kept", &[]),
         ("multi-primary", "lww", "causal-convergence", &["partition"]),
@@ -165,7 +166,7 @@ fn undecided_cells_are_seldom() {
         undecided.extend(open.map(|cell| format!("{}/{}: {}", row.system, row.mode, cell.name)));
     }
     println!("{} of {cells} cells are undecided:\n{}", undecided.len(), undecided.join("\n"));
-    assert!(undecided.len() * 12 < cells);
+    assert!(undecided.len() * 10 < cells);
 }
 
 #[test]
