@@ -281,6 +281,35 @@ impl ModeRecord {
     }
 }
 
+impl Study {
+    /// Renders the HTML page. The runs' reports are linked as `RUN/report.html`.
+    pub fn page(&self) -> String {
+        self.totals().page()
+    }
+
+    /// Returns the answer in 80 columns, on about one screen.
+    pub fn summary(&self) -> String {
+        self.totals().summary()
+    }
+
+    /// Returns every mode and figure as terminal text.
+    pub fn text(&self) -> String {
+        self.totals().text()
+    }
+
+    fn totals(&self) -> Comparison {
+        let Study { schema, version, command, seeds, nodes, modes, .. } = self.clone();
+        Comparison {
+            schema,
+            version,
+            command,
+            seeds,
+            nodes,
+            modes: modes.into_iter().map(|mode| mode.record).collect(),
+        }
+    }
+}
+
 impl Comparison {
     /// Returns the modes whose plans have a partition and a dead node. Those of an open load have another fault.
     fn partitioned(&self) -> impl Iterator<Item = &ModeRecord> {
