@@ -1,29 +1,31 @@
 //! The comparison of modes and systems under the same plans: guarantees, availability and cost. It's available as data,
 //! terminal text and an HTML page.
 
-mod agreement;
 mod bar;
-mod clocks;
+mod cell;
+mod charts;
+mod choice;
 mod conditions;
-mod conflicts;
-mod failovers;
-mod holders;
+mod costs;
 mod holding;
-mod outages;
+mod matrix;
 mod overload;
-mod own_table;
+mod own;
 mod page;
 mod rollouts;
+mod service;
 mod situation;
 mod study;
+mod table;
 mod text;
 mod timeline;
+mod workloads;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::page::text::{anomaly_words, counted, visible};
+use crate::page::text::{counted, visible};
 use crate::record::ONLY_MODE;
 
 pub use rollouts::RolloutRecord;
@@ -175,10 +177,6 @@ impl ServiceRecord {
     pub fn availability(&self) -> Option<f64> {
         (self.asked > 0).then(|| self.served as f64 / self.asked as f64)
     }
-
-    fn percent(&self) -> String {
-        self.availability().map_or("–".to_owned(), |part| format!("{:.0} %", part * 100.0))
-    }
 }
 
 impl GuaranteeRecord {
@@ -222,10 +220,6 @@ impl ModeRecord {
         kept.map(|guarantee| guarantee.name.as_str()).collect::<Vec<_>>().join(" ")
     }
 
-    fn copies_shown(&self) -> String {
-        self.copies.map_or("–".to_owned(), |copies| copies.to_string())
-    }
-
     fn guarantee(&self, name: &str) -> Option<&GuaranteeRecord> {
         self.guarantees.iter().find(|guarantee| guarantee.name == name)
     }
@@ -240,87 +234,36 @@ impl ModeRecord {
         let broken = self.guarantees.iter().find(is_broken).map_or("a promise", |broken| &broken.name);
         format!("{} broke {} in {} of {}", self.name(), visible(broken), self.failed, counted(self.runs as u64, "run"))
     }
-
-    /// Describes the mode's behaviour in a partition.
-    fn sentence(&self) -> String {
-        if self.failed > 0 {
-            return self.broke();
-        }
-        let Some(served) = self.minority.availability() else {
-            return format!("{} received no requests on the minority side of a partition", self.name());
-        };
-        let wrong =
-            self.guarantees.iter().filter(|guarantee| guarantee.broken > 0).max_by_key(|guarantee| guarantee.broken);
-        // Consistency in the sense of the CAP theorem, which a mode must promise and not only happen to keep.
-        let is_consistent = wrong.is_none() && ["linearizable", "strict-serializable"].contains(&self.promise());
-        let is_inconsistent = wrong.is_some();
-        let wrong = match wrong.and_then(|broken| Some((broken, broken.example.as_ref()?))) {
-            None => "and no run had an anomaly".to_owned(),
-            Some((broken, example)) => {
-                let (name, runs) = (&broken.name, broken.broken + broken.held);
-                let anomaly = if example.anomaly == *name {
-                    String::new()
-                } else {
-                    format!(" ({})", anomaly_words(&example.anomaly))
-                };
-                format!("and {} of {} broke {name}{anomaly}", broken.broken, counted(runs as u64, "run"))
-            }
-        };
-        // The CAP theorem is about replicas: a system without copies has no choice.
-        let choice = match served {
-            _ if self.copies == Some(1) => "",
-            ..0.5 if is_consistent => "chooses consistency: it ",
-            0.5.. if is_inconsistent => "chooses availability: it ",
-            _ => "",
-        };
-        let served = 100.0 * served;
-        format!(
-            "{} {choice}answered {served:.0} % of the requests on the minority side of a partition, {wrong}",
-            self.name()
-        )
-    }
 }
 
-impl Study {
+impl Comparison {
     /// Renders the HTML page. The runs' reports are linked as `RUN/report.html`.
     pub fn page(&self) -> String {
-        self.totals().page()
+        self.study().page()
     }
 
-    /// Returns the answer in 80 columns, on about one screen.
+    /// Returns the most important modes in 80 columns, on about one screen.
     pub fn summary(&self) -> String {
-        self.totals().summary()
+        self.study().summary()
     }
 
     /// Returns every mode and figure as terminal text.
     pub fn text(&self) -> String {
-        self.totals().text()
+        self.study().text()
     }
 
-    fn totals(&self) -> Comparison {
-        let Study { schema, version, command, seeds, nodes, modes, .. } = self.clone();
-        Comparison {
-            schema,
-            version,
-            command,
-            seeds,
-            nodes,
-            modes: modes.into_iter().map(|mode| mode.record).collect(),
-        }
+    fn study(&self) -> Study {
+        let Comparison { schema, version, command, seeds, nodes, modes } = self.clone();
+        let modes = modes.into_iter().map(|record| MeasuredMode { record, ..MeasuredMode::default() }).collect();
+        Study { schema, version, command, seeds, nodes, scenario: ScenarioRecord::default(), modes }
     }
 }
 
-impl Comparison {
-    /// Returns the modes whose plans have a partition and a dead node. Those of an open load have another fault.
-    fn partitioned(&self) -> impl Iterator<Item = &ModeRecord> {
-        self.modes.iter().filter(|mode| !mode.has_open_load() && mode.rollout.is_none())
-    }
-
-    /// Returns the modes without a table of their own.
-    fn side_by_side(&self) -> impl Iterator<Item = &ModeRecord> {
-        let all_have_own_table = self.is_about_conflicts() || self.is_about_agreement();
-        let has_own_table = |mode: &ModeRecord| mode.has_lock() || mode.fails_over() || mode.has_stamps();
-        self.partitioned().filter(move |mode| !all_have_own_table && !has_own_table(mode))
+impl Study {
+    /// Returns the name of a mode, without the system if there is only one.
+    fn label(&self, mode: &ModeRecord) -> String {
+        let is_only_system = self.modes.iter().all(|other| other.system == mode.system);
+        if is_only_system { visible(mode.short_name()) } else { visible(&mode.name()) }
     }
 
     /// Returns the number of modes and plans: `3 modes under the same 20 plans`.
@@ -334,13 +277,13 @@ impl Comparison {
     }
 }
 
-/// Returns the first mode of each system.
-fn firsts<'a>(modes: impl Iterator<Item = &'a ModeRecord>) -> Vec<&'a ModeRecord> {
-    let mut firsts: Vec<&ModeRecord> = Vec::new();
-    for mode in modes {
-        if firsts.iter().all(|first| first.system != mode.system) {
-            firsts.push(mode);
+/// Returns the items without repetitions, in the order of their first appearance.
+fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut distinct = Vec::new();
+    for item in items {
+        if !distinct.contains(&item) {
+            distinct.push(item);
         }
     }
-    firsts
+    distinct
 }

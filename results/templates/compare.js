@@ -1,16 +1,49 @@
-// Fades the modes that do not promise a selected guarantee, or broke it.
+// Shows only the modes that qualify for the selected guarantees, best first. The rules are those of `choice.rs`.
 {
-  const boxes = [...document.querySelectorAll(".chooser input")];
-  const choose = () => {
-    const wanted = boxes.filter((box) => box.checked).map((box) => box.value);
-    let left = 0;
-    for (const row of document.querySelectorAll("tr[data-kept]")) {
-      const kept = row.dataset.kept.split(" ");
-      const fits = wanted.every((name) => kept.includes(name));
-      row.classList.toggle("faded", !fits);
-      left += fits && row.closest(".matrix") ? 1 : 0;
+  const all = (selector, root = document) => [...root.querySelectorAll(selector)];
+  const words = (text) => text.split(" ").filter(Boolean);
+  const show = (element, isShown) => element?.classList.toggle("out", !isShown);
+  const boxes = all(".chooser input");
+  const modes = all("#rejected li");
+
+  /** Orders the rows of a table: next comes the fastest mode that is behind none of the remaining ones. */
+  const order = (body, isRanked) => {
+    let rest = all("tr:not(.out)", body).sort((one, other) => one.dataset.id - other.dataset.id);
+    while (rest.length) {
+      const isBehind = (row) => rest.some((other) => words(row.dataset.behind).includes(other.dataset.id));
+      const compare = (one, other) => isBehind(one) - isBehind(other) || one.dataset.latency - other.dataset.latency;
+      const next = isRanked ? [...rest].sort(compare)[0] : rest[0];
+      body.append(next);
+      rest = rest.filter((row) => row !== next);
     }
-    document.getElementById("left").textContent = wanted.length ? `${left} left` : "";
+  };
+
+  const headline = (need, qualified) => {
+    if (!need.length) return byId("headline").dataset.all;
+    const names = need.length > 1 ? `${need.slice(0, -1).join(", ")} and ${need.at(-1)}` : need[0];
+    if (!qualified) return `No mode qualifies for ${names}; the nearest follow`;
+    return `${qualified} of ${modes.length} mode${modes.length > 1 ? "s" : ""} ${qualified > 1 ? "qualify" : "qualifies"} for ${names}`;
+  };
+
+  const choose = () => {
+    const need = boxes.filter((box) => box.checked).map((box) => box.value);
+    const lacking = (kept) => need.filter((name) => !words(kept).includes(name)).length;
+    // If no mode qualifies, the nearest lack the fewest of the needed guarantees, and keep the most others.
+    const distance = (kept) => lacking(kept) && lacking(kept) - words(kept).length / (boxes.length + 1);
+    const nearest = Math.min(...modes.map((mode) => distance(mode.dataset.offers)));
+    for (const element of all("[data-kept]")) show(element, distance(element.dataset.kept) === nearest);
+    for (const part of all(".part")) show(part, part.querySelector("[data-kept]:not(.out)"));
+    for (const body of all("#answer tbody")) order(body, need.length > 0);
+
+    const qualified = modes.filter((mode) => !lacking(mode.dataset.offers)).length;
+    for (const mode of modes) show(mode, lacking(mode.dataset.offers));
+    for (const reason of all("[data-guarantee]")) show(reason, need.includes(reason.dataset.guarantee));
+    show(byId("rejected"), qualified < modes.length);
+    show(byId("order"), need.length);
+    // These sentences hold only for the guarantees that the page was made for.
+    for (const sentence of all(".initial")) show(sentence, boxes.every((box) => box.checked === box.defaultChecked));
+    byId("headline").textContent = headline(need, qualified);
   };
   boxes.forEach((box) => box.addEventListener("change", choose));
+  choose();
 }

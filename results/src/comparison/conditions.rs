@@ -1,6 +1,7 @@
 //! The conditions under which modes promise nothing, as footnotes of a table.
 
-use super::ModeRecord;
+use super::{ModeRecord, distinct};
+use crate::page::text::visible;
 
 /// The distinct conditions of the modes in a table.
 pub(super) struct Conditions(Vec<String>);
@@ -9,19 +10,13 @@ impl ModeRecord {
     /// Example: `unless power fails`.
     pub(super) fn condition(&self) -> Option<String> {
         let promises = self.guarantees.iter().any(|guarantee| guarantee.claimed);
-        (promises && !self.unless.is_empty()).then(|| format!("unless {}", self.unless.join(" or ")))
+        (promises && !self.unless.is_empty()).then(|| format!("unless {}", visible(&self.unless.join(" or "))))
     }
 }
 
 impl Conditions {
     pub fn of<'a>(modes: impl IntoIterator<Item = &'a ModeRecord>) -> Conditions {
-        let mut all = Vec::new();
-        for condition in modes.into_iter().filter_map(ModeRecord::condition) {
-            if !all.contains(&condition) {
-                all.push(condition);
-            }
-        }
-        Conditions(all)
+        Conditions(distinct(modes.into_iter().filter_map(ModeRecord::condition)))
     }
 
     /// Returns the strongest guarantee that a mode promises, with the mark of its condition: `linearizable¹`.
@@ -29,11 +24,13 @@ impl Conditions {
         if mode.failed > 0 {
             return "BROKEN".to_owned();
         }
-        let condition = mode.condition();
-        match self.0.iter().position(|known| Some(known) == condition.as_ref()) {
-            Some(at) => format!("{}{}", mode.promise(), mark(at)),
-            None => mode.promise().to_owned(),
-        }
+        visible(mode.promise()).chars().chain(self.mark(mode)).collect()
+    }
+
+    /// Returns the mark of a mode's condition, if it has one.
+    pub fn mark(&self, mode: &ModeRecord) -> Option<char> {
+        let condition = mode.condition()?;
+        self.0.iter().position(|known| *known == condition).map(mark)
     }
 
     /// Explains the marks: `¹ unless power fails`.

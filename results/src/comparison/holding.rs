@@ -6,7 +6,7 @@
 //!   lease-fenced  [ n2 5 ====][ n4 6 ========]
 //! ```
 
-use super::{Comparison, HeldRecord, LateRecord, ModeRecord, TimelineRecord};
+use super::{HeldRecord, LateRecord, ModeRecord, Study, TimelineRecord};
 use crate::page::text::{clipped, visible};
 
 /// The time for which a node held the role under one token or epoch.
@@ -37,6 +37,7 @@ pub(super) struct Chart {
 /// The rows of one mode.
 pub(super) struct Lane {
     pub name: String,
+    pub kept: String,
     pub y: f64,
     pub line: f64,
     pub bars: Vec<Bar>,
@@ -65,11 +66,11 @@ pub(super) struct Bar {
     pub title: String,
 }
 
-impl Comparison {
+impl Study {
     /// Returns the chart of all modes with such a role, or `None` without any.
     pub(super) fn holding(&self) -> Option<Chart> {
         let modes: Vec<(&ModeRecord, &TimelineRecord)> =
-            self.modes.iter().filter_map(|mode| Some((mode, mode.timeline.as_ref()?))).collect();
+            self.modes.iter().filter_map(|mode| Some((&mode.record, mode.timeline.as_ref()?))).collect();
         let end = modes.iter().map(|(_, timeline)| timeline.to_ms).fold(1.0, f64::max);
         let x = |time: f64| (LEFT + time / end * (WIDTH - LEFT)).round();
         let all = || modes.iter().flat_map(|(_, timeline)| &timeline.held);
@@ -80,7 +81,7 @@ impl Comparison {
         let mut y = 4.0;
         let mut lanes = Vec::new();
         for (mode, timeline) in &modes {
-            let lane = Lane::of(mode.short_name(), timeline, &nodes, y, x);
+            let lane = Lane::of(mode, timeline, &nodes, y, x);
             y = lane.line;
             lanes.push(lane);
         }
@@ -106,8 +107,8 @@ const LATE: &str = " A cross is an access by a node that had already been replac
 
 impl Lane {
     /// Each tenure goes into the first row that is free.
-    fn of(name: &str, timeline: &TimelineRecord, nodes: &[&str], top: f64, x: impl Fn(f64) -> f64) -> Lane {
-        let tenures = tenures(&timeline.held);
+    fn of(mode: &ModeRecord, timeline: &TimelineRecord, nodes: &[&str], top: f64, x: impl Fn(f64) -> f64) -> Lane {
+        let (name, tenures) = (mode.short_name(), tenures(&timeline.held));
         let mut rows: Vec<f64> = Vec::new();
         let mut bars = Vec::new();
         let mut places: Vec<(&str, f64)> = Vec::new();
@@ -128,6 +129,7 @@ impl Lane {
         let y_of = |node: &str| places.iter().rfind(|(other, _)| *other == node).map_or(top, |(_, y)| *y);
         Lane {
             name: visible(name),
+            kept: mode.kept(),
             y: top,
             line: top + height + GAP,
             several: overlaps.iter().map(|&overlap| frame(overlap, top, height, &x)).collect(),
@@ -230,6 +232,7 @@ fn overlaps(tenures: &[Tenure<'_>]) -> Vec<(f64, f64)> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::Comparison;
     use super::*;
 
     fn held(node: &str, term: u64, from_ms: f64, to_ms: f64, paused: bool) -> HeldRecord {
@@ -247,7 +250,7 @@ mod tests {
             vec![held("n2", 1, 0.0, 2e3, false), held("n2", 1, 2e3, 4e3, true), held("n3", 2, 3e3, 6e3, false)];
         let apart = vec![held("n2", 1, 0.0, 2e3, false), held("n3", 2, 3e3, 6e3, false)];
         let modes = vec![mode("lease", overlapping), mode("stonith", apart), mode("other", Vec::new())];
-        let chart = Comparison { modes, ..Comparison::default() }.holding().unwrap();
+        let chart = Comparison { modes, ..Comparison::default() }.study().holding().unwrap();
         let (lease, stonith) = (&chart.modes[0], &chart.modes[1]);
         assert_eq!(chart.modes.len(), 2);
         let rows = |lane: &Lane| {
@@ -258,6 +261,6 @@ mod tests {
         assert_eq!((rows(lease), rows(stonith)), (2, 1));
         assert_eq!((&*lease.overlap, &*stonith.overlap), ("two at once: 1.00 s", ""));
         assert_eq!(lease.several.len(), 1);
-        assert!(Comparison::default().holding().is_none());
+        assert!(Study::default().holding().is_none());
     }
 }

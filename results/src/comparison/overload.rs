@@ -1,7 +1,7 @@
 //! Modes under a constant load: which of them help during a fault and after it, and what they cost.
 
 use super::bar::Bar;
-use super::{Comparison, ModeRecord};
+use super::{ModeRecord, Study};
 use crate::page::text::visible;
 use crate::record::{GOODPUT_BEFORE, has_open_load};
 
@@ -63,9 +63,13 @@ fn shown(figure: Option<u64>, unit: &str) -> String {
     figure.map_or("–".to_owned(), |figure| format!("{figure}{unit}"))
 }
 
-impl Comparison {
+impl Study {
     fn overloaded(&self) -> Vec<&ModeRecord> {
-        self.modes.iter().filter(|mode| mode.has_open_load() && mode.rollout.is_none()).collect()
+        self.modes
+            .iter()
+            .map(|mode| &mode.record)
+            .filter(|mode| mode.has_open_load() && mode.rollout.is_none())
+            .collect()
     }
 
     /// Returns the rows of the table on the page.
@@ -138,16 +142,15 @@ impl Comparison {
         best("answers", ANSWERED_OF_ALL, ANSWERED[0]).into_iter().chain(critical).collect()
     }
 
-    /// Describes the modes that broke a promise or stayed overloaded, and the best ones.
+    /// Names the modes that stayed overloaded, and the best ones.
     pub(super) fn overload_sentences(&self) -> Vec<String> {
-        let modes = self.overloaded();
-        let broken = modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke());
-        self.stuck().into_iter().chain(broken).chain(self.choices()).collect()
+        self.stuck().into_iter().chain(self.choices()).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::Comparison;
     use super::*;
 
     #[test]
@@ -171,7 +174,7 @@ mod tests {
             mode("deadlines", 495, [96, 95, 1]),
             mode("layered", 420, [88, 100, 12]),
         ];
-        let comparison = Comparison { modes, ..Comparison::default() };
+        let comparison = Comparison { modes, ..Comparison::default() }.study();
         let text = comparison.summary();
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
         let lines: Vec<&str> = text.lines().collect();
@@ -182,10 +185,10 @@ mod tests {
             "Most critical answers: layered, 100 % for 1.04 attempts, 12 % refused",
         ];
         assert_eq!(lines[lines.len() - 2..], choices);
-        assert_eq!(comparison.sentences(), [&lines[..1], &choices[..]].concat());
+        assert_eq!(comparison.overload_sentences(), [&lines[..1], &choices[..]].concat());
         // Nothing was partitioned, so the page says nothing about partitions.
         let page = comparison.page();
         assert!(page.contains("id=\"overload\"") && !page.contains("partition"), "{page}");
-        assert_eq!(Comparison::default().overload_text(), None);
+        assert_eq!(Study::default().overload_text(), None);
     }
 }

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::conditions::Conditions;
-use super::own_table::OwnTable;
-use super::{Comparison, ModeRecord};
+use super::cell::Cell;
+use super::table::{NO_TOPIC, Table};
+use super::{MeasuredMode, Study};
 use crate::page::text::{grouped, visible};
 
 /// The requests that failed or were late while nodes got another version, over all runs of a strategy.
@@ -30,47 +30,44 @@ impl RolloutRecord {
     }
 }
 
-impl Comparison {
+impl Study {
     /// Returns a table of the strategies, or `None` if versions did not change.
-    pub(super) fn rollouts(&self) -> Option<OwnTable> {
-        let strategies: Vec<(&ModeRecord, &RolloutRecord)> =
+    pub(super) fn rollouts(&self) -> Option<Table<'_>> {
+        type Column = (&'static str, fn(&RolloutRecord) -> String);
+        let strategies: Vec<(&MeasuredMode, &RolloutRecord)> =
             self.modes.iter().filter_map(|mode| Some((mode, mode.rollout.as_ref()?))).collect();
         strategies.first()?;
-        let conditions = Conditions::of(strategies.iter().map(|(mode, _)| *mode));
-        let row = |(mode, rollout): &(&ModeRecord, &RolloutRecord)| {
-            vec![
-                format!("{} {}", visible(&mode.system), visible(&rollout.strategy)),
-                conditions.promise(mode),
-                grouped(rollout.harmed as u64),
-                format!("{:.1} %", rollout.share()),
-                format!("{:.0} ms", rollout.longest_gap_ms),
-                rollout.bad_for_ms.map_or("–".to_owned(), |time| format!("{time:.0} ms")),
-            ]
-        };
-        let legend = "Gone after: time from a bad version's first failure to its last; –: good";
-        let legend = strategies.iter().any(|(_, rollout)| rollout.bad_for_ms.is_some()).then(|| legend.to_owned());
-        Some(OwnTable {
-            title: "Rollouts",
-            columns: &["rollout", "promises", "harmed", "share", "no answer", "gone after"],
-            rows: strategies.iter().map(row).collect(),
-            legend: conditions.notes().into_iter().chain(legend).collect(),
-            result: Some(result(&strategies)),
+        let mut table = Table::new(self, "Rollouts", &strategies.iter().map(|(mode, _)| *mode).collect::<Vec<_>>());
+        for (row, (mode, rollout)) in table.rows.iter_mut().zip(&strategies) {
+            row.name = visible(&format!("{} {}", mode.system, rollout.strategy));
+        }
+        let columns: [Column; 4] = [
+            ("harmed", |rollout| grouped(rollout.harmed as u64)),
+            ("share", |rollout| format!("{:.1} %", rollout.share())),
+            ("no answer", |rollout| format!("{:.0} ms", rollout.longest_gap_ms)),
+            ("gone after", |rollout| rollout.bad_for_ms.map_or("good".to_owned(), |time| format!("{time:.0} ms"))),
+        ];
+        let has_bad_version = strategies.iter().any(|(_, rollout)| rollout.bad_for_ms.is_some());
+        for (name, text) in &columns[..if has_bad_version { 4 } else { 3 }] {
+            table.add(NO_TOPIC, "rollout", name, &|mode| {
+                Cell::text(mode.rollout.as_ref().map(text).unwrap_or_default())
+            });
+        }
+        let legend = "Gone after: time from a bad version's first failure to its last";
+        let table = Table {
+            legend: has_bad_version.then(|| legend.to_owned()).into_iter().collect(),
+            result: strategies.iter().all(|(mode, _)| mode.failed == 0).then(|| best(&strategies)),
             note: "In each plan, nodes get version 2 as the strategy says, without other faults. A request is harmed if \
                    it fails or takes over 0.1 s. No answer is the longest time in which no client got one. Both \
                    times are medians over the plans.",
-        })
+            ..table
+        };
+        Some(table.with_promises())
     }
 }
 
-/// Says which strategies broke a promise, or else which one to prefer.
-fn result(strategies: &[(&ModeRecord, &RolloutRecord)]) -> String {
-    let broke: Vec<String> =
-        strategies.iter().filter(|(mode, _)| mode.failed > 0).map(|(mode, _)| visible(&mode.broke())).collect();
-    if broke.is_empty() { best(strategies) } else { broke.join("; ") }
-}
-
 /// Names the strategy that harmed the smallest share of the requests of each system.
-fn best(strategies: &[(&ModeRecord, &RolloutRecord)]) -> String {
+fn best(strategies: &[(&MeasuredMode, &RolloutRecord)]) -> String {
     let mut best: Vec<(&str, &RolloutRecord)> = Vec::new();
     for (mode, rollout) in strategies {
         match best.iter_mut().find(|(system, _)| *system == mode.system) {
@@ -85,6 +82,7 @@ fn best(strategies: &[(&ModeRecord, &RolloutRecord)]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::{Comparison, ModeRecord};
     use super::*;
 
     #[test]
@@ -102,11 +100,11 @@ mod tests {
             ..ModeRecord::default()
         };
         let modes = vec![mode("a", "all-at-once", 90), mode("a", "rolling", 12), mode("b", "canary", 1)];
-        let text = Comparison { modes, ..Comparison::default() }.rollouts().unwrap().text();
+        let text = Comparison { modes, ..Comparison::default() }.study().rollouts().unwrap().text(80);
         let words: Vec<Vec<&str>> = text.lines().map(|line| line.split_whitespace().collect()).collect();
-        assert_eq!(words[1], ["a", "all-at-once", "nothing", "90", "4.5", "%", "212", "ms", "–"]);
-        assert_eq!(words[3][3..], ["1", "0.1", "%", "212", "ms", "181", "ms"]);
+        assert_eq!(words[2], ["a", "all-at-once", "nothing", "90", "4.5", "%", "212", "ms", "good"]);
+        assert_eq!(words[4][3..], ["1", "0.1", "%", "212", "ms", "181", "ms"]);
         assert!(text.ends_with("Least harm: rolling for a, canary for b"), "{text}");
-        assert_eq!(Comparison::default().rollouts(), None);
+        assert!(Study::default().rollouts().is_none());
     }
 }

@@ -1,158 +1,163 @@
-//! The terminal text of a comparison: one screen, or with `--verbose` a row for each mode.
+//! The terminal text of a comparison: the answer on about one screen, or with `--verbose` every mode and figure.
 
-use comfy_table::{CellAlignment, Table, presets};
-use shakedown_checkers::sorting::SharedSort;
-
+use super::choice::ORDER;
 use super::conditions::Conditions;
-use super::own_table::{DASH, NOT_MEASURED};
-use super::{Comparison, ModeRecord, firsts};
-use crate::page::text::{counted, visible};
-use crate::terminal::{LINES, paragraph};
+use super::service::situations;
+use super::table::Table;
+use super::workloads::Workload;
+use super::{MeasuredMode, Study, distinct};
+use crate::page::text::{counted, listed, visible};
+use crate::terminal::paragraph;
 
-impl Comparison {
-    /// Returns the most important modes of each system in 80 columns. It fits into 18 lines, unless some systems have a
-    /// table of their own, which shows all modes.
+/// The number of modes that the tables of the summary show, and the number that it rejects by name.
+const MODES: usize = 8;
+
+/// The widths of the tables of the summary and of the full text.
+const NARROW: usize = 80;
+const WIDE: usize = 120;
+
+impl Study {
+    /// Returns the answer in 80 columns, on about one screen. Of many modes, it shows the most important ones.
     pub fn summary(&self) -> String {
-        let promises = match self.modes.iter().filter(|mode| mode.failed > 0).count() {
+        let workloads = self.workloads();
+        let mut room = MODES;
+        let mut shown: Vec<(&Workload, Vec<&MeasuredMode>)> = Vec::new();
+        let mut left_out: Vec<&MeasuredMode> = Vec::new();
+        for workload in &workloads {
+            let chosen = self.chosen(&workload.modes);
+            // Only the first table may be incomplete.
+            let modes =
+                if shown.is_empty() || chosen.len() <= room { self.selected(&chosen, room) } else { Vec::new() };
+            left_out.extend(chosen.iter().filter(|mode| !modes.iter().any(|other| std::ptr::eq(**mode, *other))));
+            room -= modes.len();
+            shown.extend((!modes.is_empty()).then_some((workload, modes)));
+        }
+        let conditions = Conditions::of(shown.iter().flat_map(|(_, modes)| modes).map(|mode| &mode.record));
+        let mut parts = vec![self.opening(shown.first().map(|(workload, _)| *workload))];
+        parts.extend(self.other_faults());
+        let mut below: Vec<String> = conditions.notes().into_iter().collect();
+        let mut results: Vec<String> = Vec::new();
+        for (workload, modes) in &shown {
+            let table = self.first_screen(modes, &conditions);
+            parts.push(
+                lines(workload.apart.clone()).into_iter().chain([table.blocks(NARROW)]).collect::<Vec<_>>().join("\n"),
+            );
+            below.extend(table.explanations());
+            results.extend(self.blocking(&self.chosen(&workload.modes)).into_iter().chain(table.result));
+        }
+        below.extend(self.footer(&shown.iter().map(|(_, modes)| modes.len()).collect::<Vec<_>>()));
+        if !left_out.is_empty() {
+            let systems = visible(&listed(&distinct(left_out.iter().map(|mode| &mode.system))));
+            below.push(format!("{} of {systems}: see the report", counted(left_out.len() as u64, "more mode")));
+        }
+        parts.extend(lines(results.into_iter().chain(self.rejected(MODES))));
+        parts.extend(lines(distinct(below.into_iter())));
+        parts.join("\n\n")
+    }
+
+    /// Returns every mode and figure as terminal text.
+    pub fn text(&self) -> String {
+        let workloads = self.workloads();
+        let first = workloads.iter().find(|workload| !self.chosen(&workload.modes).is_empty());
+        let mut parts = vec![self.opening(first)];
+        parts.extend(lines(self.rejected(usize::MAX)));
+        parts.extend(self.other_faults());
+        for workload in &workloads {
+            let modes = self.chosen_first(&workload.modes);
+            parts.extend(lines(workload.apart.clone()));
+            let overview = Table { result: self.blocking(&modes), ..self.overview(&modes).with_promises() };
+            let details = situations(&modes).into_iter().map(|situation| self.details(&modes, situation));
+            let tables =
+                [overview].into_iter().chain(self.own_tables(&modes)).chain(details).chain([self.costs(&modes)]);
+            parts.extend(tables.map(|table| format!("{}\n{}", paragraph(&table.title), table.text(WIDE))));
+        }
+        let sizes: Vec<usize> = workloads.iter().map(|workload| self.chosen(&workload.modes).len()).collect();
+        parts.extend(lines(self.footer(&sizes).into_iter().chain(self.hardware())));
+        parts.join("\n\n")
+    }
+
+    /// Returns the answer, the promises that were broken, and the scenario.
+    fn opening(&self, first: Option<&Workload>) -> String {
+        let broken: Vec<String> = self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke()).collect();
+        let promises = match broken.len() {
             0 => format!("{}: each kept what it promises", self.headline()),
             failed => format!("{}: {failed} broke a promise", self.headline()),
         };
-        let mut lines: Vec<String> = self.stuck().into_iter().chain([promises]).collect();
-        lines.push(String::new());
-        for table in self.overload_text().into_iter().chain(self.own_tables().map(|table| table.text())) {
-            lines.extend(table.lines().map(str::to_owned));
-            lines.push(String::new());
-        }
-        if self.side_by_side().next().is_none() {
-            lines.pop();
-            return lines.join("\n");
-        }
-        lines.push(format!("{:30}  {:19}  majority  minority  p50 ms", "", "promises"));
-        let systems: Vec<&str> = firsts(self.side_by_side()).into_iter().map(|mode| &*mode.system).collect();
-        let notes =
-            |modes: &[&ModeRecord]| Conditions::of(modes.iter().copied()).notes().map(|notes| paragraph(&notes));
-        let notes_of_all = notes(&self.side_by_side().collect::<Vec<_>>()).map_or(0, |notes| notes.lines().count());
-        // Besides the rows, there are a blank line, an explanation, the number of other modes and the caller's line.
-        let others = lines.len() + systems.len() + notes_of_all + 3;
-        let shown = self.selected((LINES - 2).saturating_sub(others).max(systems.len()));
-        let conditions = Conditions::of(shown.iter().copied());
-        for system in systems {
-            lines.push(visible(system));
-            for mode in shown.iter().filter(|mode| mode.system == system) {
-                let promise = conditions.promise(mode);
-                let p50 = mode.calm.p50_ms.map_or(DASH.to_owned(), |time| format!("{time:.0}"));
-                let (majority, minority) = (mode.majority.percent(), mode.minority.percent());
-                lines.push(format!(
-                    "  {:28}  {promise:19}  {majority:>8}  {minority:>8}  {p50:>6}",
-                    visible(&mode.mode)
-                ));
-            }
-        }
-        lines.push(String::new());
-        lines.extend(notes(&shown));
-        let has_dash = lines.iter().any(|line| line.contains(&format!("  {DASH}")));
-        let dash = if has_dash { "; –: no requests" } else { "" };
-        lines.push(format!("Majority, minority: availability on each side of a partition{dash}"));
-        let more = self.side_by_side().count() - shown.len();
-        if more > 0 {
-            lines.push(format!("{} and all anomalies: see the report", counted(more as u64, "more mode")));
-        }
-        lines.join("\n")
+        let verdict = first.and_then(|workload| self.verdict(&self.chosen(&workload.modes)));
+        let answer = self.answer().into_iter().chain(verdict).chain(self.stuck());
+        lines(answer.chain([promises]).chain(broken.into_iter().take(MODES)).chain(self.setting())).unwrap_or_default()
     }
 
-    /// Selects up to `most` modes. Those that broke a promise come first, then for each system its first mode, the most
-    /// available one on the minority side, the fastest one, and the first one with each promise.
-    fn selected(&self, most: usize) -> Vec<&ModeRecord> {
-        let modes: Vec<&ModeRecord> = self.side_by_side().collect();
-        let systems: Vec<&str> = firsts(self.side_by_side()).into_iter().map(|mode| &*mode.system).collect();
-        let of = |system: &str| self.side_by_side().filter(move |mode| mode.system == system).collect::<Vec<_>>();
-        let available = |mode: &&&ModeRecord| (mode.minority.availability().unwrap_or(0.0) * 1e3) as u64;
-        let slow = |mode: &&&ModeRecord| mode.calm.p50_ms.map_or(u64::MAX, |time| (time * 1e3) as u64);
-        let first_of = |system: &&str| of(system).first().copied();
-        let most_available = |system: &&str| of(system).iter().rev().max_by_key(available).copied();
-        let fastest = |system: &&str| of(system).iter().min_by_key(slow).copied();
-        // The first mode of its system with this promise.
-        let promises_first = |at: usize, mode: &ModeRecord| {
-            let is_same = |other: &ModeRecord| (&other.system, other.promise()) == (&mode.system, mode.promise());
-            !modes[..at].iter().copied().any(is_same)
+    /// Returns the tables of overloads and rollouts.
+    fn other_faults(&self) -> impl Iterator<Item = String> {
+        self.overload_text().into_iter().chain(self.rollouts().map(|table| table.text(NARROW)))
+    }
+
+    /// Returns the overview with the columns of each table that all of the modes are in.
+    fn first_screen<'a>(&self, modes: &[&'a MeasuredMode], conditions: &Conditions) -> Table<'a> {
+        let mut table = self.overview(modes);
+        if self.scenario.need.is_empty() || self.qualified() == 0 {
+            table.add_promises(conditions);
+        } else {
+            table.rows.iter_mut().for_each(|row| row.name.extend(conditions.mark(row.mode)));
+        }
+        let own = self.own_tables(modes).into_iter().chain(self.agreement(modes));
+        for own in own.filter(|own| own.rows.len() == modes.len()) {
+            table.columns.extend(own.columns);
+            table.legend.extend(own.legend);
+            table.result = own.result;
+        }
+        table
+    }
+
+    /// Says for at most `most` modes why they do not qualify.
+    fn rejected(&self, most: usize) -> Vec<String> {
+        let rejected = self.modes.iter().map(|mode| (mode, self.objections(mode))).filter(|(_, why)| !why.is_empty());
+        let mut lines: Vec<String> =
+            rejected.map(|(mode, why)| format!("{} {}", self.label(mode), why.join("; "))).collect();
+        if lines.len() > most {
+            let more = lines.split_off(most / 2).len();
+            lines.push(format!("{more} more modes do not qualify: see the report"));
+        }
+        lines
+    }
+
+    /// Explains the spreads and the order of tables with these numbers of rows, and adds the notes of the scenario.
+    fn footer(&self, sizes: &[usize]) -> Vec<String> {
+        let has_spreads = self.seeds > 1 && self.modes.iter().any(|mode| !mode.situations.is_empty());
+        let spread = has_spreads.then(|| "±: the farthest that a plan lay from the mean".to_owned());
+        let is_ranked = !self.scenario.need.is_empty() && sizes.iter().any(|size| *size > 1);
+        let notes = self.scenario.notes.iter().map(|note| visible(note));
+        spread.into_iter().chain(is_ranked.then(|| ORDER.to_owned())).chain(notes).collect()
+    }
+
+    /// Selects up to `most` of the chosen modes, in their order. If they are not ranked, those that broke a promise come
+    /// first, then the first of each system, those that avoid blocking, the most available one, the fastest one, and the
+    /// first one with each promise.
+    fn selected<'a>(&self, modes: &[&'a MeasuredMode], most: usize) -> Vec<&'a MeasuredMode> {
+        if !self.scenario.need.is_empty() {
+            return modes.iter().copied().take(most).collect();
+        }
+        let all = || 0..modes.len();
+        let firsts = |key: fn(&MeasuredMode) -> &str| {
+            all().filter(move |at| modes[..*at].iter().all(|other| key(other) != key(modes[*at])))
         };
-        let ranked = (self.side_by_side().filter(|mode| mode.failed > 0))
-            .chain(systems.iter().filter_map(first_of))
-            .chain(systems.iter().filter_map(most_available))
-            .chain(systems.iter().filter_map(fastest))
-            .chain(self.side_by_side().enumerate().filter(|(at, mode)| promises_first(*at, mode)).map(|(_, mode)| mode))
-            .chain(self.side_by_side());
-        let mut selected: Vec<&ModeRecord> = Vec::new();
-        for mode in ranked {
-            if selected.len() < most && !selected.iter().any(|known| std::ptr::eq(*known, mode)) {
-                selected.push(mode);
-            }
-        }
-        selected.shared_sort_by_key(|mode| self.modes.iter().position(|known| std::ptr::eq(known, *mode)));
-        selected
+        let available =
+            |at: &usize| modes[*at].availability().map(|all| all.mean).or(modes[*at].minority.availability());
+        let important = (all().filter(|at| modes[*at].failed > 0))
+            .chain(firsts(|mode| &mode.system))
+            .chain(all().filter(|at| self.avoids_blocking(modes[*at])))
+            .chain(all().reduce(|best, at| if available(&at) > available(&best) { at } else { best }))
+            .chain(all().min_by(|one, other| modes[*one].mean_latency().total_cmp(&modes[*other].mean_latency())))
+            .chain(firsts(|mode| mode.promise()))
+            .chain(all());
+        let mut selected = distinct(important);
+        selected.truncate(most);
+        all().filter(|at| selected.contains(at)).map(|at| modes[at]).collect()
     }
+}
 
-    /// Returns the comparison as terminal text: a table of all modes, and a sentence on the most important ones.
-    pub fn text(&self) -> String {
-        let mut table = Table::new();
-        table.load_style(presets::NOTHING);
-        table.set_header([
-            "",
-            "promises",
-            "no faults",
-            "majority side",
-            "minority side",
-            "one down",
-            "p50 ms",
-            "p99 ms",
-            "messages",
-            "copies",
-            "client waits ms",
-        ]);
-        let shown = |time: Option<f64>| time.map_or(DASH.to_owned(), |time| format!("{time:.0}"));
-        let conditions = Conditions::of(self.partitioned());
-        for mode in self.partitioned() {
-            table.add_row([
-                mode.name(),
-                conditions.promise(mode),
-                mode.calm.percent(),
-                mode.majority.percent(),
-                mode.minority.percent(),
-                mode.one_dead.percent(),
-                shown(mode.calm.p50_ms),
-                shown(mode.calm.p99_ms),
-                format!("{:.0}", mode.added_messages_per_operation),
-                mode.copies_shown(),
-                shown(mode.client_waits_ms),
-            ]);
-        }
-        for column in 2..11 {
-            if let Some(column) = table.column_mut(column) {
-                column.set_cell_alignment(CellAlignment::Right);
-            }
-        }
-        let table = self.partitioned().next().map(|_| table.to_string());
-        let dash = table.as_ref().filter(|table| table.contains(&format!(" {DASH}"))).map(|_| NOT_MEASURED.to_owned());
-        let notes = conditions.notes().filter(|_| self.side_by_side().next().is_some());
-        let own = self.own_tables().map(|table| table.text());
-        let tables: Vec<String> =
-            self.overload_text().into_iter().chain(own).chain(table).chain(notes).chain(dash).collect();
-        format!("{}\n\n  {}", tables.join("\n\n"), self.sentences().join("\n  "))
-    }
-
-    /// Describes the modes under a constant load, then the first mode of each other system, and the one with the best
-    /// service on the minority side if that is clearly better.
-    pub(super) fn sentences(&self) -> Vec<String> {
-        let mut modes: Vec<&ModeRecord> = Vec::new();
-        for first in firsts(self.side_by_side()) {
-            let served = |mode: &&ModeRecord| mode.minority.availability().unwrap_or(0.0);
-            let of_system = self.side_by_side().filter(|mode| mode.system == first.system);
-            let best = of_system.max_by(|a, b| served(a).total_cmp(&served(b)));
-            modes.push(first);
-            modes.extend(best.filter(|best| served(best) > served(&first) + 0.2));
-        }
-        let overload = self.overload_sentences().into_iter();
-        let own = self.own_tables().filter_map(|table| table.result);
-        overload.chain(own).chain(modes.into_iter().map(ModeRecord::sentence)).collect()
-    }
+/// Wraps each text and puts it on a line of its own. Returns `None` without texts.
+fn lines(texts: impl IntoIterator<Item = String>) -> Option<String> {
+    texts.into_iter().map(|text| paragraph(&text)).reduce(|above, text| format!("{above}\n{text}"))
 }

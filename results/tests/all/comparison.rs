@@ -2,9 +2,9 @@
 
 use serde_json::json;
 use shakedown_results::comparison::{
-    Comparison, ExampleRecord, GuaranteeRecord, LateRecord, ModeRecord, ServiceRecord, TimelineRecord,
+    Comparison, Course, ExampleRecord, Figure, Group, GuaranteeRecord, Interval, LateRecord, LoadRecord, MeasuredMode,
+    ModeRecord, ScenarioRecord, Service, ServiceRecord, Situation, Study, TimelineRecord,
 };
-use shakedown_results::terminal::LINES;
 use shakedown_results::{Phases, RunRecord};
 
 use crate::fixtures::{self, line};
@@ -20,61 +20,221 @@ fn guarantee(name: &str, claimed: bool, broken: usize) -> GuaranteeRecord {
     GuaranteeRecord { name: name.to_owned(), claimed, held: 4 - broken, broken, example, ..GuaranteeRecord::default() }
 }
 
-/// Modes of four systems. They all answer a tenth of the requests on the minority side.
-fn comparison(modes: usize) -> Comparison {
-    let mode = |at: usize| ModeRecord {
-        system: format!("system-{}", at % 4),
-        mode: format!("mode-{at}"),
+/// A linearizable mode with these latencies in its plans, and these shares of answered writes while a node is down.
+fn mode(name: &str, latencies: &[f64], writes: &[f64]) -> MeasuredMode {
+    let service = |shares: &[f64]| Service {
+        requests: 1_000,
+        availability: Figure::of(shares.iter().copied()),
+        p50_ms: Figure::of(latencies.iter().copied()),
+        p99_ms: None,
+    };
+    let situation = |name: &str, writes: &[f64]| {
+        let group = |name: &str| Group { name: name.to_owned(), reads: service(&[1.0]), writes: service(writes) };
+        let interval = Interval { reads_per_second: 95.0, read_p50_ms: Some(4.0), ..Interval::default() };
+        Situation {
+            name: name.to_owned(),
+            description: "one node is down".to_owned(),
+            all: group("all"),
+            regions: ["eu", "us", "asia"].map(group).into(),
+            course: Course { interval_ms: 100.0, failure_ms: Some([500.0, 2_500.0]), intervals: vec![interval; 30] },
+            read_percentiles_ms: (1..100).map(f64::from).collect(),
+            ..Situation::default()
+        }
+    };
+    let record = ModeRecord {
+        system: "store".to_owned(),
+        mode: name.to_owned(),
+        workload: "registers".to_owned(),
         runs: 4,
-        minority: ServiceRecord { asked: 10, served: 1, ..ServiceRecord::default() },
-        guarantees: vec![
-            guarantee("linearizable", false, 1),
-            guarantee("sequential", false, 0),
-            guarantee("eventual", true, 0),
-        ],
+        guarantees: vec![guarantee("linearizable", true, 0), guarantee("eventual", true, 0)],
         ..ModeRecord::default()
     };
-    Comparison { seeds: 4, nodes: 5, modes: (0..modes).map(mode).collect(), ..Comparison::default() }
+    let load = LoadRecord { rate: 100.0, reads: 0.95, keys: None, skew: 0.0 };
+    MeasuredMode { record, load: Some(load), situations: vec![situation("none", &[1.0]), situation("node", writes)] }
 }
 
-#[test]
-fn the_page_selects_modes_that_promise_a_guarantee() {
-    let page = comparison(1).page();
-    // The mode was never seen to break sequential consistency, but does not promise it.
-    assert!(page.contains("<tr data-kept=\"eventual\">"), "{page}");
-    assert!(page.contains("not seen in 4 runs<br>in under 53 %</td>"), "{page}");
-    assert!(page.contains("<a href=\"./the-run/report.html#op=7&#38;allowed=linearizable\">1/4</a>"), "{page}");
+/// A mode that breaks linearizability, and was never seen to break sequential consistency.
+fn weak(name: &str) -> MeasuredMode {
+    let mut mode = mode(name, &[1.0], &[1.0]);
+    mode.record.guarantees =
+        vec![guarantee("linearizable", false, 1), guarantee("sequential", false, 0), guarantee("eventual", true, 0)];
+    mode
 }
 
-#[test]
-fn circles_of_the_chart_do_not_overlap() {
-    let mut comparison = comparison(30);
-    for (at, mode) in comparison.modes.iter_mut().enumerate() {
-        mode.minority.asked = 300;
-        mode.minority.served = at * 10;
+fn study(need: &[&str], modes: Vec<MeasuredMode>) -> Study {
+    let need = need.iter().map(|name| (*name).to_owned()).collect();
+    let scenario = ScenarioRecord { need, deadline_ms: 400, failure_ms: 2_000, ..ScenarioRecord::default() };
+    Study { seeds: 4, nodes: 5, scenario, modes, ..Study::default() }
+}
+
+fn with_figures(mut mode: MeasuredMode, figures: &[(&str, u64)]) -> MeasuredMode {
+    mode.record.figures = figures.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect();
+    mode.record.most = mode.figures.clone();
+    mode
+}
+
+/// Returns the summary with single spaces between its words.
+fn words(study: &Study) -> String {
+    let text = study.summary();
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn assert_in_order(text: &str, parts: &[&str]) {
+    let mut rest = text;
+    for part in parts {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("{part:?} is missing or too early in {text}")).1;
     }
-    let page = comparison.page();
-    let number = |text: &str, name: &str| -> i32 {
-        text.split(&format!(" {name}=\"")).nth(1).unwrap().split('"').next().unwrap().parse().unwrap()
+}
+
+#[test]
+fn modes_that_qualify_come_first_by_availability_and_then_latency() {
+    let modes = vec![
+        weak("weak"),
+        mode("fragile", &[2.0], &[0.0]),
+        mode("slow", &[30.0], &[1.0]),
+        mode("fast", &[10.0, 12.0], &[0.74, 1.0]),
+    ];
+    let study = study(&["linearizable"], modes);
+    let expected = [
+        "3 of 4 modes qualify for linearizable fast answers more in failures; fragile is faster",
+        "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms; failures last 2 s",
+        "eu us asia",
+        "fast 11±1",
+        "slow 30",
+        "fragile 2",
+        "100 87±13",
+        "weak breaks linearizable: stale read",
+    ];
+    assert_in_order(&words(&study), &expected);
+    let expected =
+        ["value=\"linearizable\" checked", ">fast<", "87 <small>74–100<", ">slow<", ">fragile<", "\"out\"><th"];
+    assert_in_order(&study.page(), &expected);
+}
+
+#[test]
+fn a_winner_is_named_only_if_the_ranges_are_apart() {
+    let verdict = |other: &[f64]| {
+        words(&study(&["linearizable"], vec![mode("b", other, &[1.0]), mode("a", &[10.0, 14.0], &[1.0])]))
     };
-    let circles: Vec<[i32; 2]> =
-        page.split("<circle").skip(1).map(|circle| [number(circle, "cx"), number(circle, "cy")]).collect();
-    assert!(circles.len() > 5);
-    for (at, [x, y]) in circles.iter().enumerate() {
-        assert!(circles[..at].iter().all(|[left, top]| (x - left).abs() >= 20 || (y - top).abs() >= 20), "{circles:?}");
-    }
+    assert_in_order(&verdict(&[20.0, 22.0]), &["Best: a"]);
+    assert_in_order(&verdict(&[13.0, 22.0]), &["No clear winner: a and b overlap"]);
 }
 
 #[test]
-fn the_terminal_shows_many_modes_on_one_screen() {
-    let text = comparison(40).summary();
-    // The caller adds the path of the page.
-    assert!(text.lines().count() < LINES && text.lines().all(|line| line.chars().count() <= 80), "{text}");
-    assert!(text.starts_with("40 modes under the same 4 plans: each kept what it promises\n"), "{text}");
-    assert!(
-        text.contains("  mode-0                        eventual                    –      10 %       –\n"),
-        "{text}"
+fn the_nearest_modes_are_shown_if_none_qualifies() {
+    let text = words(&study(&["linearizable", "sequential"], vec![weak("weak"), mode("near", &[5.0], &[1.0])]));
+    let expected = ["No mode qualifies", "near linearizable 5", "near does not promise sequential"];
+    assert_in_order(&text, &expected);
+    assert!(!text.contains("weak eventual"), "{text}");
+}
+
+#[test]
+fn a_broken_promise_disqualifies_a_mode() {
+    let mut broken = mode("broken", &[1.0], &[1.0]);
+    (broken.record.failed, broken.record.guarantees[0]) = (1, guarantee("linearizable", true, 1));
+    let study = study(&["linearizable"], vec![broken, mode("sound", &[5.0], &[1.0])]);
+    assert_in_order(
+        &words(&study),
+        &["1 of 2 modes", "1 broke a promise", "broken breaks its promise of linearizable"],
     );
+    assert_in_order(&study.page(), &["<a href=\"./the-run/report.html#op=7\">PROMISE BROKEN</a>"]);
+}
+
+#[test]
+fn the_matrix_has_three_states() {
+    let expected = [
+        // The mode was never seen to break sequential consistency, but does not promise it.
+        "class=\"matrix\"",
+        "<tr data-kept=\"eventual\">",
+        "<a href=\"./the-run/report.html#op=7&#38;allowed=linearizable\">breaks</a>",
+        ">not promised, no example found<",
+        ">promised<",
+    ];
+    assert_in_order(&study(&[], vec![weak("weak")]).page(), &expected);
+}
+
+#[test]
+fn another_workload_has_a_table_of_its_own() {
+    let mut set = mode("set-only", &[1.0], &[1.0]);
+    set.record.workload = "set".to_owned();
+    set.load = Some(LoadRecord { rate: 40.0, reads: 0.5, keys: None, skew: 0.0 });
+    let study = study(&["eventual"], vec![mode("a", &[9.0], &[1.0]), set, mode("b", &[20.0], &[1.0])]);
+    let apart = "Cannot serve the workload registers, so measured with set: 40 requests/s, 50 % reads";
+    assert_in_order(&words(&study), &["Best: a", "a 9", "b 20", apart, "set-only 1"]);
+    assert_in_order(&study.page(), &[">b<", apart, ">set-only<"]);
+}
+
+#[test]
+fn a_withheld_figure_is_a_dash_with_an_explanation() {
+    let mut study = study(&[], vec![mode("a", &[9.0], &[])]);
+    study.scenario.notes = vec!["Raise --rate.".to_owned()];
+    assert_in_order(&words(&study), &["100 –", "–: not measured, or too few requests", "Raise --rate."]);
+}
+
+#[test]
+fn the_terminal_selects_among_many_modes_and_keeps_those_that_avoid_blocking() {
+    let blocked = |nth: usize| {
+        let mut mode = mode(&format!("mode-{nth}"), &[5.0], &[1.0]);
+        mode.situations[1].blocked_ms = Figure::of(if nth == 30 { [10.0, 300.0] } else { [10.0, 1_990.0] });
+        mode
+    };
+    let study = study(&[], (0..46).map(blocked).collect());
+    let expected = [
+        "46 modes under the same 4 plans: each kept what it promises",
+        "155±145",
+        "Blocking is avoided by mode-30; in 45 other modes",
+        "38 more modes",
+    ];
+    assert_in_order(&words(&study), &expected);
+    assert_in_order(&study.text(), &["mode-45", "Situation: node", "mode-45", "Costs", "mode-45"]);
+}
+
+#[test]
+fn a_lock_without_the_promise_does_not_look_safe() {
+    let lock = |mut mode: MeasuredMode, lost| {
+        mode.situations[1].name = "node:lock-server".to_owned();
+        with_figures(mode, &[("holders-overlapped", 2), ("several-holders-ns", 310_000_000), ("lost", lost)])
+    };
+    let modes = vec![lock(mode("single", &[5.0], &[0.0]), 0), lock(weak("lease"), 47), lock(weak("redlock"), 0)];
+    let expected = [
+        "310",
+        "With a lock server down, writes go on in lease and redlock; the others answer at most 0 %",
+        "Only single promises to lose nothing; lease lost up to 47 elements; redlock may lose some",
+    ];
+    assert_in_order(&words(&study(&[], modes)), &expected);
+}
+
+#[test]
+fn the_own_measurements_of_a_system_are_on_the_first_screen() {
+    let shown = |figures: &[(&str, u64)]| {
+        let mut mode = with_figures(weak("a"), figures);
+        mode.record.guarantees.push(guarantee("causal-convergence", false, 1));
+        words(&study(&[], vec![mode]))
+    };
+    assert_in_order(&shown(&[("writes-lost", 48), ("writes-lost-allowed", 182)]), &["most limit", "48 182"]);
+    let conflicts = shown(&[("conflicts", 812), ("conflicts-overwritten", 800)]);
+    assert!(conflicts.contains(" breaks ") && conflicts.contains("812 overwritten"), "{conflicts}");
+    let clocks = shown(&[("pairs", 684_231), ("pairs-effect-first", 312), ("older-writes-won-noticed", 66)]);
+    assert_in_order(&clocks, &["684,231 312", "a shows which of the lost writes were in conflict"]);
+}
+
+#[test]
+fn names_cannot_inject_markup() {
+    let mut modes = vec![mode("<i>", &[5.0], &[1.0]), weak("<i>")];
+    modes[0].situations[1].description = "<i>".to_owned();
+    let page = study(&["<i>"], modes).page();
+    assert!(page.contains("<circle") && !page.contains("<i>") && !page.contains(" style="), "{page}");
+}
+
+#[test]
+fn records_without_situations_show_their_totals() {
+    let minority = ServiceRecord { asked: 1_000, served: 996, ..ServiceRecord::default() };
+    let modes = vec![ModeRecord { minority, ..weak("old").record }];
+    let comparison = Comparison { seeds: 4, nodes: 5, modes, ..Comparison::default() };
+    for text in [comparison.summary(), comparison.text(), comparison.page()] {
+        assert_in_order(&text, &["minority", "old", "eventual", "99.6"]);
+    }
 }
 
 #[test]

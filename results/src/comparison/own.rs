@@ -1,0 +1,41 @@
+//! The tables of systems whose modes differ in something that others don't have, such as a lock or a failover.
+
+mod clocks;
+mod conflicts;
+mod failovers;
+mod holders;
+
+use super::cell::Cell;
+use super::table::Table;
+use super::{MeasuredMode, ModeRecord, Study};
+
+impl Study {
+    /// Returns the tables for those of the modes that have one.
+    pub(super) fn own_tables<'a>(&self, modes: &[&'a MeasuredMode]) -> Vec<Table<'a>> {
+        type Kind<'a> = (fn(&ModeRecord) -> bool, fn(&Study, &[&'a MeasuredMode]) -> Table<'a>);
+        let kinds: [Kind<'a>; 4] = [
+            (ModeRecord::has_lock, holders::table),
+            (ModeRecord::fails_over, failovers::table),
+            (ModeRecord::has_conflicts, conflicts::table),
+            (ModeRecord::has_stamps, clocks::table),
+        ];
+        let table = |(belongs, table): Kind<'a>| {
+            let modes: Vec<&MeasuredMode> = modes.iter().copied().filter(|mode| belongs(mode)).collect();
+            (!modes.is_empty()).then(|| table(self, &modes))
+        };
+        kinds.into_iter().filter_map(table).collect()
+    }
+}
+
+/// Returns the median of one of the system's own measurements.
+fn median(mode: &ModeRecord, name: &str) -> u64 {
+    mode.figures.get(name).copied().unwrap_or(0)
+}
+
+/// Shows such a median, in milliseconds if it is a time. The page adds the greatest value of any plan.
+fn cell(mode: &ModeRecord, name: &str) -> Cell {
+    let unit = if name.ends_with("-ns") { 1e6 } else { 1.0 };
+    let [median, most] = [median(mode, name), mode.most.get(name).copied().unwrap_or(0)];
+    let shown = |value: u64| Cell::value(Some(value as f64 / unit));
+    Cell { range: if most > median { format!("up to {}", shown(most).text) } else { String::new() }, ..shown(median) }
+}

@@ -1,0 +1,57 @@
+//! The table for systems that order writes by stamps: how often each clock is wrong, and what that loses.
+
+use super::{cell, median};
+use crate::comparison::table::{NO_TOPIC, Table};
+use crate::comparison::{MeasuredMode, ModeRecord, Study};
+use crate::page::text::{grouped, listed, visible};
+
+const COLUMNS: [(&str, &str, &str); 5] = [
+    ("pairs of writes", "all", "pairs"),
+    ("pairs of writes", "effect first", "pairs-effect-first"),
+    ("pairs of writes", "later first", "pairs-later-first"),
+    ("pairs of writes", "undecided", "pairs-undecided"),
+    ("older", "won", "older-writes-won"),
+];
+
+const LEGEND: &str = "Effect first: the clock orders an effect before its cause; later first: a later write before an \
+                      earlier one; older won: writes that lost to an older one";
+
+impl ModeRecord {
+    /// Returns true if the system counts the pairs of writes that its clock orders wrongly.
+    pub(super) fn has_stamps(&self) -> bool {
+        self.figures.contains_key("pairs-effect-first")
+    }
+}
+
+pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
+    let mut table = Table::new(study, "Clocks", modes);
+    for (group, name, figure) in COLUMNS {
+        table.add(NO_TOPIC, group, name, &|mode| cell(mode, figure));
+    }
+    Table {
+        legend: vec![LEGEND.to_owned()],
+        result: Some(losses(modes)),
+        note: "In each plan, one machine's clock is ahead and another one runs slow. Each pair consists of an earlier and \
+               a later write, by the true time. Numbers are medians over the plans, in the situation with the most.",
+        ..table
+    }
+}
+
+/// Says which clocks show that a lost write conflicted with the other one.
+fn losses(modes: &[&MeasuredMode]) -> String {
+    let noticed = |mode: &&MeasuredMode| median(mode, "older-writes-won-noticed");
+    let (knowing, others): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) = modes.iter().partition(|mode| noticed(mode) > 0);
+    let names = |modes: &[&MeasuredMode]| listed(&modes.iter().map(|mode| visible(&mode.mode)).collect::<Vec<_>>());
+    match (&knowing[..], &others[..]) {
+        ([], _) => "No clock shows which of the lost writes were in conflict".to_owned(),
+        (knowing, []) => format!("{} shows which of the lost writes were in conflict", names(knowing)),
+        (knowing, others) => {
+            let noticed = grouped(knowing.iter().map(noticed).sum());
+            format!(
+                "{} shows {noticed} of its lost writes as conflicts; {} lose them silently",
+                names(knowing),
+                names(others)
+            )
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! The table for systems whose nodes all accept writes: how each mode resolves conflicts, and whether it keeps causality.
+
+use crate::comparison::cell::{Cell, DASH};
+use crate::comparison::table::{NO_TOPIC, Table};
+use crate::comparison::{GuaranteeRecord, MeasuredMode, ModeRecord, Study};
+
+/// The figures that say how conflicts were resolved, with the word for each.
+const RESOLVED: [(&str, &str); 3] =
+    [("conflicts-overwritten", "overwritten"), ("conflicts-merged", "merged"), ("conflicts-refused", "refused")];
+
+impl ModeRecord {
+    pub(super) fn has_conflicts(&self) -> bool {
+        self.figures.contains_key("conflicts")
+    }
+}
+
+pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
+    let mut table = Table::new(study, "Conflicts", modes);
+    table.add_measured("causal-", "convergence", &|mode| {
+        Cell::text(mode.guarantee("causal-convergence").map_or(DASH, GuaranteeRecord::state))
+    });
+    table.add(NO_TOPIC, "", "conflicts", &|mode| {
+        let resolved = RESOLVED.iter().find(|(figure, _)| mode.figures.contains_key(*figure));
+        let cell = super::cell(mode, "conflicts");
+        Cell { text: format!("{} {}", cell.text, resolved.map_or("", |(_, word)| word)), ..cell }
+    });
+    Table {
+        note: "A conflict is a pair of writes of one key, neither of which had seen the other. The number is the median \
+               over the plans, in the situation with the most.",
+        ..table
+    }
+}

@@ -1,0 +1,26 @@
+//! The table for systems with a primary that fails over: how many writes each way to replicate loses, and may lose.
+
+use crate::comparison::cell::Cell;
+use crate::comparison::table::{NO_TOPIC, Table};
+use crate::comparison::{MeasuredMode, ModeRecord, Study};
+
+impl ModeRecord {
+    /// Returns true if the system counts the acknowledged writes that its failovers lose.
+    pub fn fails_over(&self) -> bool {
+        self.figures.contains_key("writes-lost")
+    }
+}
+
+pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
+    let mut table = Table::new(study, "Failovers", modes);
+    // The median could hide rare losses.
+    for (name, figure) in [("most", "writes-lost"), ("limit", "writes-lost-allowed")] {
+        table.add(NO_TOPIC, "lost in a run", name, &|mode| Cell::value(mode.most.get(figure).map(|most| *most as f64)));
+    }
+    Table {
+        legend: vec!["Limit: the most acknowledged writes that a mode may lose under these plans".to_owned()],
+        note: "With asynchronous replication, a mode may lose the writes of the last lease and 20 older ones; with \
+               semi-synchronous replication, those that were acknowledged without a replica.",
+        ..table
+    }
+}

@@ -1,0 +1,72 @@
+//! The table for locks: how long two nodes held the lock at once, what that lost, and which locks outlive a lock server.
+
+use super::{cell, median};
+use crate::comparison::cell::percent;
+use crate::comparison::table::{NO_TOPIC, Table};
+use crate::comparison::{MeasuredMode, ModeRecord, Study};
+use crate::page::text::{counted, listed, visible};
+
+const HARMLESS: &str = "Two at once is harmless where the resource refuses or cuts off a former holder";
+
+impl ModeRecord {
+    /// Returns true if nodes competed for a lock.
+    pub fn has_lock(&self) -> bool {
+        self.figures.contains_key("holders-overlapped")
+    }
+}
+
+pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
+    let mut table = Table::new(study, "Lock holders", modes);
+    table.add(NO_TOPIC, "takeover", "ms", &|mode| cell(mode, "takeover-longest-ns"));
+    table.add(NO_TOPIC, "two at", "once, ms", &|mode| cell(mode, "several-holders-ns"));
+    let is_harmless = |mode: &&MeasuredMode| keeps_elements(mode) && median(mode, "holders-overlapped") > 0;
+    Table {
+        legend: modes.iter().any(is_harmless).then(|| HARMLESS.to_owned()).into_iter().collect(),
+        result: Some(survivors(modes).into_iter().chain([losses(modes)]).collect::<Vec<_>>().join(". ")),
+        note: "Takeover is the longest time between the last access of a holder and the first one of the next. For the \
+               time in the next column, two nodes believed that they held the lock. Both are medians over the plans, in \
+               the situation in which they are longest.",
+        ..table
+    }
+}
+
+fn names(modes: &[&MeasuredMode]) -> String {
+    listed(&modes.iter().map(|mode| visible(&mode.mode)).collect::<Vec<_>>())
+}
+
+/// Names the modes that answer most writes without a lock server, if others do not.
+fn survivors(modes: &[&MeasuredMode]) -> Option<String> {
+    let share = |mode: &MeasuredMode| Some(mode.situation("node:lock-server")?.all.writes.availability?.mean);
+    let going: Vec<&MeasuredMode> = modes.iter().copied().filter(|mode| share(mode) > Some(0.5)).collect();
+    let stopped = modes.iter().filter_map(|mode| share(mode)).filter(|share| *share <= 0.5).reduce(f64::max)?;
+    let (names, stopped) = (names(&going), percent(100.0 * stopped));
+    (!going.is_empty())
+        .then(|| format!("With a lock server down, writes go on in {names}; the others answer at most {stopped} %"))
+}
+
+/// Returns the most elements that a plan lost. The median could hide rare losses.
+fn lost(mode: &ModeRecord) -> u64 {
+    mode.most.get("lost").copied().unwrap_or(0)
+}
+
+/// Returns true if the mode promises that no acknowledged element is lost.
+fn keeps_elements(mode: &ModeRecord) -> bool {
+    mode.guarantee("linearizable").is_some_and(|guarantee| guarantee.claimed)
+}
+
+/// Names the modes that promise to lose no element, and says for each other one whether it lost some. Without the
+/// promise, a mode that lost none was lucky.
+fn losses(modes: &[&MeasuredMode]) -> String {
+    let (safe, others): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) = modes.iter().partition(|mode| keeps_elements(mode));
+    let promise = match safe.len() {
+        0 => "No mode promises to lose nothing".to_owned(),
+        _ if others.is_empty() => "Each mode promises to lose nothing".to_owned(),
+        1 => format!("Only {} promises to lose nothing", names(&safe)),
+        _ => format!("Only {} promise to lose nothing", names(&safe)),
+    };
+    let (lucky, losing): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) = others.iter().partition(|mode| lost(mode) == 0);
+    let losses =
+        losing.iter().map(|mode| format!("{} lost up to {}", visible(&mode.mode), counted(lost(mode), "element")));
+    let lucky = (!lucky.is_empty()).then(|| format!("{} may lose some, but did not here", names(&lucky)));
+    std::iter::once(promise).chain(losses).chain(lucky).collect::<Vec<_>>().join("; ")
+}

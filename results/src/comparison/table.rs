@@ -1,0 +1,184 @@
+//! A table with a row for each mode, for the terminal and the page. In the terminal, columns that do not fit continue
+//! in another block.
+
+use askama::Template;
+
+use super::cell::Cell;
+use super::choice::Rank;
+use super::conditions::Conditions;
+use super::{MeasuredMode, Study};
+use crate::terminal::paragraph;
+
+const NOT_MEASURED: &str = "–: not measured, or too few requests or answers for a figure";
+
+/// The quantity in several groups of columns, in two lines.
+pub(super) type Topic = [&'static str; 2];
+
+/// The topic of columns whose headings name their own unit.
+pub(super) const NO_TOPIC: Topic = ["", ""];
+
+#[derive(Template)]
+#[template(path = "compare.table.html")]
+pub(super) struct Table<'a> {
+    pub title: String,
+    pub rows: Vec<Row<'a>>,
+    pub columns: Vec<Column>,
+    /// Explanations without which the numbers mislead. They stand below the table.
+    pub legend: Vec<String>,
+    /// A sentence on the result.
+    pub result: Option<String>,
+    /// An explanation of the columns, for the page.
+    pub note: &'static str,
+}
+
+pub(super) struct Row<'a> {
+    pub mode: &'a MeasuredMode,
+    pub name: String,
+    /// Present in the answer on the page, whose script orders the rows.
+    pub rank: Option<Rank>,
+}
+
+pub(super) struct Column {
+    topic: Topic,
+    group: String,
+    name: String,
+    cells: Vec<Cell>,
+}
+
+impl Column {
+    /// Returns true for columns of numbers, which are aligned to the right.
+    fn is_number(&self) -> bool {
+        let is_number = |cell: &Cell| cell.text.starts_with(|first: char| first.is_ascii_digit());
+        self.cells.iter().any(is_number) || self.cells.iter().all(Cell::is_dash)
+    }
+
+    /// Returns the name and the cells, all of the same width.
+    fn lines(&self) -> Vec<String> {
+        let cells = self.cells.iter().map(|cell| format!("{}{}", cell.text, cell.spread));
+        let lines: Vec<String> = std::iter::once(self.name.clone()).chain(cells).collect();
+        let (width, is_number) = (widest(&lines), self.is_number());
+        lines.iter().map(|line| if is_number { format!("{line:>width$}") } else { format!("{line:width$}") }).collect()
+    }
+}
+
+impl<'a> Table<'a> {
+    pub fn new(study: &Study, title: impl Into<String>, modes: &[&'a MeasuredMode]) -> Table<'a> {
+        let rows = modes.iter().map(|mode| Row { mode, name: study.label(mode), rank: None }).collect();
+        Table { title: title.into(), rows, columns: Vec::new(), legend: Vec::new(), result: None, note: "" }
+    }
+
+    pub fn add(&mut self, topic: Topic, group: &str, name: &str, cell: &dyn Fn(&MeasuredMode) -> Cell) {
+        let cells = self.rows.iter().map(|row| cell(row.mode)).collect();
+        self.columns.push(Column { topic, group: group.to_owned(), name: name.to_owned(), cells });
+    }
+
+    /// Adds a column unless it has only dashes, and returns true if it did.
+    pub fn add_measured(&mut self, group: &str, name: &str, cell: &dyn Fn(&MeasuredMode) -> Cell) -> bool {
+        let is_measured = self.rows.iter().any(|row| !cell(row.mode).is_dash());
+        if is_measured {
+            self.add(NO_TOPIC, group, name, cell);
+        }
+        is_measured
+    }
+
+    /// Adds the strongest promise of each mode as the first column.
+    pub fn add_promises(&mut self, conditions: &Conditions) {
+        let class = |mode: &MeasuredMode| if mode.failed > 0 { "invalid" } else { "" };
+        self.add(NO_TOPIC, "", "promises", &|mode| Cell { class: class(mode), ..Cell::text(conditions.promise(mode)) });
+        self.columns.rotate_right(1);
+    }
+
+    /// Adds the promises, with their conditions in the legend.
+    pub fn with_promises(mut self) -> Table<'a> {
+        let conditions = Conditions::of(self.rows.iter().map(|row| &row.mode.record));
+        self.add_promises(&conditions);
+        self.legend.splice(0..0, conditions.notes());
+        self
+    }
+
+    /// Returns the legend, which also explains dashes.
+    pub fn explanations(&self) -> Vec<String> {
+        let has_dash = self.columns.iter().flat_map(|column| &column.cells).any(Cell::is_dash);
+        self.legend.iter().cloned().chain(has_dash.then(|| NOT_MEASURED.to_owned())).collect()
+    }
+
+    /// Returns the headings above the names of the columns: rows of texts, each with the number of its columns.
+    fn headings(&self) -> Vec<Vec<(String, usize)>> {
+        let topics = self.columns.chunk_by(|one, other| one.topic == other.topic);
+        let topics = topics.map(|columns| (columns[0].topic.join(" ").trim().to_owned(), columns.len())).collect();
+        let groups = self.columns.chunk_by(same_group).map(|columns| (columns[0].group.clone(), columns.len()));
+        let rows: [Vec<(String, usize)>; 2] = [topics, groups.collect()];
+        rows.into_iter().filter(|row| row.iter().any(|(text, _)| !text.is_empty())).collect()
+    }
+
+    /// Returns the classes of a column on the page.
+    fn class(&self, at: &usize) -> String {
+        let begins_group = *at == 0 || !same_group(&self.columns[at - 1], &self.columns[*at]);
+        let classes = [self.columns[*at].is_number().then_some("right"), begins_group.then_some("begins")];
+        classes.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the blocks, the legend and the result.
+    pub fn text(&self, width: usize) -> String {
+        let below = self.explanations().into_iter().chain(self.result.clone()).map(|text| paragraph(&text));
+        std::iter::once(self.blocks(width)).chain(below).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Returns the rows in blocks of at most `width` columns. A block has one topic, which stands in its corner. Groups
+    /// without a topic go into the first block that has room.
+    pub fn blocks(&self, width: usize) -> String {
+        let names = |topic: Topic| -> Vec<String> {
+            topic.map(str::to_owned).into_iter().chain(self.rows.iter().map(|row| row.name.clone())).collect()
+        };
+        let fits = |topic: Topic, groups: &[Vec<String>], more: &[Vec<String>]| {
+            widest(&names(topic)) + groups.iter().chain(more).map(|group| GAP + widest(group)).sum::<usize>() <= width
+        };
+        let mut blocks: Vec<(Topic, Vec<Vec<String>>)> = Vec::new();
+        for columns in self.columns.chunk_by(|one, other| one.topic == other.topic) {
+            let topic = columns[0].topic;
+            let groups: Vec<Vec<String>> = columns.chunk_by(same_group).map(group_lines).collect();
+            if let Some(last) = blocks.last_mut().filter(|last| last.0 == NO_TOPIC && fits(topic, &last.1, &groups)) {
+                last.0 = topic;
+            }
+            for group in groups {
+                let has_room = |block: &&mut (Topic, Vec<Vec<String>>)| {
+                    [NO_TOPIC, block.0].contains(&topic) && fits(block.0, &block.1, std::slice::from_ref(&group))
+                };
+                match blocks.iter_mut().find(has_room) {
+                    Some(block) => block.1.push(group),
+                    None => blocks.push((topic, vec![group])),
+                }
+            }
+        }
+        let text = |(topic, groups): (Topic, Vec<Vec<String>>)| {
+            let lines = side_by_side(&[vec![names(topic)], groups].concat(), GAP);
+            lines.iter().map(|line| line.trim_end()).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+        };
+        blocks.into_iter().map(text).collect::<Vec<_>>().join("\n\n")
+    }
+}
+
+/// The number of spaces between groups of columns.
+const GAP: usize = 3;
+
+fn same_group(one: &Column, other: &Column) -> bool {
+    one.topic == other.topic && one.group == other.group && !one.group.is_empty()
+}
+
+fn widest(lines: &[String]) -> usize {
+    lines.iter().map(|line| line.chars().count()).max().unwrap_or(0)
+}
+
+/// Returns the heading of a group above its columns.
+fn group_lines(columns: &[Column]) -> Vec<String> {
+    let mut lines = side_by_side(&columns.iter().map(Column::lines).collect::<Vec<_>>(), 2);
+    lines.insert(0, columns[0].group.clone());
+    let width = widest(&lines);
+    lines.iter().map(|line| format!("{line:>width$}")).collect()
+}
+
+fn side_by_side(parts: &[Vec<String>], gap: usize) -> Vec<String> {
+    let padded = |part: &Vec<String>, at: usize| format!("{:1$}", part[at], widest(part));
+    let line = |at| parts.iter().map(|part| padded(part, at)).collect::<Vec<_>>().join(&" ".repeat(gap));
+    (0..parts[0].len()).map(line).collect()
+}

@@ -1,0 +1,63 @@
+//! The modes that ran the same workload and can therefore be compared, and the scenario in words.
+
+use super::cell::{duration, number, percent};
+use super::{LoadRecord, MeasuredMode, Study, distinct};
+use crate::page::text::{counted, visible};
+
+/// The modes of one table.
+pub(super) struct Workload<'a> {
+    pub name: String,
+    pub modes: Vec<&'a MeasuredMode>,
+    /// Says why the modes stand apart from the main table, and states their load.
+    pub apart: Option<String>,
+}
+
+impl LoadRecord {
+    /// Example: `500 requests/s, 95 % reads, 1,000 keys, skew 0.99`.
+    fn words(&self) -> String {
+        let keys = self.keys.map(|keys| format!(", {}", counted(keys.into(), "key"))).unwrap_or_default();
+        let skew = if self.skew > 0.0 { format!(", skew {}", self.skew) } else { String::new() };
+        format!("{} requests/s, {} % reads{keys}{skew}", number(self.rate), percent(100.0 * self.reads))
+    }
+}
+
+impl Study {
+    /// Returns the main table first. Overloads and rollouts are not among them, because they have other faults.
+    pub(super) fn workloads(&self) -> Vec<Workload<'_>> {
+        let modes = || self.modes.iter().filter(|mode| !mode.has_open_load() && mode.rollout.is_none());
+        let names = distinct(modes().map(|mode| &mode.workload));
+        let workload = |name: &&String| {
+            let modes: Vec<&MeasuredMode> = modes().filter(|mode| mode.workload == **name).collect();
+            let load = modes[0].load.as_ref().map(|load| format!(": {}", load.words())).unwrap_or_default();
+            let apart = format!("Cannot serve the workload {}, so measured with {name}{load}", names[0]);
+            Workload { name: visible(name), modes, apart: (*name != names[0]).then(|| visible(&apart)) }
+        };
+        names.iter().map(workload).collect()
+    }
+
+    /// States the regions, the load of the main table, and the times. Returns `None` without a load.
+    pub(super) fn setting(&self) -> Option<String> {
+        let main = *self.workloads().first()?.modes.first()?;
+        let (load, scenario) = (main.load.as_ref()?, &self.scenario);
+        let regions: Vec<String> = scenario.regions.iter().map(|(name, nodes)| format!("{name}={nodes}")).collect();
+        let nodes = if regions.is_empty() { counted(self.nodes.into(), "node") } else { regions.join(", ") };
+        let mut parts = vec![nodes, format!("{}: {}", main.workload, load.words())];
+        parts.push(format!("deadline {}", duration(scenario.deadline_ms)));
+        parts.push(format!("failures last {}", duration(scenario.failure_ms)));
+        parts.extend((scenario.timeout_factor > 1).then(|| format!("timeouts ×{}", scenario.timeout_factor)));
+        Some(visible(&parts.join("; ")))
+    }
+
+    /// States the times of the network and the disks. Returns `None` if the record has none.
+    pub(super) fn hardware(&self) -> Option<String> {
+        let sync = match self.scenario.sync_ms {
+            [_, 0] => None,
+            [least, most] if least == most => Some(format!("A sync takes {least} ms.")),
+            [least, most] => Some(format!("A sync takes {least} to {most} ms.")),
+        };
+        let trips = self.scenario.rtt_ms.iter().map(|(one, other, time)| format!("{one}–{other} {time} ms"));
+        let trips = trips.collect::<Vec<_>>().join(", ");
+        let trips = (!trips.is_empty()).then(|| format!("Round trips: {}.", visible(&trips)));
+        trips.into_iter().chain(sync).reduce(|trips, sync| format!("{trips} {sync}"))
+    }
+}
