@@ -43,11 +43,11 @@ impl Situation {
         std::iter::once(&self.all).chain(&self.regions).chain(&self.sides)
     }
 
-    /// Example: `region:eu (all nodes in eu are down)`.
+    /// Example: `node: one node is down`.
     pub(super) fn title(&self) -> String {
         match self.name.as_str() {
             "none" => "no failure".to_owned(),
-            name => visible(&format!("{name} ({})", self.description)),
+            name => visible(&format!("{name}: {}", self.description)),
         }
     }
 }
@@ -152,7 +152,6 @@ impl Study {
             }
         }
         let mut legend: Vec<String> = failures.iter().map(|failure| failure.title()).collect();
-        legend = legend.first().map(|_| format!("Failures: {}", legend.join(", "))).into_iter().collect();
         for failure in failures {
             table.add_figure("blocked, ms", &failure.name, failure, |one| one.blocked_ms);
         }
@@ -160,7 +159,7 @@ impl Study {
             table.add_figure("no write for, ms", &failure.name, failure, |one| one.write_outage_ms);
         }
         if table.add_harm(&|mode, measure| mode.worst(measure)) {
-            legend.push("Lost (acknowledged writes in a run), stale: in the mode's worst situation".to_owned());
+            legend.push("lost (acknowledged writes in a run), stale: in the mode's worst situation".to_owned());
         }
         Table { legend, ..table }
     }
@@ -169,7 +168,7 @@ impl Study {
     pub(super) fn details<'a>(&self, modes: &[&'a MeasuredMode], situation: &Situation) -> Table<'a> {
         let modes: Vec<&MeasuredMode> =
             modes.iter().copied().filter(|mode| mode.situation(&situation.name).is_some()).collect();
-        let mut table = Table::new(self, format!("Situation: {}", situation.title()), &modes);
+        let mut table = Table::new(self, situation.title(), &modes);
         for topic in [ANSWERED, LATENCY, TAIL] {
             situation.groups().for_each(|group| table.add_clients(topic, &group.name, situation, group));
         }

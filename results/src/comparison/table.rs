@@ -124,19 +124,26 @@ impl<'a> Table<'a> {
         std::iter::once(self.blocks(width)).chain(below).collect::<Vec<_>>().join("\n")
     }
 
-    /// Returns the rows in blocks of at most `width` columns. A block has one topic, which stands in its corner. Groups
-    /// without a topic go into the first block that has room.
+    /// Returns the rows in blocks of at most `width` columns. Columns stand closer if that saves a block.
     pub fn blocks(&self, width: usize) -> String {
+        let (airy, close) = (self.packed(width, 3), self.packed(width, 2));
+        if close.len() < airy.len() { close } else { airy }.join("\n\n")
+    }
+
+    /// Distributes the groups of columns, with `gap` spaces between them. A block has one topic, which stands in its
+    /// corner. Groups without a topic go into the last block that has room.
+    fn packed(&self, width: usize, gap: usize) -> Vec<String> {
         let names = |topic: Topic| -> Vec<String> {
             topic.map(str::to_owned).into_iter().chain(self.rows.iter().map(|row| row.name.clone())).collect()
         };
         let fits = |topic: Topic, groups: &[Vec<String>], more: &[Vec<String>]| {
-            widest(&names(topic)) + groups.iter().chain(more).map(|group| GAP + widest(group)).sum::<usize>() <= width
+            widest(&names(topic)) + groups.iter().chain(more).map(|group| gap + widest(group)).sum::<usize>() <= width
         };
         let mut blocks: Vec<(Topic, Vec<Vec<String>>)> = Vec::new();
         for columns in self.columns.chunk_by(|one, other| one.topic == other.topic) {
             let topic = columns[0].topic;
-            let groups: Vec<Vec<String>> = columns.chunk_by(same_group).map(group_lines).collect();
+            let groups: Vec<Vec<String>> =
+                columns.chunk_by(same_group).map(|group| group_lines(group, gap - 1)).collect();
             if let Some(last) = blocks.last_mut().filter(|last| last.0 == NO_TOPIC && fits(topic, &last.1, &groups)) {
                 last.0 = topic;
             }
@@ -144,22 +151,19 @@ impl<'a> Table<'a> {
                 let has_room = |block: &&mut (Topic, Vec<Vec<String>>)| {
                     [NO_TOPIC, block.0].contains(&topic) && fits(block.0, &block.1, std::slice::from_ref(&group))
                 };
-                match blocks.iter_mut().find(has_room) {
+                match blocks.iter_mut().rfind(has_room) {
                     Some(block) => block.1.push(group),
                     None => blocks.push((topic, vec![group])),
                 }
             }
         }
         let text = |(topic, groups): (Topic, Vec<Vec<String>>)| {
-            let lines = side_by_side(&[vec![names(topic)], groups].concat(), GAP);
+            let lines = side_by_side(&[vec![names(topic)], groups].concat(), gap);
             lines.iter().map(|line| line.trim_end()).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
         };
-        blocks.into_iter().map(text).collect::<Vec<_>>().join("\n\n")
+        blocks.into_iter().map(text).collect()
     }
 }
-
-/// The number of spaces between groups of columns.
-const GAP: usize = 3;
 
 fn same_group(one: &Column, other: &Column) -> bool {
     one.topic == other.topic && one.group == other.group && !one.group.is_empty()
@@ -170,8 +174,8 @@ fn widest(lines: &[String]) -> usize {
 }
 
 /// Returns the heading of a group above its columns.
-fn group_lines(columns: &[Column]) -> Vec<String> {
-    let mut lines = side_by_side(&columns.iter().map(Column::lines).collect::<Vec<_>>(), 2);
+fn group_lines(columns: &[Column], gap: usize) -> Vec<String> {
+    let mut lines = side_by_side(&columns.iter().map(Column::lines).collect::<Vec<_>>(), gap);
     lines.insert(0, columns[0].group.clone());
     let width = widest(&lines);
     lines.iter().map(|line| format!("{line:>width$}")).collect()

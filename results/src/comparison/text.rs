@@ -46,12 +46,13 @@ impl Study {
             results.extend(self.blocking(&self.chosen(&workload.modes)).into_iter().chain(table.result));
         }
         below.extend(self.footer(&shown.iter().map(|(_, modes)| modes.len()).collect::<Vec<_>>()));
+        let mut below = joined(distinct(below.into_iter()));
         if !left_out.is_empty() {
             let systems = visible(&listed(&distinct(left_out.iter().map(|mode| &mode.system))));
             below.push(format!("{} of {systems}: see the report", counted(left_out.len() as u64, "more mode")));
         }
         parts.extend(lines(results.into_iter().chain(self.rejected(MODES))));
-        parts.extend(lines(distinct(below.into_iter())));
+        parts.extend(lines(below));
         parts.join("\n\n")
     }
 
@@ -85,7 +86,13 @@ impl Study {
         };
         let verdict = first.and_then(|workload| self.verdict(&self.chosen(&workload.modes)));
         let answer = self.answer().into_iter().chain(verdict).chain(self.stuck());
-        lines(answer.chain([promises]).chain(broken.into_iter().take(MODES)).chain(self.setting())).unwrap_or_default()
+        lines(
+            answer
+                .chain([promises])
+                .chain(broken.into_iter().take(MODES))
+                .chain(joined(self.setting().unwrap_or_default())),
+        )
+        .unwrap_or_default()
     }
 
     /// Returns the tables of overloads and rollouts.
@@ -155,6 +162,18 @@ impl Study {
         selected.truncate(most);
         all().filter(|at| selected.contains(at)).map(|at| modes[at]).collect()
     }
+}
+
+/// Joins neighbouring texts that fit on one line.
+fn joined(texts: Vec<String>) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for text in texts {
+        match lines.last_mut().filter(|line| line.chars().count() + 2 + text.chars().count() <= NARROW) {
+            Some(line) => *line = format!("{}; {text}", line.trim_end_matches('.')),
+            None => lines.push(text),
+        }
+    }
+    lines
 }
 
 /// Wraps each text and puts it on a line of its own. Returns `None` without texts.

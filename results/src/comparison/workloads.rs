@@ -36,7 +36,7 @@ impl Study {
     }
 
     /// States the regions, the load of the main table, and the times. Returns `None` without a load.
-    pub(super) fn setting(&self) -> Option<String> {
+    pub(super) fn setting(&self) -> Option<Vec<String>> {
         let main = *self.workloads().first()?.modes.first()?;
         let (load, scenario) = (main.load.as_ref()?, &self.scenario);
         let regions: Vec<String> = scenario.regions.iter().map(|(name, nodes)| format!("{name}={nodes}")).collect();
@@ -45,7 +45,7 @@ impl Study {
         parts.push(format!("deadline {}", duration(scenario.deadline_ms)));
         parts.push(format!("failures last {}", duration(scenario.failure_ms)));
         parts.extend((scenario.timeout_factor > 1).then(|| format!("timeouts ×{}", scenario.timeout_factor)));
-        Some(visible(&parts.join("; ")))
+        Some(parts.iter().map(|part| visible(part)).collect())
     }
 
     /// States the times of the network and the disks. Returns `None` if the record has none.

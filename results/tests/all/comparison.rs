@@ -187,7 +187,7 @@ fn the_terminal_selects_among_many_modes_and_keeps_those_that_avoid_blocking() {
         "38 more modes",
     ];
     assert_in_order(&words(&study), &expected);
-    assert_in_order(&study.text(), &["mode-45", "Situation: node", "mode-45", "Costs", "mode-45"]);
+    assert_in_order(&study.text(), &["mode-45", "no failure", "mode-45", "mode-45", "Costs", "mode-45"]);
 }
 
 #[test]
