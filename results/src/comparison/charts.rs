@@ -47,11 +47,16 @@ impl Axis {
         (self.pixels[0] + share * (self.pixels[1] - self.pixels[0])).round()
     }
 
-    /// Returns the positions and texts of round values that are at least `gap` pixels apart.
+    /// Returns the positions and texts of the round values.
     fn ticks(&self, gap: f64) -> Vec<(f64, String)> {
+        self.round_values(gap).into_iter().map(|value| (self.at(value), number(value))).collect()
+    }
+
+    /// Returns round values that are at least `gap` pixels apart.
+    fn round_values(&self, gap: f64) -> Vec<f64> {
         let [least, most] = self.values;
         let length = (self.pixels[1] - self.pixels[0]).abs();
-        let values: Vec<f64> = if self.is_logarithmic {
+        if self.is_logarithmic {
             let decade = length / (most / least).log10();
             // 2 and 5 divide a decade into parts of at least 0.3.
             let step = if decade * 0.3 >= gap { 1 } else { 3 * (gap / decade).ceil() as usize };
@@ -61,7 +66,6 @@ impl Axis {
         } else {
             let step = round_up((most - least) * gap / length);
             ((least / step).ceil() as u32..=(most / step) as u32).map(|nth| f64::from(nth) * step).collect()
-        };
-        values.into_iter().map(|value| (self.at(value), number(value))).collect()
+        }
     }
 }

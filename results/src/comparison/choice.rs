@@ -3,7 +3,8 @@
 
 use std::cmp::Reverse;
 
-use super::{Figure, MeasuredMode, ModeRecord, Study};
+use super::cell::Cell;
+use super::{Figure, Group, MeasuredMode, ModeRecord, Study};
 use crate::page::text::{anomaly_words, counted, listed, visible};
 
 pub(super) const ORDER: &str = "Order: modes that answer clearly less in a failure come later; then by latency";
@@ -52,10 +53,16 @@ impl ModeRecord {
 }
 
 impl MeasuredMode {
-    /// Returns the median latencies of reads and writes without a failure, weighted by their numbers.
+    /// Returns the mean of the median latencies of reads and writes in each region without a failure, weighted by their
+    /// numbers. The median of all clients would hide a distant region, and serves only if a region has no figure.
     pub(super) fn latency(&self) -> Option<Figure> {
-        let all = &self.situations.first()?.all;
-        weighted([all.reads, all.writes].iter().filter_map(|service| Some((service.p50_ms?, service.requests as f64))))
+        let calm = self.situations.first()?;
+        let services = |group: &Group| [group.reads, group.writes];
+        let mut parts: Vec<_> = calm.regions.iter().flat_map(services).filter(|service| service.requests > 0).collect();
+        if parts.is_empty() || parts.iter().any(|service| service.p50_ms.is_none()) {
+            parts = services(&calm.all).into();
+        }
+        weighted(parts.iter().filter_map(|service| Some((service.p50_ms?, service.requests as f64))))
     }
 
     pub(super) fn mean_latency(&self) -> f64 {
@@ -85,12 +92,14 @@ impl MeasuredMode {
         }
     }
 
+    fn is_clearly_faster(&self, other: &MeasuredMode) -> bool {
+        self.latency().zip(other.latency()).is_some_and(|(own, other)| own.most * CLEAR_FACTOR < other.least)
+    }
+
     /// Returns true if the mode is clearly better in availability or latency, and clearly worse in neither.
     fn beats(&self, other: &MeasuredMode) -> bool {
-        let is_faster = |one: &MeasuredMode, other: &MeasuredMode| {
-            one.latency().zip(other.latency()).is_some_and(|(one, other)| one.most * CLEAR_FACTOR < other.least)
-        };
-        (other.is_behind(self) || is_faster(self, other)) && !self.answers_less(other) && !is_faster(other, self)
+        let is_worse = self.answers_less(other) || other.is_clearly_faster(self);
+        other.failed > 0 || (!is_worse && (other.answers_less(self) || self.is_clearly_faster(other)))
     }
 }
 
@@ -163,15 +172,27 @@ impl Study {
             !others.is_empty() && !first.situations.is_empty() && !self.scenario.need.is_empty() && self.qualified() > 0
         })?;
         let rivals: Vec<&MeasuredMode> = others.iter().copied().filter(|other| !first.beats(other)).collect();
-        let faster = rivals.iter().find(|rival| rival.mean_latency() < first.mean_latency());
-        let stronger = rivals.iter().find(|rival| first.answers_less(rival));
         let name = self.label(first);
-        Some(match (faster, stronger, &rivals[..]) {
-            (_, _, []) => format!("Best: {name}"),
-            (Some(faster), ..) => format!("{name} answers more in failures; {} is faster", self.label(faster)),
-            (_, Some(other), _) => format!("{name} is faster; {} answers more in some failure", self.label(other)),
-            (_, _, [rival]) => format!("No clear winner: {name} and {} overlap", self.label(rival)),
-            _ => format!("No clear winner: {name} overlaps with {}", counted(rivals.len() as u64, "other mode")),
-        })
+        let Some(rival) = rivals.first() else { return Some(format!("Best: {name}")) };
+        let other = self.label(rival);
+        let difference = match (rival.answers_less(first), first.answers_less(rival)) {
+            (true, true) => format!("{name} and {other} each answer more than the other in some failure"),
+            (true, false) => format!("{name} answers more in failures, {other} is faster"),
+            (false, true) if first.is_clearly_faster(rival) => {
+                format!("{name} is faster, {other} answers more in failures")
+            }
+            (false, true) => format!("{other} answers more in failures than {name}"),
+            (false, false) => {
+                let [own, others] = [first, rival].map(|mode| Cell::value(mode.latency().map(|time| time.mean)).text);
+                let doubt =
+                    if rival.is_clearly_faster(first) { "" } else { ", but their ranges are not clearly apart" };
+                format!("{name} averages {own} ms and {other} {others} ms{doubt}")
+            }
+        };
+        let more = match rivals.len() - 1 {
+            0 => String::new(),
+            more => format!("; nor does {name} clearly beat {}", counted(more as u64, "other mode")),
+        };
+        Some(format!("No clear winner: {difference}{more}"))
     }
 }

@@ -49,9 +49,7 @@ impl Study {
         ];
         let has_bad_version = strategies.iter().any(|(_, rollout)| rollout.bad_for_ms.is_some());
         for (name, text) in &columns[..if has_bad_version { 4 } else { 3 }] {
-            table.add(NO_TOPIC, "rollout", name, &|mode| {
-                Cell::text(mode.rollout.as_ref().map(text).unwrap_or_default())
-            });
+            table.add(NO_TOPIC, "", name, &|mode| Cell::text(mode.rollout.as_ref().map(text).unwrap_or_default()));
         }
         let legend = "Gone after: time from a bad version's first failure to its last";
         let table = Table {
@@ -102,8 +100,8 @@ mod tests {
         let modes = vec![mode("a", "all-at-once", 90), mode("a", "rolling", 12), mode("b", "canary", 1)];
         let text = Comparison { modes, ..Comparison::default() }.study().rollouts().unwrap().text(80);
         let words: Vec<Vec<&str>> = text.lines().map(|line| line.split_whitespace().collect()).collect();
-        assert_eq!(words[2], ["a", "all-at-once", "nothing", "90", "4.5", "%", "212", "ms", "good"]);
-        assert_eq!(words[4][3..], ["1", "0.1", "%", "212", "ms", "181", "ms"]);
+        assert_eq!(words[1], ["a", "all-at-once", "nothing", "90", "4.5", "%", "212", "ms", "good"]);
+        assert_eq!(words[3][3..], ["1", "0.1", "%", "212", "ms", "181", "ms"]);
         assert!(text.ends_with("Least harm: rolling for a, canary for b"), "{text}");
         assert!(Study::default().rollouts().is_none());
     }

@@ -132,7 +132,10 @@ impl Study {
     /// Explains the spreads and the order of tables with these numbers of rows, and adds the notes of the scenario.
     fn footer(&self, sizes: &[usize]) -> Vec<String> {
         let has_spreads = self.seeds > 1 && self.modes.iter().any(|mode| !mode.situations.is_empty());
-        let spread = has_spreads.then(|| "±: the farthest that a plan lay from the mean".to_owned());
+        let mut calm = self.modes.iter().filter_map(|mode| mode.situations.first());
+        let moves = !self.scenario.regions.is_empty() && calm.any(|calm| distinct(calm.leaders.iter()).len() > 1);
+        let leaders = if moves { "; plans differ in their leader" } else { "" };
+        let spread = has_spreads.then(|| format!("±: the farthest that a plan lay from the mean{leaders}"));
         let is_ranked = !self.scenario.need.is_empty() && sizes.iter().any(|size| *size > 1);
         let notes = self.scenario.notes.iter().map(|note| visible(note));
         spread.into_iter().chain(is_ranked.then(|| ORDER.to_owned())).chain(notes).collect()

@@ -97,7 +97,8 @@ fn modes_that_qualify_come_first_by_availability_and_then_latency() {
     ];
     let study = study(&["linearizable"], modes);
     let expected = [
-        "3 of 4 modes qualify for linearizable fast answers more in failures; fragile is faster",
+        "3 of 4 modes qualify for linearizable",
+        "No clear winner: fast answers more in failures, fragile is faster",
         "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms; failures last 2 s",
         "eu us asia",
         "fast 11±1",
@@ -118,7 +119,7 @@ fn a_winner_is_named_only_if_the_ranges_are_apart() {
         words(&study(&["linearizable"], vec![mode("b", other, &[1.0]), mode("a", &[10.0, 14.0], &[1.0])]))
     };
     assert_in_order(&verdict(&[20.0, 22.0]), &["Best: a"]);
-    assert_in_order(&verdict(&[13.0, 22.0]), &["No clear winner: a and b overlap"]);
+    assert_in_order(&verdict(&[13.0, 22.0]), &["No clear winner: a averages 12 ms and b 18 ms, but"]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use askama::Template;
 
 use super::{Axis, round_up};
-use crate::comparison::cell::number;
+use crate::comparison::cell::{duration, number};
 use crate::comparison::service::situations;
 use crate::comparison::{Course, Interval, MeasuredMode, Situation, Study};
 
@@ -138,7 +138,9 @@ fn course(course: &Course, scales: [Axis; 2], times: Axis) -> Panel {
     let band = course.failure_ms.map(|times| times.map(|time| clock.at(time / 1e3)));
     let mut panel = Panel { band: band.map(|[from, to]| [from, to - from]), ..Panel::default() };
     panel.base(clock, times.pixels[0], "s");
-    times.ticks(14.0).into_iter().for_each(|(y, text)| panel.level(y, "end", format!("{text} ms")));
+    for time in times.round_values(12.0) {
+        panel.level(times.at(time), "end", if time < 1.0 { format!("{time} ms") } else { duration(time as u64) });
+    }
     panel.level(scales[0].at(0.0), "end", "0".to_owned());
     for (kind, scale) in scales.iter().enumerate() {
         // The greatest multiple of a round step that the scale reaches.

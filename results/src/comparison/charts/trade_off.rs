@@ -84,7 +84,9 @@ impl<'a> TradeOff<'a> {
         figures.get(1)?;
         let bottom = (figures.len() as f64 * 20.0 + 60.0).max(300.0);
         let times = figures.iter().flat_map(|(_, time, _)| [time.least, time.most]);
-        let across = Axis::of_times(times, [LEFT + 14.0, WIDTH - 30.0]);
+        let mut across = Axis::of_times(times, [LEFT + 14.0, WIDTH - 30.0]);
+        // A logarithmic axis has few ticks within one decade.
+        across.is_logarithmic = across.values[1] > 10.0 * across.values[0];
         let least = figures.iter().map(|(.., share)| share.least).fold(0.9, f64::min);
         let up = Axis::linear([(least * 10.0).floor() * 10.0, 100.0], [bottom - LINE, TOP + LINE]);
         let point = |&(mode, time, share): &(&'a MeasuredMode, Figure, Figure)| {
@@ -108,7 +110,7 @@ impl<'a> TradeOff<'a> {
             point.label = point.place(&taken, bottom);
             taken.push(point.label);
         }
-        Some(TradeOff { bottom, across: across.ticks(50.0), up: up.ticks(36.0), points })
+        Some(TradeOff { bottom, across: across.ticks(60.0), up: up.ticks(36.0), points })
     }
 }
 
