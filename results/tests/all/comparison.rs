@@ -99,7 +99,7 @@ fn modes_that_qualify_come_first_by_availability_and_then_latency() {
     let expected = [
         "3 of 4 modes qualify for linearizable",
         "No clear winner: fast answers more in failures, fragile is faster",
-        "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms; failures last 2 s",
+        "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms",
         "eu us asia",
         "fast 11±1",
         "slow 30",
