@@ -200,7 +200,7 @@ fn a_lock_without_the_promise_does_not_look_safe() {
     let modes = vec![lock(mode("single", &[5.0], &[0.0]), 0), lock(weak("lease"), 47), lock(weak("redlock"), 0)];
     let expected = [
         "310",
-        "With a lock server down, writes go on in lease and redlock; the others answer at most 0 %",
+        "With a lock server down, writes go on in lease and redlock; the others answer none",
         "Only single promises to lose nothing; lease lost up to 47 elements; redlock may lose some",
     ];
     assert_in_order(&words(&study(&[], modes)), &expected);

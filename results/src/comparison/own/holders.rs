@@ -39,9 +39,9 @@ fn survivors(modes: &[&MeasuredMode]) -> Option<String> {
     let share = |mode: &MeasuredMode| Some(mode.situation("node:lock-server")?.all.writes.availability?.mean);
     let going: Vec<&MeasuredMode> = modes.iter().copied().filter(|mode| share(mode) > Some(0.5)).collect();
     let stopped = modes.iter().filter_map(|mode| share(mode)).filter(|share| *share <= 0.5).reduce(f64::max)?;
-    let (names, stopped) = (names(&going), percent(100.0 * stopped));
-    (!going.is_empty())
-        .then(|| format!("With a lock server down, writes go on in {names}; the others answer at most {stopped} %"))
+    let others = if stopped > 0.0 { format!("at most {} %", percent(100.0 * stopped)) } else { "none".to_owned() };
+    let sentence = format!("With a lock server down, writes go on in {}; the others answer {others}", names(&going));
+    (!going.is_empty()).then_some(sentence)
 }
 
 /// Returns the most elements that a plan lost. The median could hide rare losses.
