@@ -17,15 +17,13 @@ impl ModeRecord {
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Lock holders", modes);
-    table.add(NO_TOPIC, "takeover", "ms", &|mode| cell(mode, "takeover-longest-ns"));
     table.add(NO_TOPIC, "two at", "once, ms", &|mode| cell(mode, "several-holders-ns"));
     let is_harmless = |mode: &&MeasuredMode| keeps_elements(mode) && median(mode, "holders-overlapped") > 0;
     Table {
         legend: modes.iter().any(is_harmless).then(|| HARMLESS.to_owned()).into_iter().collect(),
         result: Some(survivors(modes).into_iter().chain([losses(modes)]).collect::<Vec<_>>().join(". ")),
-        note: "Takeover is the longest time between the last access of a holder and the first one of the next. For the \
-               time in the next column, two nodes believed that they held the lock. Both are medians over the plans, in \
-               the situation in which they are longest.",
+        note: "For this time, two nodes believed that they held the lock. It is the median over the plans, in the \
+               situation in which it is longest.",
         ..table
     }
 }
