@@ -12,6 +12,7 @@ mod matrix;
 mod overload;
 mod own;
 mod page;
+mod respects;
 mod rollouts;
 mod service;
 mod situation;
@@ -19,6 +20,7 @@ mod study;
 mod table;
 mod text;
 mod timeline;
+mod verdict;
 mod workloads;
 
 use std::collections::BTreeMap;
@@ -139,7 +141,7 @@ pub struct GuaranteeRecord {
     pub held: usize,
     /// The number of runs in which it was broken.
     pub broken: usize,
-    /// The first anomaly that broke it.
+    /// The first anomaly that broke it. If the guarantee is not claimed, its run may be one that `broken` does not count.
     pub example: Option<ExampleRecord>,
 }
 
@@ -186,6 +188,11 @@ impl GuaranteeRecord {
         self.example.get_or_insert(example);
     }
 
+    /// Returns true if a measured run broke the guarantee, or an example shows that the mode does not offer it.
+    fn is_broken(&self) -> bool {
+        self.broken > 0 || (!self.claimed && self.example.is_some())
+    }
+
     /// Returns true if the mode promises the guarantee, and no run broke it.
     fn is_kept(&self) -> bool {
         self.claimed && self.broken == 0
@@ -195,6 +202,7 @@ impl GuaranteeRecord {
 impl ModeRecord {
     /// Returns the service without faults, on the majority and on the minority side of a partition, and with one node
     /// down.
+    #[doc(hidden)]
     pub fn services(&mut self) -> [&mut ServiceRecord; 4] {
         [&mut self.calm, &mut self.majority, &mut self.minority, &mut self.one_dead]
     }
@@ -222,11 +230,6 @@ impl ModeRecord {
 
     fn guarantee(&self, name: &str) -> Option<&GuaranteeRecord> {
         self.guarantees.iter().find(|guarantee| guarantee.name == name)
-    }
-
-    /// Returns the strongest guarantee that the mode claims.
-    fn promise(&self) -> &str {
-        self.guarantees.iter().find(|guarantee| guarantee.claimed).map_or("nothing", |guarantee| &guarantee.name)
     }
 
     fn broke(&self) -> String {

@@ -1,4 +1,5 @@
-// Shows only the modes that qualify for the selected guarantees, best first. The rules are those of `choice.rs`.
+// Shows only the modes that qualify for the selected guarantees, best first. The rules are those of `choice.rs`
+// and `verdict.rs`.
 {
   const all = (selector, root = document) => [...root.querySelectorAll(selector)];
   const words = (text) => text.split(" ").filter(Boolean);
@@ -18,9 +19,23 @@
     }
   };
 
+  const listed = (names) => (names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names[0]);
+
+  /** Names the best of the ordered rows, or the first one with its rivals. */
+  const verdict = ([first, ...others]) => {
+    if (!others.length) return "";
+    if ([first, ...others].some((row) => "withheld" in row.dataset)) return "Too few requests to name a winner";
+    const beats = (row, other) => words(row.dataset.beats).includes(other.dataset.id);
+    const rivals = others.filter((row) => !beats(first, row));
+    const unbeaten = rivals.filter((rival) => !others.some((row) => beats(row, rival)));
+    const names = [first, ...(unbeaten.length ? unbeaten : rivals)].map((row) => row.cells[0].textContent);
+    if (!rivals.length) return `Best: ${names[0]}`;
+    return `No clear winner among ${listed(names.length > 4 ? [...names.slice(0, 4), "others"] : names)}`;
+  };
+
   const headline = (need, qualified) => {
     if (!need.length) return byId("headline").dataset.all;
-    const names = need.length > 1 ? `${need.slice(0, -1).join(", ")} and ${need.at(-1)}` : need[0];
+    const names = listed(need);
     if (!qualified) return `No mode qualifies for ${names}; the nearest follow`;
     return `${qualified} of ${modes.length} mode${modes.length > 1 ? "s" : ""} ${qualified > 1 ? "qualify" : "qualifies"} for ${names}`;
   };
@@ -37,11 +52,24 @@
 
     const qualified = modes.filter((mode) => !lacking(mode.dataset.offers)).length;
     for (const mode of modes) show(mode, lacking(mode.dataset.offers));
-    for (const reason of all("[data-guarantee]")) show(reason, need.includes(reason.dataset.guarantee));
+    for (const reason of all("[data-guarantees]")) {
+      show(reason, words(reason.dataset.guarantees).some((name) => need.includes(name)));
+    }
     show(byId("rejected"), qualified < modes.length);
     show(byId("order"), need.length);
     // These sentences hold only for the guarantees that the page was made for.
-    for (const sentence of all(".initial")) show(sentence, boxes.every((box) => box.checked === box.defaultChecked));
+    const isInitial = boxes.every((box) => box.checked === box.defaultChecked);
+    for (const sentence of all(".initial")) show(sentence, isInitial);
+    for (const part of all("#answer .part")) {
+      const rows = all("tbody tr:not(.out)", part);
+      for (const note of all("[data-ids]", part)) {
+        show(note, rows.some((row) => words(note.dataset.ids).includes(row.dataset.id)));
+      }
+      for (const line of all(".winner", part)) {
+        line.textContent = !isInitial && need.length && qualified ? verdict(rows) : "";
+        show(line, line.textContent);
+      }
+    }
     byId("headline").textContent = headline(need, qualified);
   };
   boxes.forEach((box) => box.addEventListener("change", choose));

@@ -56,7 +56,7 @@ pub struct Plan {
     pub defect: Option<String>,
     /// The workload that chooses and checks the operations.
     pub workload: String,
-    /// The workload's parameters. The key `deployment` is reserved for the [`Deployment`].
+    /// The workload's parameters. The key `shakedown:deployment` is reserved for the [`Deployment`].
     #[serde(default, skip_serializing_if = "Json::is_null")]
     pub parameters: Json,
     /// The seed of all randomness during the run: latencies, election timeouts, torn writes.

@@ -37,6 +37,7 @@ impl Client {
     }
 
     /// Sets [`Client::route`]. Only the simulation calls this.
+    #[doc(hidden)]
     #[must_use]
     pub fn with_route(self, route: Option<Arc<[usize]>>) -> Client {
         Client { route, ..self }

@@ -118,15 +118,15 @@ impl Default for Properties {
 /// faults do not show how the modes differ. The system is then compared only if it is named.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ComparedUnder {
-    /// The same faults as other systems: a partition that separates the clients too, and later a killed node.
+    /// The same failures as other systems: a partition that separates the clients too, and a killed node.
     #[default]
     CommonFaults,
-    /// Failovers of a role: the partition isolates its holder with half of the clients, and its next holder is killed.
+    /// The common failures, and the death of a role's holder.
     Failovers {
         /// One of [`Properties::roles`].
         role: &'static str,
     },
-    /// The common faults, and two long pauses of a role's holder.
+    /// The partition, the death of the lock server, and two long pauses of a role's holder.
     Pauses {
         /// One of [`Properties::roles`].
         role: &'static str,

@@ -6,10 +6,13 @@ use crate::page::text::grouped;
 /// Stands in a cell without a measurement.
 pub(super) const DASH: &str = "–";
 
+/// A range is about symmetric if its shorter side is at least this share of the longer one.
+const SYMMETRIC: f64 = 0.75;
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Cell {
     pub text: String,
-    /// Follows the text in the terminal: `±13`.
+    /// Follows the text in the terminal: `±13`, or ` (2–210)` where that would suggest values far outside the range.
     pub spread: String,
     /// Stands below the text on the page: `74–100`.
     pub range: String,
@@ -29,25 +32,25 @@ impl Cell {
 
     /// Shows a time or a count with its spread.
     pub fn number(figure: Option<Figure>) -> Cell {
-        Cell::of(figure, 1.0, number)
+        Cell::of(figure, (1.0, f64::INFINITY), number)
     }
 
     /// Shows a share in percent, with its spread.
     pub fn percent(figure: Option<Figure>) -> Cell {
-        Cell::of(figure, 100.0, percent)
+        Cell::of(figure, (100.0, 100.0), percent)
     }
 
-    /// Like [`Cell::percent`], but coloured if many requests got no answer.
+    /// Like [`Cell::percent`], but coloured if many requests got no answer, on average or in the worst plan.
     pub fn availability(figure: Option<Figure>) -> Cell {
-        let class = match figure.map_or(1.0, |figure| figure.mean) {
-            ..0.5 => "poor",
-            ..0.95 => "reduced",
+        let class = match figure {
+            Some(figure) if figure.least < 0.5 => "poor",
+            Some(figure) if figure.mean < 0.95 => "reduced",
             _ => "",
         };
         Cell { class, ..Cell::percent(figure) }
     }
 
-    fn of(figure: Option<Figure>, scale: f64, rounded: fn(f64) -> String) -> Cell {
+    fn of(figure: Option<Figure>, (scale, limit): (f64, f64), rounded: fn(f64) -> String) -> Cell {
         let Some(figure) = figure else { return Cell::text(DASH) };
         let [text, least, most] = [figure.mean, figure.least, figure.most].map(|value| rounded(value * scale));
         if figure.least == figure.most {
@@ -55,10 +58,20 @@ impl Cell {
         }
         // Without the allowance, an error in the last bit would round 13 up to 14.
         let up = |value: f64| (value - 1e-9).ceil().max(1.0);
-        let spread = figure.spread() * scale;
-        let spread = if spread < 1.0 && text.contains('.') { up(spread * 10.0) / 10.0 } else { up(spread) };
+        let steps = if text.contains('.') { 10.0 } else { 1.0 };
+        let (mean, spread) = ((figure.mean * scale * steps).round(), up(figure.spread() * scale * steps));
+        let is_possible = mean >= spread && mean + spread <= limit * steps;
+        let shorter = (figure.most - figure.mean).min(figure.mean - figure.least);
+        let is_fair = shorter >= SYMMETRIC * figure.spread() || figure.spread() < figure.mean / 10.0;
         let range = if least == most { String::new() } else { format!("{least}–{most}") };
-        Cell { text, spread: format!("±{}", number(spread)), range, class: "" }
+        let spread = if is_possible && is_fair {
+            format!("±{}", number(spread / steps))
+        } else if range.is_empty() {
+            String::new()
+        } else {
+            format!(" ({range})")
+        };
+        Cell { text, spread, range, class: "" }
     }
 
     pub fn is_dash(&self) -> bool {
@@ -103,8 +116,27 @@ mod tests {
         assert_eq!(share(&[1.0, 1.0]), "100 ");
         assert_eq!(share(&[0.74, 1.0]), "87±13 74–100");
         assert_eq!(share(&[0.5, 0.501]), "50±1 ");
+        assert_eq!(share(&[0.4, 1.0, 1.0]), "80 (40–100) 40–100");
         assert_eq!(share(&[]), "– ");
-        assert_eq!(shown(Cell::number(Figure::of([0.0, 0.0, 0.0, 0.0, 1.0]))), "0.2±0.8 0–1");
+        assert_eq!(shown(Cell::number(Figure::of([0.0, 0.0, 0.0, 0.0, 1.0]))), "0.2 (0–1) 0–1");
         assert_eq!(shown(Cell::number(Figure::of([1_200.0, 1_300.4]))), "1,250±51 1,200–1,300");
+    }
+
+    #[test]
+    fn a_lopsided_or_impossible_spread_is_a_range() {
+        let shown = |cell: Cell| format!("{}{}", cell.text, cell.spread);
+        let number = |mean, least, most| shown(Cell::number(Some(Figure { mean, least, most })));
+        assert_eq!(number(123.0, 67.0, 221.0), "123 (67–221)");
+        assert_eq!(number(55.0, 5.0, 67.0), "55 (5–67)");
+        assert_eq!(number(0.94, 0.0, 1.9), "0.9 (0–1.9)");
+        assert_eq!(number(200.0, 199.0, 215.0), "200±15");
+        assert_eq!(number(2.5, 1.3, 3.7), "2.5±1.2");
+        assert_eq!(shown(Cell::percent(Figure::of([0.952, 1.0]))), "98 (95–100)");
+    }
+
+    #[test]
+    fn one_poor_plan_colours_an_availability() {
+        let class = |values: [f64; 3]| Cell::availability(Figure::of(values)).class;
+        assert_eq!([[0.4, 1.0, 1.0], [0.6, 1.0, 1.0], [0.9, 1.0, 1.0]].map(class), ["poor", "reduced", ""]);
     }
 }

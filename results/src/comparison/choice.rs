@@ -3,35 +3,34 @@
 
 use std::cmp::Reverse;
 
-use super::cell::Cell;
 use super::{Figure, Group, MeasuredMode, ModeRecord, Study};
 use crate::page::text::{anomaly_words, counted, listed, visible};
 
-pub(super) const ORDER: &str = "Order: modes that answer clearly less in a failure come later; then by latency";
+pub(super) const ORDER: &str = "Order: modes that answer less, block or lose writes come later; then by latency";
 
-/// Availabilities differ clearly if the ranges of their plans are this far apart.
-const CLEAR_SHARE: f64 = 0.02;
-
-/// Latencies differ clearly if the ranges of their plans are this factor apart.
-const CLEAR_FACTOR: f64 = 1.05;
-
-/// The facts from which the script of the page orders a mode among any selection of others.
+/// The facts from which the script of the page orders and judges a mode among any selection of others.
 pub(super) struct Rank {
     /// The position of the mode in its table.
     pub id: usize,
     /// The positions of the modes that it must follow.
     pub behind: String,
+    /// The positions of the modes that it beats.
+    pub beats: String,
     pub latency: f64,
     /// False if the answer leaves the mode out.
     pub is_chosen: bool,
 }
 
 impl Rank {
-    pub fn of(mode: &MeasuredMode, table: &[&MeasuredMode], is_chosen: bool) -> Rank {
-        let behind = table.iter().enumerate().filter(|(_, other)| mode.is_behind(other));
+    pub fn of(study: &Study, mode: &MeasuredMode, table: &[&MeasuredMode], is_chosen: bool) -> Rank {
+        let positions = |holds: fn(&Study, &MeasuredMode, &MeasuredMode) -> bool| {
+            let positions = (0..table.len()).filter(|at| holds(study, mode, table[*at]));
+            positions.map(|at| at.to_string()).collect::<Vec<_>>().join(" ")
+        };
         Rank {
             id: table.iter().position(|other| std::ptr::eq(*other, mode)).unwrap_or(0),
-            behind: behind.map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" "),
+            behind: positions(Study::is_behind),
+            beats: positions(Study::beats),
             latency: mode.mean_latency(),
             is_chosen,
         }
@@ -41,14 +40,19 @@ impl Rank {
 impl ModeRecord {
     /// Says why the mode does not offer a guarantee, or returns `None` if it does.
     pub(super) fn lacks(&self, name: &str) -> Option<String> {
+        if !self.unless.is_empty() && !self.promises_any() {
+            return Some(format!("promises nothing if {}", visible(&self.unless.join(" or "))));
+        }
         let (guarantee, name) = (self.guarantee(name), visible(name));
-        let Some(guarantee) = guarantee.filter(|guarantee| guarantee.claimed || guarantee.broken > 0) else {
+        let Some(guarantee) = guarantee.filter(|guarantee| guarantee.claimed || guarantee.is_broken()) else {
             return Some(format!("does not promise {name}"));
         };
-        let anomaly = guarantee.example.as_ref().filter(|example| example.anomaly != guarantee.name);
+        // A lost write shows as a stale read, whose name would suggest that the write is only late.
+        let example = guarantee.example.as_ref().filter(|_| guarantee.name != "writes-kept");
+        let anomaly = example.filter(|example| example.anomaly != guarantee.name);
         let anomaly = anomaly.map(|example| format!(": {}", anomaly_words(&example.anomaly))).unwrap_or_default();
         let promise = if guarantee.claimed { "its promise of " } else { "" };
-        (guarantee.broken > 0).then(|| format!("breaks {promise}{name}{anomaly}"))
+        guarantee.is_broken().then(|| format!("breaks {promise}{name}{anomaly}"))
     }
 }
 
@@ -73,33 +77,6 @@ impl MeasuredMode {
     pub(super) fn availability(&self) -> Option<Figure> {
         let services = self.failures().iter().flat_map(|failure| [failure.all.reads, failure.all.writes]);
         weighted(services.filter_map(|service| Some((service.availability?, 1.0))))
-    }
-
-    /// Returns true if clearly fewer reads or writes were answered in some failure.
-    fn answers_less(&self, other: &MeasuredMode) -> bool {
-        self.failures().iter().any(|own| {
-            let Some(other) = other.situation(&own.name) else { return false };
-            let pairs = [(own.all.reads, other.all.reads), (own.all.writes, other.all.writes)];
-            let mut pairs = pairs.iter().filter_map(|(own, other)| own.availability.zip(other.availability));
-            pairs.any(|(own, other)| own.most + CLEAR_SHARE < other.least)
-        })
-    }
-
-    fn is_behind(&self, other: &MeasuredMode) -> bool {
-        match (self.failed > 0, other.failed > 0) {
-            (own, others) if own != others => own,
-            _ => self.answers_less(other) && !other.answers_less(self),
-        }
-    }
-
-    fn is_clearly_faster(&self, other: &MeasuredMode) -> bool {
-        self.latency().zip(other.latency()).is_some_and(|(own, other)| own.most * CLEAR_FACTOR < other.least)
-    }
-
-    /// Returns true if the mode is clearly better in availability or latency, and clearly worse in neither.
-    fn beats(&self, other: &MeasuredMode) -> bool {
-        let is_worse = self.answers_less(other) || other.is_clearly_faster(self);
-        other.failed > 0 || (!is_worse && (other.answers_less(self) || self.is_clearly_faster(other)))
     }
 }
 
@@ -143,7 +120,8 @@ impl Study {
         // "Behind" is not transitive, so it cannot serve as the comparison of a sort.
         let mut ranked = Vec::new();
         while !rest.is_empty() {
-            let key = |at: &usize| (rest.iter().any(|other| rest[*at].is_behind(other)), rest[*at].mean_latency());
+            let key =
+                |at: &usize| (rest.iter().any(|other| self.is_behind(rest[*at], other)), rest[*at].mean_latency());
             let next = (0..rest.len()).reduce(|best, at| if key(&at) < key(&best) { at } else { best });
             ranked.push(rest.remove(next.unwrap_or(0)));
         }
@@ -164,35 +142,5 @@ impl Study {
             1 => format!("1 of {all} qualifies for {need}"),
             several => format!("{several} of {all} qualify for {need}"),
         })
-    }
-
-    /// Names the best of the ranked modes of a table, or those between which the figures do not decide.
-    pub(super) fn verdict(&self, ranked: &[&MeasuredMode]) -> Option<String> {
-        let (first, others) = ranked.split_first().filter(|(first, others)| {
-            !others.is_empty() && !first.situations.is_empty() && !self.scenario.need.is_empty() && self.qualified() > 0
-        })?;
-        let rivals: Vec<&MeasuredMode> = others.iter().copied().filter(|other| !first.beats(other)).collect();
-        let name = self.label(first);
-        let Some(rival) = rivals.first() else { return Some(format!("Best: {name}")) };
-        let other = self.label(rival);
-        let difference = match (rival.answers_less(first), first.answers_less(rival)) {
-            (true, true) => format!("{name} and {other} each answer more than the other in some failure"),
-            (true, false) => format!("{name} answers more in failures, {other} is faster"),
-            (false, true) if first.is_clearly_faster(rival) => {
-                format!("{name} is faster, {other} answers more in failures")
-            }
-            (false, true) => format!("{other} answers more in failures than {name}"),
-            (false, false) => {
-                let [own, others] = [first, rival].map(|mode| Cell::value(mode.latency().map(|time| time.mean)).text);
-                let doubt =
-                    if rival.is_clearly_faster(first) { "" } else { ", but their ranges are not clearly apart" };
-                format!("{name} averages {own} ms and {other} {others} ms{doubt}")
-            }
-        };
-        let more = match rivals.len() - 1 {
-            0 => String::new(),
-            more => format!("; nor does {name} clearly beat {}", counted(more as u64, "other mode")),
-        };
-        Some(format!("No clear winner: {difference}{more}"))
     }
 }

@@ -1,16 +1,20 @@
 //! The conditions under which modes promise nothing, as footnotes of a table.
 
-use super::{ModeRecord, distinct};
+use super::{MeasuredMode, ModeRecord, distinct};
 use crate::page::text::visible;
 
 /// The distinct conditions of the modes in a table.
 pub(super) struct Conditions(Vec<String>);
 
 impl ModeRecord {
+    pub(super) fn promises_any(&self) -> bool {
+        self.guarantees.iter().any(|guarantee| guarantee.claimed)
+    }
+
     /// Example: `unless power fails`.
     pub(super) fn condition(&self) -> Option<String> {
-        let promises = self.guarantees.iter().any(|guarantee| guarantee.claimed);
-        (promises && !self.unless.is_empty()).then(|| format!("unless {}", visible(&self.unless.join(" or "))))
+        (self.promises_any() && !self.unless.is_empty())
+            .then(|| format!("unless {}", visible(&self.unless.join(" or "))))
     }
 }
 
@@ -20,7 +24,7 @@ impl Conditions {
     }
 
     /// Returns the strongest guarantee that a mode promises, with the mark of its condition: `linearizable¹`.
-    pub fn promise(&self, mode: &ModeRecord) -> String {
+    pub fn promise(&self, mode: &MeasuredMode) -> String {
         if mode.failed > 0 {
             return "BROKEN".to_owned();
         }
@@ -33,10 +37,14 @@ impl Conditions {
         self.0.iter().position(|known| *known == condition).map(mark)
     }
 
-    /// Explains the marks: `¹ unless power fails`.
+    /// Returns each mark with its explanation: `¹ unless power fails`.
+    pub fn footnotes(&self) -> impl Iterator<Item = (char, String)> {
+        self.0.iter().enumerate().map(|(at, words)| (mark(at), format!("{} {words}", mark(at))))
+    }
+
+    /// Explains all marks in one line.
     pub fn notes(&self) -> Option<String> {
-        let notes: Vec<String> = self.0.iter().enumerate().map(|(at, words)| format!("{} {words}", mark(at))).collect();
-        (!notes.is_empty()).then(|| notes.join("; "))
+        self.footnotes().map(|(_, note)| note).reduce(|notes, note| format!("{notes}; {note}"))
     }
 }
 

@@ -25,7 +25,7 @@ pub(super) struct Entry {
 
 impl GuaranteeRecord {
     pub(super) fn state(&self) -> &'static str {
-        match (self.claimed, self.broken > 0) {
+        match (self.claimed, self.is_broken()) {
             (true, false) => "promised",
             (true, true) => "PROMISE BROKEN",
             (false, true) => "breaks",
@@ -39,13 +39,13 @@ impl Entry {
         let Some(guarantee) = mode.guarantee(name) else {
             return Entry { class: "untested", text: "–", title: "not tested".to_owned(), ..Entry::default() };
         };
-        let class = match (guarantee.claimed, guarantee.broken > 0) {
+        let class = match (guarantee.claimed, guarantee.is_broken()) {
             (true, false) => "valid",
             (true, true) => "invalid",
             (false, true) => "traded",
             (false, false) => "possible",
         };
-        let example = guarantee.example.as_ref().filter(|_| guarantee.broken > 0);
+        let example = guarantee.example.as_ref().filter(|_| guarantee.is_broken());
         // The page of the run then says that the mode may break the guarantee.
         let allowed = (!guarantee.claimed).then(|| format!("allowed={name}"));
         let operation = example.and_then(|example| example.operation).map(|operation| format!("op={operation}"));

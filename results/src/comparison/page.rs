@@ -4,6 +4,7 @@ use askama::Template;
 
 use super::charts::{Grid, TradeOff};
 use super::choice::{ORDER, Rank};
+use super::conditions::Conditions;
 use super::holding::Chart;
 use super::matrix::{Entry, Matrix, tested};
 use super::overload::OverloadRow;
@@ -27,7 +28,7 @@ struct Page<'a> {
     sentences: Vec<String>,
     parts: Vec<Part<'a>>,
     /// For each mode, the reasons against it, should the reader select their guarantees.
-    objections: Vec<(&'a MeasuredMode, Vec<Objection<'a>>)>,
+    objections: Vec<(&'a MeasuredMode, Vec<Objection>)>,
     overload: Vec<OverloadRow>,
     rollouts: Option<Table<'a>>,
     holding: Option<Chart>,
@@ -42,11 +43,20 @@ struct Choice<'a> {
     is_needed: bool,
 }
 
-struct Objection<'a> {
-    guarantee: &'a str,
+struct Objection {
+    /// The guarantees that it applies to, with spaces between them.
+    guarantees: String,
     is_needed: bool,
     text: String,
     entry: Entry,
+}
+
+/// The condition of the promises of some modes.
+struct Footnote {
+    text: String,
+    /// The positions of those modes in their table.
+    ids: String,
+    is_chosen: bool,
 }
 
 /// The tables and charts of one workload.
@@ -58,7 +68,10 @@ struct Part<'a> {
     is_chosen: bool,
     /// Sentences on the chosen modes.
     findings: Vec<String>,
+    /// True if the figures of its modes allow a verdict.
+    has_situations: bool,
     overview: Table<'a>,
+    footnotes: Vec<Footnote>,
     own: Vec<Table<'a>>,
     over_time: Option<Grid<'a>>,
     distributions: Option<Grid<'a>>,
@@ -71,19 +84,13 @@ impl Study {
     /// Renders the HTML page. The runs' reports are linked as `RUN/report.html`.
     pub fn page(&self) -> String {
         let (workloads, choices) = (self.workloads(), self.selectable());
-        let objections = |mode: &MeasuredMode| {
-            let objections = choices.iter().filter_map(|&Choice { name, is_needed, .. }| {
-                Some(Objection { guarantee: name, is_needed, text: mode.lacks(name)?, entry: Entry::of(mode, name) })
-            });
-            objections.collect()
-        };
         let broken = self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke());
         let page = Page {
             study: self,
             policy: policy::content_security_policy(policy::STYLE, policy::COMPARISON_SCRIPT),
             style: policy::STYLE,
             script: policy::COMPARISON_SCRIPT,
-            objections: self.modes.iter().map(|mode| (mode, objections(mode))).collect(),
+            objections: self.modes.iter().map(|mode| (mode, objections(mode, &choices))).collect(),
             choices,
             sentences: broken.chain(self.overload_sentences()).collect(),
             parts: workloads.iter().map(|workload| self.part(workload, workloads.len() > 1)).collect(),
@@ -107,16 +114,28 @@ impl Study {
 
     fn part<'a>(&self, workload: &Workload<'a>, is_one_of_several: bool) -> Part<'a> {
         let (modes, chosen) = (self.chosen_first(&workload.modes), self.chosen(&workload.modes));
-        let mut overview = self.overview(&modes).with_promises();
+        let (mut overview, conditions) = (self.overview(&modes), Conditions::of(modes.iter().map(|mode| &mode.record)));
+        overview.add_promises(&conditions);
+        let footnote = |(mark, text)| {
+            let is_marked = |mode: &MeasuredMode| conditions.mark(mode) == Some(mark);
+            let ids = (0..modes.len()).filter(|at| is_marked(workload.modes[*at])).map(|at| at.to_string());
+            Footnote {
+                text,
+                ids: ids.collect::<Vec<_>>().join(" "),
+                is_chosen: chosen.iter().any(|mode| is_marked(mode)),
+            }
+        };
         for (at, row) in overview.rows.iter_mut().enumerate() {
-            row.rank = Some(Rank::of(row.mode, &workload.modes, at < chosen.len()));
+            row.rank = Some(Rank::of(self, row.mode, &workload.modes, at < chosen.len()));
         }
         Part {
             heading: is_one_of_several.then(|| format!("Workload {}", workload.name)),
             apart: workload.apart.clone(),
             is_chosen: !chosen.is_empty(),
             findings: self.verdict(&chosen).into_iter().chain(self.blocking(&chosen)).collect(),
+            has_situations: modes.iter().any(|mode| !mode.situations.is_empty()),
             overview,
+            footnotes: conditions.footnotes().map(footnote).collect(),
             own: self.own_tables(&modes),
             over_time: Grid::over_time(self, &modes),
             distributions: Grid::distributions(self, &modes),
@@ -127,7 +146,26 @@ impl Study {
     }
 }
 
+/// Returns the reasons against a mode. One that applies to several guarantees appears once.
+fn objections(mode: &MeasuredMode, choices: &[Choice]) -> Vec<Objection> {
+    let mut objections: Vec<Objection> = Vec::new();
+    for &Choice { name, is_needed, .. } in choices {
+        let Some(text) = mode.lacks(name) else { continue };
+        if let Some(same) = objections.iter_mut().find(|other| other.text == text) {
+            same.guarantees = format!("{} {name}", same.guarantees);
+            same.is_needed |= is_needed;
+        } else {
+            objections.push(Objection { guarantees: name.to_owned(), is_needed, text, entry: Entry::of(mode, name) });
+        }
+    }
+    objections
+}
+
 impl Page<'_> {
+    fn has_cost(&self, name: &str) -> bool {
+        self.parts.iter().any(|part| part.costs.has_column(name))
+    }
+
     fn has_trade_off(&self) -> bool {
         self.parts.iter().any(|part| part.trade_off.is_some())
     }

@@ -9,6 +9,8 @@ const LATENCY: Topic = ["median", "latency, ms"];
 const TAIL: Topic = ["p99", "latency, ms"];
 const ANSWERED: Topic = ["answered", "in time, %"];
 
+const OUTAGE: &str = "no write: the longest time for which a write waited and none was acknowledged";
+
 /// Selects a figure of a situation.
 type Measure = fn(&Situation) -> Option<Figure>;
 
@@ -22,14 +24,8 @@ impl MeasuredMode {
     }
 
     /// Returns the figure of the situation in which its mean is greatest.
-    fn worst(&self, measure: Measure) -> Option<Figure> {
+    pub(super) fn worst(&self, measure: Measure) -> Option<Figure> {
         self.situations.iter().filter_map(measure).max_by(|one, other| one.mean.total_cmp(&other.mean))
-    }
-
-    /// Returns the longest time for which a transaction was blocked in any plan while nodes were down.
-    pub(super) fn longest_blocked_ms(&self) -> Option<f64> {
-        let down = self.failures().iter().filter(|failure| ["node", "leader", "region"].contains(&failure.kind()));
-        down.filter_map(|failure| Some(failure.blocked_ms?.most)).reduce(f64::max)
     }
 }
 
@@ -41,6 +37,17 @@ impl Situation {
 
     fn groups(&self) -> impl Iterator<Item = &Group> {
         std::iter::once(&self.all).chain(&self.regions).chain(&self.sides)
+    }
+
+    /// Returns the title, or one line for all of the failures that differ only in their region.
+    fn legend(&self, failures: &[&Situation]) -> String {
+        let is_alike = |other: &Situation| other.kind() == self.kind() && other.name != other.kind();
+        let is_one_of_several = is_alike(self) && failures.iter().filter(|other| is_alike(other)).count() > 1;
+        match self.kind() {
+            "region" if is_one_of_several => "region:NAME: all its nodes are down".to_owned(),
+            "partition" if is_one_of_several => "partition:NAME: the region is cut off, with its clients".to_owned(),
+            _ => self.title(),
+        }
     }
 
     /// Example: `node: one node is down`.
@@ -151,17 +158,18 @@ impl Study {
                 table.add_clients(ANSWERED, &heading, failure, side);
             }
         }
-        let mut legend: Vec<String> = failures.iter().map(|failure| failure.title()).collect();
-        for failure in failures {
-            table.add_figure("blocked, ms", &failure.name, failure, |one| one.blocked_ms);
+        let mut legend: Vec<String> = distinct(failures.iter().map(|failure| failure.legend(failures)));
+        if table.add_measured("blocked", "ms", &|mode| Cell::number(mode.coordinator_blocks_ms)) {
+            legend.push("blocked: locks are held after a coordinator has died before its decision".to_owned());
         }
         for failure in failures.iter().filter(|failure| ["leader", "bridge"].contains(&failure.kind())) {
-            table.add_figure("no write for, ms", &failure.name, failure, |one| one.write_outage_ms);
+            let is_added = table.add_figure("no write for, ms", &failure.name, failure, |one| one.write_outage_ms);
+            legend.extend(is_added.then(|| OUTAGE.to_owned()));
         }
         if table.add_harm(&|mode, measure| mode.worst(measure)) {
             legend.push("lost (acknowledged writes in a run), stale: in the mode's worst situation".to_owned());
         }
-        Table { legend, ..table }
+        Table { legend: distinct(legend.into_iter()), ..table }
     }
 
     /// Returns all figures of one situation.
@@ -178,18 +186,18 @@ impl Study {
         table
     }
 
-    /// Returns true if no transaction was blocked for more than half of the time for which nodes were down.
+    /// Returns true if no transaction was blocked for more than half of the time for which its coordinator was down.
     pub(super) fn avoids_blocking(&self, mode: &MeasuredMode) -> bool {
-        mode.longest_blocked_ms().is_some_and(|time| time <= self.scenario.failure_ms as f64 / 2.0)
+        mode.coordinator_blocks_ms.is_some_and(|time| time.most <= self.scenario.failure_ms as f64 / 2.0)
     }
 
     /// Names the modes that avoid blocking. Returns `None` if none of them prepares transactions.
     pub(super) fn blocking(&self, modes: &[&MeasuredMode]) -> Option<String> {
-        let measured = modes.iter().filter(|mode| mode.longest_blocked_ms().is_some());
+        let measured = modes.iter().filter(|mode| mode.coordinator_blocks_ms.is_some());
         let (free, blocked): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) =
             measured.partition(|mode| self.avoids_blocking(mode));
         let names = |modes: &[&MeasuredMode]| listed(&modes.iter().map(|mode| self.label(mode)).collect::<Vec<_>>());
-        let long = format!("for most of the {} that a node is down", duration(self.scenario.failure_ms));
+        let long = format!("for most of the {} that a coordinator is down", duration(self.scenario.failure_ms));
         match (free.len(), blocked.len()) {
             (0, 0) => None,
             (0, _) => Some(format!("No mode avoids blocking: prepared transactions hold their locks {long}")),

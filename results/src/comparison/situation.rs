@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 /// The least number of requests, over all plans, on which a figure may rest.
 pub const LEAST_REQUESTS: usize = 100;
 
-/// A quantity that was measured in each plan.
+/// A quantity that was measured in each plan, with its spread. The spread of a percentile also covers its sampling error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Figure {
     /// The mean over the plans.
     pub mean: f64,
-    /// The least value in any plan.
+    /// The lower end of the spread. No plan had a lower value.
     pub least: f64,
-    /// The greatest value in any plan.
+    /// The upper end of the spread. No plan had a greater value.
     pub most: f64,
 }
 
@@ -25,7 +25,7 @@ impl Figure {
         Some(Figure { mean: (values.iter().sum::<f64>() / values.len() as f64).clamp(least, most), least, most })
     }
 
-    /// The greatest distance of any plan from the mean.
+    /// The distance from the mean to the farther end of the spread.
     pub fn spread(self) -> f64 {
         (self.most - self.mean).max(self.mean - self.least)
     }
@@ -68,8 +68,7 @@ pub struct Situation {
     pub regions: Vec<Group>,
     /// The clients on the majority and on the minority side. Empty unless the failure is a partition.
     pub sides: Vec<Group>,
-    /// The longest time during the failure in which no write was acknowledged. It equals the duration of the failure if
-    /// none was.
+    /// The longest time during the failure for which a write was waiting and none was acknowledged.
     pub write_outage_ms: Option<Figure>,
     /// The number of acknowledged writes that were lost.
     pub lost_writes: Option<Figure>,
@@ -79,8 +78,10 @@ pub struct Situation {
     pub staleness_p99_ms: Option<Figure>,
     /// The longest time for which a prepared transaction held its locks and waited for the decision.
     pub blocked_ms: Option<Figure>,
-    /// For each plan, the node that led when the measurement began. Empty for systems without a leader.
+    /// For each plan, the region of the first leader, or without regions its name. Empty for systems without a leader.
     pub leaders: Vec<String>,
+    /// For each plan with answers, their mean latency. All modes ran the same plans, so these compare in pairs.
+    pub mean_latencies_ms: Vec<f64>,
     /// The course of the runs.
     pub course: Course,
     /// The 1st to the 99th percentile of the latency of reads, over all plans. Empty with too few answers.

@@ -4,7 +4,7 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ModeRecord, Situation};
+use super::{Figure, ModeRecord, Situation};
 
 /// The result of `shakedown compare`. Its JSON is that of a [`Comparison`](super::Comparison), with more fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -53,12 +53,27 @@ pub struct MeasuredMode {
     /// The guarantees and the totals.
     #[serde(flatten)]
     pub record: ModeRecord,
+    /// The claim by which tables name the mode's strength. It is empty if the mode claims nothing in this scenario.
+    #[serde(default)]
+    pub headline: String,
     /// The requests. Absent if the workload has a load of its own, and in rollouts.
     #[serde(default)]
     pub load: Option<LoadRecord>,
     /// Normal operation first, then each failure. Empty without `load`.
     #[serde(default)]
     pub situations: Vec<Situation>,
+    /// For distributed transactions, the time for which participants hold their locks if the coordinator dies after the
+    /// last vote and stays down for the duration of a failure.
+    #[serde(default)]
+    pub coordinator_blocks_ms: Option<Figure>,
+}
+
+impl MeasuredMode {
+    /// Returns the headline, or for a record without one the first guarantee that it promises.
+    pub(super) fn promise(&self) -> &str {
+        let first = self.guarantees.iter().find(|guarantee| guarantee.claimed).map(|guarantee| &guarantee.name);
+        Some(&self.headline).filter(|name| !name.is_empty()).or(first).map_or("nothing", |name| name)
+    }
 }
 
 impl Deref for MeasuredMode {

@@ -81,6 +81,10 @@ impl<'a> Table<'a> {
         is_measured
     }
 
+    pub fn has_column(&self, name: &str) -> bool {
+        self.columns.iter().any(|column| column.name == name)
+    }
+
     /// Adds the strongest promise of each mode as the first column.
     pub fn add_promises(&mut self, conditions: &Conditions) {
         let class = |mode: &MeasuredMode| if mode.failed > 0 { "invalid" } else { "" };

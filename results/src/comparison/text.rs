@@ -51,6 +51,7 @@ impl Study {
             let systems = visible(&listed(&distinct(left_out.iter().map(|mode| &mode.system))));
             below.push(format!("{} of {systems}: see the report", counted(left_out.len() as u64, "more mode")));
         }
+        below.extend(self.hint());
         parts.extend(lines(results.into_iter().chain(self.rejected(MODES))));
         parts.extend(lines(below));
         parts.join("\n\n")
@@ -73,7 +74,7 @@ impl Study {
             parts.extend(tables.map(|table| format!("{}\n{}", paragraph(&table.title), table.text(WIDE))));
         }
         let sizes: Vec<usize> = workloads.iter().map(|workload| self.chosen(&workload.modes).len()).collect();
-        parts.extend(lines(self.footer(&sizes).into_iter().chain(self.hardware())));
+        parts.extend(lines(self.footer(&sizes).into_iter().chain(self.hardware()).chain(self.hint())));
         parts.join("\n\n")
     }
 
@@ -120,8 +121,9 @@ impl Study {
     /// Says for at most `most` modes why they do not qualify.
     fn rejected(&self, most: usize) -> Vec<String> {
         let rejected = self.modes.iter().map(|mode| (mode, self.objections(mode))).filter(|(_, why)| !why.is_empty());
-        let mut lines: Vec<String> =
-            rejected.map(|(mode, why)| format!("{} {}", self.label(mode), why.join("; "))).collect();
+        let mut lines: Vec<String> = rejected
+            .map(|(mode, why)| format!("{} {}", self.label(mode), distinct(why.into_iter()).join("; ")))
+            .collect();
         if lines.len() > most {
             let more = lines.split_off(most / 2).len();
             lines.push(format!("{more} more modes do not qualify: see the report"));
@@ -134,11 +136,18 @@ impl Study {
         let has_spreads = self.seeds > 1 && self.modes.iter().any(|mode| !mode.situations.is_empty());
         let mut calm = self.modes.iter().filter_map(|mode| mode.situations.first());
         let moves = !self.scenario.regions.is_empty() && calm.any(|calm| distinct(calm.leaders.iter()).len() > 1);
-        let leaders = if moves { "; plans differ in their leader" } else { "" };
-        let spread = has_spreads.then(|| format!("±: the farthest that a plan lay from the mean{leaders}"));
+        let leaders = if moves { "; their leaders differ" } else { "" };
+        let spread = has_spreads.then(|| format!("Means over the plans, with their spread as ± or a range{leaders}"));
         let is_ranked = !self.scenario.need.is_empty() && sizes.iter().any(|size| *size > 1);
         let notes = self.scenario.notes.iter().map(|note| visible(note));
         spread.into_iter().chain(is_ranked.then(|| ORDER.to_owned())).chain(notes).collect()
+    }
+
+    /// Says how to get a verdict, if a table has several modes and no guarantee is needed.
+    fn hint(&self) -> Option<String> {
+        let can_rank = |workload: &Workload| workload.modes.len() > 1 && !workload.modes[0].situations.is_empty();
+        (self.scenario.need.is_empty() && self.workloads().iter().any(can_rank))
+            .then(|| "Add --need GUARANTEE to rank the modes that promise it".to_owned())
     }
 
     /// Selects up to `most` of the chosen modes, in their order. If they are not ranked, those that broke a promise come

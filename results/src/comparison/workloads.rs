@@ -43,7 +43,8 @@ impl Study {
         let nodes = if regions.is_empty() { counted(self.nodes.into(), "node") } else { regions.join(", ") };
         let mut parts = vec![nodes, format!("{}: {}", main.workload, load.words())];
         parts.push(format!("deadline {}", duration(scenario.deadline_ms)));
-        parts.push(format!("failures last {}", duration(scenario.failure_ms)));
+        let has_failures = self.modes.iter().any(|mode| !mode.failures().is_empty());
+        parts.extend(has_failures.then(|| format!("failures last {}", duration(scenario.failure_ms))));
         parts.extend((scenario.timeout_factor > 1).then(|| format!("timeouts ×{}", scenario.timeout_factor)));
         Some(parts.iter().map(|part| visible(part)).collect())
     }

@@ -28,7 +28,8 @@ impl Seen {
 
 /// Returns the page beside the run's directory. `compare` names its runs so that they differ from those of campaigns.
 pub fn campaign(record: &RunRecord) -> (&'static str, &'static str) {
-    match record.run.ends_with("-compared") {
+    let is_example = record.run.starts_with(&format!("{}-{}-example-", record.system, record.mode));
+    match is_example || record.run.ends_with("-compared") {
         true => ("Comparison", "../compare.html"),
         false => ("Campaign", "../index.html"),
     }

@@ -37,6 +37,7 @@ fn mode(name: &str, latencies: &[f64], writes: &[f64]) -> MeasuredMode {
             all: group("all"),
             regions: ["eu", "us", "asia"].map(group).into(),
             course: Course { interval_ms: 100.0, failure_ms: Some([500.0, 2_500.0]), intervals: vec![interval; 30] },
+            mean_latencies_ms: latencies.to_vec(),
             read_percentiles_ms: (1..100).map(f64::from).collect(),
             ..Situation::default()
         }
@@ -50,7 +51,8 @@ fn mode(name: &str, latencies: &[f64], writes: &[f64]) -> MeasuredMode {
         ..ModeRecord::default()
     };
     let load = LoadRecord { rate: 100.0, reads: 0.95, keys: None, skew: 0.0 };
-    MeasuredMode { record, load: Some(load), situations: vec![situation("none", &[1.0]), situation("node", writes)] }
+    let situations = vec![situation("none", &[1.0]), situation("node", writes)];
+    MeasuredMode { record, load: Some(load), situations, ..MeasuredMode::default() }
 }
 
 /// A mode that breaks linearizability, and was never seen to break sequential consistency.
@@ -91,14 +93,14 @@ fn assert_in_order(text: &str, parts: &[&str]) {
 fn modes_that_qualify_come_first_by_availability_and_then_latency() {
     let modes = vec![
         weak("weak"),
-        mode("fragile", &[2.0], &[0.0]),
-        mode("slow", &[30.0], &[1.0]),
+        mode("fragile", &[2.0, 2.0], &[0.0]),
+        mode("slow", &[30.0, 30.0], &[1.0]),
         mode("fast", &[10.0, 12.0], &[0.74, 1.0]),
     ];
     let study = study(&["linearizable"], modes);
     let expected = [
         "3 of 4 modes qualify for linearizable",
-        "No clear winner: fast answers more in failures, fragile is faster",
+        "No clear winner: fast answers more writes in node; fragile is faster in every plan",
         "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms",
         "eu us asia",
         "fast 11±1",
@@ -114,12 +116,111 @@ fn modes_that_qualify_come_first_by_availability_and_then_latency() {
 }
 
 #[test]
-fn a_winner_is_named_only_if_the_ranges_are_apart() {
+fn a_winner_is_named_only_if_it_is_faster_in_every_plan() {
     let verdict = |other: &[f64]| {
         words(&study(&["linearizable"], vec![mode("b", other, &[1.0]), mode("a", &[10.0, 14.0], &[1.0])]))
     };
-    assert_in_order(&verdict(&[20.0, 22.0]), &["Best: a"]);
-    assert_in_order(&verdict(&[13.0, 22.0]), &["No clear winner: a averages 12 ms and b 18 ms, but"]);
+    assert_in_order(&verdict(&[13.0, 22.0]), &["Best: a, which is faster in every plan"]);
+    assert_in_order(&verdict(&[22.0, 14.0]), &["No clear winner: a and b do not differ clearly"]);
+}
+
+fn ranked(modes: Vec<MeasuredMode>) -> String {
+    words(&study(&["linearizable"], modes))
+}
+
+#[test]
+fn a_withheld_figure_prevents_a_winner() {
+    for other in [mode("b", &[20.0], &[]), mode("b", &[], &[1.0])] {
+        let study = study(&["linearizable"], vec![mode("a", &[5.0], &[1.0]), other]);
+        assert_in_order(&words(&study), &["linearizable Too few requests to name a winner 2 modes"]);
+        assert_eq!(study.page().matches(" data-withheld>").count(), 1);
+    }
+}
+
+#[test]
+fn a_faster_mode_that_blocks_or_loses_writes_comes_later_and_does_not_win() {
+    let blocking = |mode, time| MeasuredMode { coordinator_blocks_ms: Figure::of([time]), ..mode };
+    let text = ranked(vec![blocking(mode("a", &[5.0], &[0.5]), 1_990.0), blocking(mode("b", &[6.0], &[1.0]), 300.0)]);
+    let verdict = "No clear winner: b does not block, and answers more writes in node; a is faster in every plan";
+    assert_in_order(&text, &[verdict, "b 6", "a 5"]);
+    let losing = |name, latency, lost| {
+        let mut mode = mode(name, &[latency], &[1.0]);
+        mode.situations[1].lost_writes = Figure::of([0.0, lost]);
+        mode
+    };
+    let text = ranked(vec![losing("a", 5.0, 1.0), losing("b", 6.0, 0.0)]);
+    assert_in_order(&text, &["No clear winner: b lost no writes; a is faster in every plan", "b 6", "a 5"]);
+    assert_in_order(&ranked(vec![losing("a", 5.0, 1.0), losing("b", 5.0, 0.0)]), &["Best: b, which lost no writes"]);
+}
+
+#[test]
+fn a_verdict_names_its_rivals() {
+    let (fast, slow) = (|name| mode(name, &[5.0], &[1.0]), mode("slow", &[9.0], &[1.0]));
+    let text = ranked(vec![fast("a"), slow.clone(), fast("b"), fast("c")]);
+    assert_in_order(&text, &["No clear winner: a, b and c do not differ clearly 4 modes"]);
+    let text = ranked(["a", "b", "c", "d", "e"].map(fast).into());
+    assert_in_order(&text, &["a, b, c, d and others do not differ clearly"]);
+    let many = vec![fast("a"), slow.clone(), slow.clone(), slow.clone(), mode("fragile", &[5.0], &[0.1])];
+    let verdict = "Best: a; against each other mode, it is faster in every plan, or answers more writes in node";
+    assert_in_order(&ranked(many), &[verdict]);
+    let study = study(&["linearizable"], vec![slow, mode("fragile", &[5.0], &[0.1]), fast("a")]);
+    let verdict = "Best: a; against slow, it is faster in every plan; against fragile, it answers more writes in node";
+    assert_in_order(&words(&study), &[verdict]);
+    assert_in_order(&study.page(), &["data-id=\"2\" data-behind=\"\" data-beats=\"0 1\""]);
+}
+
+#[test]
+fn without_needed_guarantees_the_text_ends_with_a_hint() {
+    let ends_with_hint = |need| words(&study(need, vec![weak("a"), weak("b")])).ends_with("modes that promise it");
+    assert!(ends_with_hint(&[]) && !ends_with_hint(&["eventual"]));
+}
+
+#[test]
+fn an_example_shows_a_breach_that_no_measured_run_had() {
+    let mut mode = weak("a");
+    mode.record.guarantees.push(guarantee("writes-kept", false, 1));
+    mode.record.guarantees.iter_mut().for_each(|guarantee| guarantee.broken = 0);
+    let study = study(&["writes-kept", "linearizable"], vec![mode]);
+    assert_in_order(&words(&study), &["a breaks writes-kept; breaks linearizable: stale read"]);
+    assert_in_order(&study.page(), &["allowed=linearizable\">breaks</a>"]);
+}
+
+#[test]
+fn a_mode_without_promises_is_rejected_once_with_its_condition() {
+    let mut void = weak("void");
+    void.record.guarantees.retain(|guarantee| !guarantee.claimed);
+    void.record.unless = vec!["the network splits".to_owned()];
+    let study = study(&["linearizable", "eventual"], vec![void, mode("a", &[5.0], &[1.0])]);
+    for text in [words(&study), study.page()] {
+        assert_eq!(text.matches("promises nothing if the network splits").count(), 1, "{text}");
+    }
+}
+
+#[test]
+fn explanations_cover_only_what_is_shown() {
+    let mut modes = vec![mode("a", &[5.0], &[1.0]), weak("weak")];
+    modes[1].record.unless = vec!["power fails".to_owned()];
+    modes.iter_mut().for_each(|mode| mode.situations.truncate(1));
+    let page = study(&["linearizable"], modes).page();
+    assert_in_order(&page, &["<p data-ids=\"1\" class=\"note out\">¹ unless power fails"]);
+    assert!(!page.contains("Tolerates") && !page.contains("failures last"), "{page}");
+}
+
+#[test]
+fn the_failures_of_several_regions_share_a_line_of_the_legend() {
+    let mut mode = weak("a");
+    let lost = |name: &str| Situation { name: name.to_owned(), ..mode.situations[1].clone() };
+    let regions = ["region:eu", "region:us"].map(lost);
+    mode.situations.splice(1..1, regions);
+    let text = words(&study(&[], vec![mode]));
+    assert_in_order(&text, &["region:NAME: all its nodes are down; node: one node is down"]);
+    assert!(!text.contains("region:eu:"), "{text}");
+}
+
+#[test]
+fn a_mode_that_stops_in_one_plan_is_not_the_best() {
+    let modes = vec![mode("fragile", &[4.0, 4.0], &[0.0, 1.0]), mode("steady", &[8.0, 8.0], &[1.0, 1.0])];
+    assert_in_order(&words(&study(&["linearizable"], modes)), &["No clear winner: steady answers more writes in node"]);
 }
 
 #[test]
@@ -177,7 +278,7 @@ fn a_withheld_figure_is_a_dash_with_an_explanation() {
 fn the_terminal_selects_among_many_modes_and_keeps_those_that_avoid_blocking() {
     let blocked = |nth: usize| {
         let mut mode = mode(&format!("mode-{nth}"), &[5.0], &[1.0]);
-        mode.situations[1].blocked_ms = Figure::of(if nth == 30 { [10.0, 300.0] } else { [10.0, 1_990.0] });
+        mode.coordinator_blocks_ms = Figure::of(if nth == 30 { [10.0, 300.0] } else { [10.0, 1_990.0] });
         mode
     };
     let study = study(&[], (0..46).map(blocked).collect());
@@ -197,9 +298,10 @@ fn a_lock_without_the_promise_does_not_look_safe() {
         mode.situations[1].name = "node:lock-server".to_owned();
         with_figures(mode, &[("holders-overlapped", 2), ("several-holders-ns", 310_000_000), ("lost", lost)])
     };
-    let modes = vec![lock(mode("single", &[5.0], &[0.0]), 0), lock(weak("lease"), 47), lock(weak("redlock"), 0)];
+    let mut modes = vec![lock(mode("single", &[5.0], &[0.0]), 0), lock(weak("lease"), 47), lock(weak("redlock"), 0)];
+    modes[1].record.most.insert("several-holders-ns".to_owned(), 1_570_000_000);
     let expected = [
-        "310",
+        "310 (up to 1,570)",
         "With a lock server down, writes go on in lease and redlock; the others answer none",
         "Only single promises to lose nothing; lease lost up to 47 elements; redlock may lose some",
     ];

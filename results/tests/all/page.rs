@@ -403,3 +403,21 @@ fn an_invariant_that_protects_a_claim_is_no_lost_write() {
         "phones have a chart of their own"
     );
 }
+
+#[test]
+fn only_regions_that_the_user_named_are_listed() {
+    let is_listed = |names: &[&str]| {
+        let regions: Vec<Json> = names.iter().map(|name| serde_json::json!({"name": name, "nodes": []})).collect();
+        let plan = serde_json::json!({"parameters": {"shakedown:deployment": {"regions": regions}}});
+        Fixture { plan, ..fixtures::valid() }.html().contains(&format!("{} (only clients)", names[0]))
+    };
+    assert!(is_listed(&["eu", "us"]) && !is_listed(&["all"]) && !is_listed(&["majority", "minority"]));
+}
+
+#[test]
+fn an_example_of_a_comparison_links_to_the_comparison() {
+    let mut fixture = fixtures::valid();
+    assert!(fixture.html().contains("../index.html"));
+    fixture.record.run = format!("{}-{}-example-5fbf69", fixture.record.system, fixture.record.mode);
+    assert!(fixture.html().contains("../compare.html") && !fixture.html().contains("../index.html"));
+}

@@ -60,7 +60,7 @@ impl Cluster {
             if name == THERE {
                 return self.there.into_iter().collect();
             }
-            // With regions, a half is the clients of every other region.
+            // With regions, the halves are the clients of the even and of the odd regions.
             if let Some(half) = HALVES.iter().position(|half| half == name) {
                 return self.clients().skip(half).step_by(2).collect();
             }

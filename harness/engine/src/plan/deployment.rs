@@ -1,5 +1,5 @@
-//! The place of each node and client, and the settings that follow from it. A plan keeps them under
-//! `parameters.deployment`.
+//! The place of each node and client, and the settings that follow from it. A plan keeps them among its
+//! parameters, under `shakedown:deployment`.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use super::{Plan, PlanError, RegionsError, invalid_at, offered};
 use crate::faults::CLIENTS;
 
 /// The key in [`Plan::parameters`] that does not belong to the workload.
-const KEY: &str = "deployment";
+const KEY: &str = "shakedown:deployment";
 
 /// The largest number of regions.
 pub(crate) const MOST_REGIONS: usize = 12;
@@ -126,7 +126,9 @@ impl Deployment {
             missing.map(|(one, other)| format!("{}-{}=80ms", names[one], names[other])).collect();
         match missing.is_empty() {
             true => Ok(()),
-            false => Err(format!("each pair of regions needs a round-trip time; add {}", missing.join(","))),
+            false => {
+                Err(format!("each pair of regions needs a round-trip time; add {} with your times", missing.join(",")))
+            }
         }
     }
 }

@@ -72,6 +72,7 @@ impl Regions {
     }
 
     /// The [`Deployment::timeout_factor`] that the built-in systems need in these regions, with syncs of this duration.
+    #[doc(hidden)]
     pub fn timeout_factor(&self, sync_ms: u64) -> u32 {
         (self.longest_rtt_ms() + sync_ms).div_ceil(SUITED_RTT_MS).max(1) as u32
     }
@@ -89,6 +90,7 @@ impl Regions {
     }
 
     /// Fills the regions with nodes, in order. Nodes beyond their number, such as stand-ins, join the first region.
+    #[doc(hidden)]
     pub fn place(&self, nodes: &[String]) -> Deployment {
         let mut rest = nodes.iter().cloned();
         let region = |(name, count): &(String, usize)| Region {

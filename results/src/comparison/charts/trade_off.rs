@@ -126,7 +126,7 @@ mod tests {
             let reads = Service { requests: 100, availability, p50_ms, p99_ms: None };
             let situation = Situation { all: Group { reads, ..Group::default() }, ..Situation::default() };
             let record = ModeRecord { mode: format!("presumed-nothing-cooperative-{nth}"), ..ModeRecord::default() };
-            MeasuredMode { record, load: None, situations: vec![situation; 2] }
+            MeasuredMode { record, situations: vec![situation; 2], ..MeasuredMode::default() }
         };
         let study = Study { modes: (0..46).map(mode).collect(), ..Study::default() };
         let points = TradeOff::of(&study, &study.modes.iter().collect::<Vec<_>>()).unwrap().points;

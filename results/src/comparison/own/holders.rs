@@ -1,7 +1,7 @@
 //! The table for locks: how long two nodes held the lock at once, what that lost, and which locks outlive a lock server.
 
 use super::{cell, median};
-use crate::comparison::cell::percent;
+use crate::comparison::cell::{Cell, percent};
 use crate::comparison::table::{NO_TOPIC, Table};
 use crate::comparison::{MeasuredMode, ModeRecord, Study};
 use crate::page::text::{counted, listed, visible};
@@ -17,7 +17,11 @@ impl ModeRecord {
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Lock holders", modes);
-    table.add(NO_TOPIC, "two at", "once, ms", &|mode| cell(mode, "several-holders-ns"));
+    table.add(NO_TOPIC, "two at", "once, ms", &|mode| {
+        // The median alone would hide a plan with a far longer overlap.
+        let cell = cell(mode, "several-holders-ns");
+        Cell { spread: if cell.range.is_empty() { String::new() } else { format!(" ({})", cell.range) }, ..cell }
+    });
     let is_harmless = |mode: &&MeasuredMode| keeps_elements(mode) && median(mode, "holders-overlapped") > 0;
     Table {
         legend: modes.iter().any(is_harmless).then(|| HARMLESS.to_owned()).into_iter().collect(),
