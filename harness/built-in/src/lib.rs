@@ -4,7 +4,6 @@
 #[doc(hidden)]
 pub mod explore;
 mod pairings;
-mod quorums;
 
 pub use pairings::{pairings, pairings_with};
 pub use shakedown_systems::lock_service::LOCK_SERVER;

@@ -2,7 +2,7 @@
 
 use shakedown_checkers::Claim;
 use shakedown_checkers::levels::Level;
-use shakedown_engine::catalogue::{Pairing, pair_in};
+use shakedown_engine::catalogue::{Pairing, pair_in, pair_mode};
 use shakedown_system::{ModeInfo, SystemWithModes};
 use shakedown_systems::quorum_cache::quorums::{ModeError, Quorums};
 use shakedown_systems::{
@@ -15,8 +15,6 @@ use shakedown_workloads::{
     WriteSkew,
 };
 
-use crate::quorums::QuorumPairing;
-
 /// Like [`pairings`], with a `registers` pairing of quorum-cache for each name of the form `nN-rR-wW` or `abd-nN`. Other
 /// names are ignored.
 ///
@@ -27,7 +25,8 @@ pub fn pairings_with(modes: &[&str]) -> Result<Vec<Box<dyn Pairing>>, ModeError>
     for (at, name) in modes.iter().enumerate() {
         let Some(quorums) = Quorums::named(name)?.filter(|_| !modes[..at].contains(name)) else { continue };
         let last = all.iter().rposition(|pairing| pairing.system().name == QuorumCache::NAME);
-        all.insert(last.map_or(all.len(), |last| last + 1), Box::new(QuorumPairing::new(name, quorums)));
+        let pairing = pair_mode(quorums.system(), (name, &quorums.summary()), quorums.claims(), Registers::default());
+        all.insert(last.map_or(all.len(), |last| last + 1), pairing);
     }
     Ok(all)
 }

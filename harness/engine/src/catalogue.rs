@@ -171,6 +171,19 @@ impl<F: SystemWithModes> Source for OfFamily<F> {
     }
 }
 
+/// A mode that is not among [`SystemWithModes::MODES`].
+struct UnlistedMode<F>(F);
+
+impl<F: SystemWithModes + Clone + Send + Sync> Source for UnlistedMode<F> {
+    type System = F;
+
+    const SERVES_MANY: bool = true;
+
+    fn build(&self, _: &str, _: Option<&str>) -> F {
+        self.0.clone()
+    }
+}
+
 struct SingleSystem<S>(Arc<S>);
 
 impl<S: System + Send + Sync> Source for SingleSystem<S> {
@@ -212,6 +225,19 @@ where
     let (source, mut info) = (OfFamily::<F>(PhantomData), SystemInfo::of_family::<F>());
     info.modes.retain(|mode| serves(mode) && !source.judged(mode, &workload).is_empty());
     Box::new(Pair { source, info, workload, schedules: Schedules::Fair })
+}
+
+/// Pairs a built-in system with a workload, in a mode that was created at run time. It has no defects.
+#[doc(hidden)]
+pub fn pair_mode<F, W>(system: F, (name, summary): (&str, &str), claims: &[Claim], workload: W) -> Box<dyn Pairing>
+where
+    F: SystemWithModes + Clone + Send + Sync,
+    W: Workload + Send + Sync,
+    F::Client: Invoke<W>,
+{
+    let mut info = SystemInfo { summary: F::SUMMARY.to_owned(), ..SystemInfo::of_system(&system, claims) };
+    (info.modes[0].name, info.modes[0].summary) = (name.to_owned(), summary.to_owned());
+    Box::new(Pair { source: UnlistedMode(system), info, workload, schedules: Schedules::Fair })
 }
 
 /// Pairs a system with a workload, and states the system's claims.

@@ -190,7 +190,9 @@ impl Search<'_> {
         }
         let run = |at: &usize| {
             let judged = self.pairing.run(candidates[*at].clone()).ok();
-            let took_ms = judged.as_ref().map_or(0, |judged| judged.record.phases.ended / MILLISECOND);
+            // Slowed clocks lengthen a run, but add no work.
+            let factor = u64::from(candidates[*at].deployment().timeout_factor);
+            let took_ms = judged.as_ref().map_or(0, |judged| judged.record.phases.ended / MILLISECOND / factor);
             (took_ms, judged.filter(|judged| self.failure.is_in(&judged.record)))
         };
         let mut results = parallel::map_until(self.effort.threads, fresh, run, |(_, failing)| failing.is_some());

@@ -142,9 +142,9 @@ fn modes_show_the_anomalies_they_allow() {
 /// Draws a plan for five nodes, of which the fourth is the lock server.
 fn with_lock_server(scenario: Scenario, seed: u64) -> Plan {
     let scenario = Scenario { nodes: Some(5), stop_ms: 2_500, ..scenario };
-    let plan = serving(NAME, "set").draw(&scenario, seed).unwrap();
-    let text = serde_json::to_string(&plan).unwrap().replace("\"n4\"", &format!("{LOCK_SERVER:?}"));
-    serde_json::from_str(&text).unwrap()
+    let plan = serving(NAME, "set").draw(&scenario, seed).expect("the plan is valid");
+    let text = serde_json::to_string(&plan).expect("the plan is valid").replace("\"n4\"", &format!("{LOCK_SERVER:?}"));
+    serde_json::from_str(&text).expect("the plan is valid")
 }
 
 #[test]

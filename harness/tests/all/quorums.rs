@@ -11,7 +11,11 @@ use crate::defect_search::{Pinned, at, names, run, served};
 const NAME: &str = "quorum-cache";
 
 fn pairing(mode: &str) -> Box<dyn Pairing> {
-    pairings_with(&[mode]).unwrap().into_iter().find(|pairing| pairing.system().mode(mode).is_some()).unwrap()
+    pairings_with(&[mode])
+        .expect("the name is valid")
+        .into_iter()
+        .find(|pairing| pairing.system().mode(mode).is_some())
+        .expect("the mode has a pairing")
 }
 
 #[test]

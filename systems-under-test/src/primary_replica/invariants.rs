@@ -133,9 +133,10 @@ impl Losses {
                 let old = lost.iter().filter(is_old).count() as u64;
                 ("were older than the last lease", if old > limit { old } else { 0 })
             }
-            None if self.policy.falls_back => {
-                ("a replica had confirmed", lost.iter().filter(|write| !write.was_alone).count() as u64)
-            }
+            None if self.policy.falls_back => (
+                "had been acknowledged outside a fallback",
+                lost.iter().filter(|write| !write.was_alone).count() as u64,
+            ),
             None => ("had been acknowledged", lost.len() as u64),
         };
         if too_many == 0 {

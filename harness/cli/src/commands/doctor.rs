@@ -22,7 +22,7 @@ pub(super) struct DoctorArguments {
 }
 
 pub(super) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, CliError> {
-    let pairings = pairings_with(arguments.what.mode.as_deref().as_slice())?;
+    let pairings = pairings_with(arguments.what.named_mode().as_slice())?;
     let mut status = Status::Held;
     for (pairing, scenario) in wanted(&arguments.what, &pairings)? {
         let plan = pairing.draw(&scenario, arguments.seed)?;

@@ -62,7 +62,7 @@ pub(super) fn run(arguments: &RunArguments, json: bool) -> Result<Status, CliErr
 fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), CliError> {
     let begun = Instant::now();
     let of_suite = arguments.suite.as_deref().map(suite::modes).unwrap_or_default();
-    let modes: Vec<&str> = arguments.what.mode.iter().chain(&of_suite).map(String::as_str).collect();
+    let modes: Vec<&str> = of_suite.iter().map(String::as_str).chain(arguments.what.named_mode()).collect();
     let pairings = pairings_with(&modes)?;
     let request = Request::read(arguments, &pairings)?;
     let of = request.record()?;

@@ -124,6 +124,11 @@ pub(super) fn system_and_mode<'a>(
 }
 
 impl ScenarioArguments {
+    /// The mode that the user named, alone or after the system.
+    pub(super) fn named_mode(&self) -> Option<&str> {
+        self.mode.as_deref().or_else(|| Some(self.system.as_deref()?.split_once('/')?.1))
+    }
+
     /// The same arguments, with the mode of a name such as `raft-kv/log` moved to `mode`.
     fn with_mode_apart(&self) -> Result<ScenarioArguments, CliError> {
         let Some(name) = &self.system else { return Ok(self.clone()) };

@@ -73,7 +73,9 @@ impl From<Row> for ScenarioArguments {
 pub(super) fn modes(file: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(file).unwrap_or_default();
     let rows = toml::from_str(text.trim_start_matches('\u{feff}')).map(|suite: Suite| suite.run).unwrap_or_default();
-    rows.into_iter().filter_map(|row| row.into_inner().mode).collect()
+    rows.into_iter()
+        .filter_map(|row| ScenarioArguments::from(row.into_inner()).named_mode().map(str::to_owned))
+        .collect()
 }
 
 /// Reads a suite file. Returns the runs, and the seeds if the file sets them.
