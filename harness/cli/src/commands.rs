@@ -86,7 +86,7 @@ enum Command {
     Check(check::CheckArguments),
     /// Run a recorded plan again, and compare the result byte for byte
     Replay(replay::ReplayArguments),
-    /// Run several modes and systems under the same plans, and compare guarantees and costs
+    /// Measure several modes under the same load and failures, and compare guarantees and costs
     Compare(compare::CompareArguments),
     /// Reduce a failing run to a minimal reproduction
     Shrink(shrink::ShrinkArguments),

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 mod checks;
+mod compare;
 mod own_files;
 mod runs;
 mod untrusted_files;

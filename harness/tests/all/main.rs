@@ -35,7 +35,7 @@ mod scripted;
 mod service_mistakes;
 mod service_tiers;
 mod shared_runtime;
-mod shrink_and_compare;
+mod shrink;
 mod traces;
 mod two_phase_commit;
 mod user_systems;

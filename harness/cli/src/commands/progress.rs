@@ -12,8 +12,6 @@ pub(super) struct Progress {
     bar: ProgressBar,
     plain: bool,
     planned: usize,
-    /// The plural noun for what is counted.
-    what: &'static str,
     finished: usize,
     failing: usize,
     begun: Instant,
@@ -30,30 +28,14 @@ impl Progress {
     pub(super) fn new(planned: usize, json: bool) -> Progress {
         let terminal = std::io::stderr().is_terminal() && !json;
         let bar = if terminal { ProgressBar::new(planned as u64) } else { ProgressBar::hidden() };
-        if let Ok(style) = ProgressStyle::with_template("{pos}/{len} {prefix}  {msg}  {rate}  {eta} left  {wide_bar}") {
+        if let Ok(style) = ProgressStyle::with_template("{pos}/{len} runs  {msg}  {rate}  {eta} left  {wide_bar}") {
             let rate = |state: &ProgressState, text: &mut dyn std::fmt::Write| {
                 let rate = state.pos() as f64 / state.elapsed().as_secs_f64().max(0.1);
                 _ = write!(text, "{rate:.1}/s");
             };
             bar.set_style(style.with_key("rate", rate));
         }
-        bar.set_prefix("runs");
-        Progress {
-            bar,
-            plain: !terminal,
-            planned,
-            what: "runs",
-            finished: 0,
-            failing: 0,
-            begun: Instant::now(),
-            next: FIRST_LINE,
-        }
-    }
-
-    /// Sets the noun for what is counted, in place of "runs".
-    pub(super) fn counting(self, what: &'static str) -> Progress {
-        self.bar.set_prefix(what);
-        Progress { what, ..self }
+        Progress { bar, plain: !terminal, planned, finished: 0, failing: 0, begun: Instant::now(), next: FIRST_LINE }
     }
 
     pub(super) fn finished(&mut self, record: &RunRecord) {
@@ -65,13 +47,7 @@ impl Progress {
         if self.plain && elapsed >= self.next {
             self.next = elapsed + elapsed.min(MOST_SILENT);
             let rate = self.finished as f64 / elapsed.as_secs_f64();
-            anstream::eprintln!(
-                "{}/{} {}  {} failing  {rate:.1}/s",
-                self.finished,
-                self.planned,
-                self.what,
-                self.failing
-            );
+            anstream::eprintln!("{}/{} runs  {} failing  {rate:.1}/s", self.finished, self.planned, self.failing);
         }
     }
 

@@ -1,20 +1,23 @@
 //! Decides the guarantees that a mode does not promise, by minimal runs that break them.
 //!
 //! ```text
-//!   kept plans ──► replay ──► judge ──► cells still open? ──► search ──► reduce
-//!                                       (only in modes that were created at run time)
+//!   listed mode                                   replay kept plans
+//!   mode created at run time   textbook plans ──► replay kept plans ──► short search
 //! ```
 //!
-//! The kept plans come from the same search with more effort. They hold no verdicts: a plan that no longer breaks a
-//! guarantee yields no example.
+//! Every example is run and judged, and new ones are reduced. The kept plans come from the same search with more
+//! effort. They hold no verdicts: a plan that no longer breaks a guarantee yields no example.
 
 mod kept;
 mod plans;
+mod quorums;
 mod reads;
 mod search;
 #[cfg(test)]
 mod tests;
 mod trial;
+
+use std::collections::BTreeMap;
 
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::comparison::{ExampleRecord, ModeRecord};
@@ -28,49 +31,67 @@ use trial::Trial;
 pub fn complete(pairings: &[Box<dyn Pairing>], mode: &mut ModeRecord) -> Vec<JudgedRun> {
     let Some(trial) = Trial::new(pairings, &mode.system, &mode.mode) else { return Vec::new() };
     let open = mode.guarantees.iter().filter(|guarantee| !guarantee.claimed);
-    let mut examples = Examples { open: open.map(|guarantee| guarantee.name.clone()).collect(), runs: Vec::new() };
+    let mut examples = Examples::new(open.map(|guarantee| guarantee.name.clone()).collect());
     let is_listed = is_listed(&mode.system, &mode.mode);
+    if !is_listed {
+        search::try_textbook(&trial, &mut examples);
+    }
     let suits = |kept: &&Kept| kept.system == mode.system && (!is_listed || kept.modes.contains(&mode.mode));
     examples.replay(&trial, kept::all().iter().filter(suits));
     if !is_listed {
         search::search(&trial, &mut examples, search::SHORT);
     }
-    for guarantee in mode.guarantees.iter_mut().filter(|guarantee| !guarantee.claimed) {
-        let shown = |run: &JudgedRun| {
-            let anomaly = breach(&run.record, &guarantee.name)?;
-            Some(ExampleRecord { run: Some(run.record.run.clone()), ..example(&run.record, &anomaly) })
-        };
-        if let Some(example) = examples.runs.iter().find_map(shown) {
-            guarantee.example = Some(example);
-            guarantee.broken = guarantee.broken.max(1);
-        }
+    for guarantee in &mut mode.guarantees {
+        let Some(run) = examples.run_for(&guarantee.name) else { continue };
+        guarantee.example = breach(&run.record, &guarantee.name)
+            .map(|anomaly| ExampleRecord { run: Some(run.record.run.clone()), ..example(&run.record, &anomaly) });
     }
-    examples.runs
+    let runs = examples.runs.into_iter().enumerate();
+    runs.filter(|(index, _)| examples.chosen.values().any(|chosen| chosen == index)).map(|(_, run)| run).collect()
 }
 
 /// The examples of a mode so far.
 struct Examples {
-    /// The guarantees without an example.
+    /// The guarantees without a [clear](Trial::is_clear) example.
     open: Vec<String>,
+    /// For each guarantee, the index of the first run that shows it clearly, or else of the first that breaks it.
+    chosen: BTreeMap<String, usize>,
     runs: Vec<JudgedRun>,
 }
 
 impl Examples {
-    /// Runs plans, and keeps each run that is the first to break a guarantee. Returns the plans of these runs.
+    fn new(open: Vec<String>) -> Examples {
+        Examples { open, chosen: BTreeMap::new(), runs: Vec::new() }
+    }
+
+    fn run_for(&self, guarantee: &str) -> Option<&JudgedRun> {
+        self.chosen.get(guarantee).map(|index| &self.runs[*index])
+    }
+
+    /// True if a run would be the first example of a guarantee, or the first clear one.
+    fn gains(&self, trial: &Trial<'_>, run: &JudgedRun, guarantee: &String) -> bool {
+        let is_first = || !self.chosen.contains_key(guarantee) && breach(&run.record, guarantee).is_some();
+        self.open.contains(guarantee) && (trial.is_clear(run, guarantee) || is_first())
+    }
+
+    /// Runs plans, and returns those whose runs are now examples.
     fn replay<'a>(&mut self, trial: &Trial<'_>, plans: impl Iterator<Item = &'a Kept>) -> Vec<&'a Kept> {
         let mut useful = Vec::new();
         for kept in plans {
-            let before = self.open.len();
-            if before == 0 {
+            if self.open.is_empty() {
                 break;
             }
             let Some(run) = kept.plan(trial).and_then(|plan| trial.run(plan, &self.open)) else { continue };
-            self.open.retain(|name| breach(&run.record, name).is_none());
-            if self.open.len() < before {
+            let gained: Vec<String> = self.open.iter().filter(|name| self.gains(trial, &run, name)).cloned().collect();
+            if !gained.is_empty() {
+                let index = self.runs.len();
+                self.chosen.extend(gained.into_iter().map(|name| (name, index)));
+                self.open.retain(|name| !trial.is_clear(&run, name));
                 self.runs.push(run);
-                useful.push(kept);
+                useful.push((index, kept));
             }
         }
-        useful
+        useful.retain(|(index, _)| self.chosen.values().any(|chosen| chosen == index));
+        useful.into_iter().map(|(_, kept)| kept).collect()
     }
 }

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use shakedown_checkers::{Claim, Level};
 use shakedown_engine::catalogue::Pairing;
-use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord};
+use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord};
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, SystemInfo};
 
@@ -38,6 +38,7 @@ const OF_TRANSACTIONS: &[&str] = &[
 
 /// Implications outside the lattice of levels, the stronger guarantee first.
 const IMPLICATIONS: &[(&str, &str)] = &[
+    ("strict-serializable", "linearizable"),
     ("linearizable", WRITES_KEPT),
     ("linearizable", STALENESS_BOUNDED),
     ("linearizable", "prefix-reads"),
@@ -101,6 +102,16 @@ fn is_promised(mode: &ModeInfo, name: &str) -> bool {
     // A level does not make writes durable if it holds only while the power is on.
     let is_volatile = name == WRITES_KEPT && mode.excludes.contains(&"power-loss");
     mode.claims.iter().any(|claim| if is_volatile { claim.name() == name } else { implies(claim.name(), name) })
+}
+
+/// Adds the needed guarantees that are rules of another system, if the promises of this mode imply them.
+pub fn add_implied(record: &mut ModeRecord, mode: &ModeInfo, need: &[String]) {
+    let promises = record.failed == 0 && record.guarantees.iter().any(|guarantee| guarantee.claimed);
+    for name in need.iter().filter(|name| promises && is_promised(mode, name)) {
+        if record.guarantees.iter().all(|known| known.name != *name) {
+            record.guarantees.push(GuaranteeRecord { name: name.clone(), claimed: true, ..Default::default() });
+        }
+    }
 }
 
 /// Finds an anomaly that breaks a guarantee. One that names the guarantee is preferred to one of a weaker level.

@@ -1,11 +1,11 @@
 //! Measures how a rollout affects clients.
 
-use shakedown_checkers::Operation;
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::scenario::Rollout;
 use shakedown_results::comparison::RolloutRecord;
 
-use super::percentile;
+use super::sample::answered;
+use super::statistics::percentile;
 
 /// The latency above which a request counts as harmed, in nanoseconds. A normal request takes a tenth of this time.
 const PATIENCE: u64 = 100_000_000;
@@ -29,17 +29,17 @@ impl Harm {
     }
 
     /// Adds a run. A request is harmed if it fails, or if its answer takes too long.
-    pub fn add(&mut self, judged: &JudgedRun, served: impl Fn(&Operation<'_>) -> Option<u64>) {
+    pub fn add(&mut self, judged: &JudgedRun) {
         let (faults, healed) = (&judged.record.applied_faults, judged.record.phases.healed);
         let Some(began) = faults.iter().filter_map(|fault| fault.began).min() else { return };
         // An outage may last until the end.
         let mut answers = vec![began, healed];
         for operation in judged.execution.history.operations() {
             let Some(at) = operation.invoked_at().filter(|at| (began..healed).contains(at)) else { continue };
-            let answered = served(&operation).filter(|end| end - at <= PATIENCE);
+            let in_time = answered(&operation).filter(|end| end - at <= PATIENCE);
             self.requests += 1;
-            self.harmed += usize::from(answered.is_none());
-            answers.extend(answered);
+            self.harmed += usize::from(in_time.is_none());
+            answers.extend(in_time);
         }
         answers.sort_unstable();
         self.gaps.extend(answers.windows(2).map(|pair| pair[1] - pair[0]).max());

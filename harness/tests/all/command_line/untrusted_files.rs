@@ -36,6 +36,8 @@ fn a_plan_past_a_limit_is_refused() {
         assert!(error.contains(expected), "{error}");
     }
     let error = trouble(folder.path(), &["compare", "--clients", "1000", "--time", "1h"]);
+    assert!(error.contains("leave them out, or use --rate 41"), "{error}");
+    let error = trouble(folder.path(), &["compare", "--rollout", "all", "--clients", "1000", "--time", "1h"]);
     assert!(error.contains("expected at most 10000000"), "{error}");
 }
 

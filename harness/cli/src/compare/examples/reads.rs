@@ -3,13 +3,13 @@
 
 use shakedown_checkers::{Level, Operation, Outcome, Value};
 use shakedown_engine::catalogue::JudgedRun;
+use shakedown_engine::runner::MILLISECOND;
 use shakedown_results::AnomalyRecord;
 
 use crate::compare::guarantees::{self, STALENESS_BOUNDED};
 
 /// The bound of `staleness-bounded`.
 pub const BOUND_MS: u64 = 200;
-const MILLISECOND: u64 = 1_000_000;
 
 /// Finds the first read that breaks a guarantee. The workload must remove nothing, and write no value twice.
 pub fn anomaly(run: &JudgedRun, guarantee: &str) -> Option<AnomalyRecord> {
@@ -26,6 +26,16 @@ pub fn anomaly(run: &JudgedRun, guarantee: &str) -> Option<AnomalyRecord> {
             implies(Level::MonotonicReads).then(|| goes_back(*read, &reads)),
         ];
         Some(AnomalyRecord { at: read.completed_at(), ..found.into_iter().flatten().flatten().next()? })
+    })
+}
+
+/// True if an anomaly cites a read that misses an earlier write of its own process.
+pub fn cites_own_write(run: &JudgedRun, anomaly: &AnomalyRecord) -> bool {
+    let done = run.execution.history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
+    let (reads, writes): (Vec<_>, Vec<_>) = done.partition(|operation| operation.function() == "read");
+    let is_cited = |operation: &&Operation<'_>| anomaly.operations.contains(&operation.index());
+    reads.iter().filter(is_cited).any(|read| {
+        writes.iter().filter(is_cited).any(|write| precedes_in_session(*write, *read) && misses(*read, *write, &writes))
     })
 }
 

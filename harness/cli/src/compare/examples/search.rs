@@ -10,7 +10,7 @@ use shakedown_system::SystemInfo;
 
 use super::kept::Kept;
 use super::trial::Trial;
-use super::{Examples, plans};
+use super::{Examples, plans, quorums};
 use crate::compare::guarantees::breach;
 
 /// The limits of a search.
@@ -57,19 +57,44 @@ const MOST_REDUCED: usize = 1_000;
 /// The [`size`] of an example that ends the search for a smaller one.
 const SMALL: usize = 11;
 
+/// Maximum number of plans for the reduction of a textbook plan, which is nearly minimal.
+const TEXTBOOK_REDUCTIONS: usize = 12;
+
+/// Tries the textbook plans on the open guarantees. Returns the plans of the new examples.
+pub fn try_textbook(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
+    let mut found = Vec::new();
+    for (aim, kept) in quorums::plans(trial) {
+        let is_fair = kept.faults.iter().all(|fault| is_fair(trial, fault.fault.name()));
+        let is_wanted = is_fair && examples.open.iter().any(|name| name == aim);
+        let Some(run) = is_wanted.then(|| trial.run(kept.plan(trial)?, &examples.open)).flatten() else { continue };
+        // The example of a weak guarantee also serves the stronger ones, which come first in a row.
+        for name in examples.open.clone().iter().rev() {
+            let gains = examples.gains(trial, &run, name);
+            let Some(reduced) = gains.then(|| reduce(trial, &run, name, TEXTBOOK_REDUCTIONS)).flatten() else {
+                continue;
+            };
+            found.extend(examples.replay(trial, [Kept::of(&reduced, false)].iter()).into_iter().cloned());
+        }
+    }
+    found
+}
+
+fn is_fair(trial: &Trial<'_>, kind: &str) -> bool {
+    !trial.mode.excludes.contains(&kind) || CONDITIONS.contains(&kind)
+}
+
 /// Looks for examples of the open guarantees. Returns the plans of the new examples.
 pub fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort) -> Vec<Kept> {
-    let is_fair = |kind: &&str| !trial.mode.excludes.contains(kind) || CONDITIONS.contains(kind);
     let (mut found, mut large) = (Vec::new(), Vec::new());
-    for faults in FAULTS.iter().take(effort.faults).filter(|faults| faults.iter().all(is_fair)) {
+    for faults in FAULTS.iter().take(effort.faults).filter(|faults| faults.iter().all(|kind| is_fair(trial, kind))) {
         // After a reduction that stayed large, other faults are more promising than other seeds.
         let mut wanted = examples.open.clone();
         for plan in (0..effort.plans).filter_map(|seed| plans::draw(trial, faults, seed)) {
             wanted.retain(|name| examples.open.contains(name));
             let Some(run) = (!wanted.is_empty()).then(|| trial.run(plan, &wanted)).flatten() else { continue };
             for name in wanted.clone() {
-                let is_shown = examples.open.contains(&name) && breach(&run.record, &name).is_some();
-                let Some(reduced) = is_shown.then(|| reduce(trial, &run.plan, &name, effort)).flatten() else {
+                let gains = examples.gains(trial, &run, &name);
+                let Some(reduced) = gains.then(|| reduce(trial, &run, &name, effort.reductions)).flatten() else {
                     continue;
                 };
                 let is_drawn = reduced.operations() > MOST_OPERATIONS;
@@ -94,14 +119,15 @@ fn size(plan: &Plan) -> usize {
     plan.operations() + 3 * plan.faults.len()
 }
 
-/// Reduces a plan to the parts that it needs to break a guarantee.
-fn reduce(trial: &Trial<'_>, plan: &Plan, guarantee: &str, effort: Effort) -> Option<Plan> {
+/// Reduces the plan of a run to the parts that it needs to break a guarantee. A clear example stays clear.
+fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: usize) -> Option<Plan> {
+    let plan = &run.plan;
     if plan.operations() > MOST_REDUCED {
         return Some(plan.clone());
     }
     let base = trial.pairing(&plan.workload)?;
-    let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()] };
-    let effort = shrink::Effort { runs: effort.reductions, threads: 1, interrupted: None };
+    let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()], is_clear: trial.is_clear(run, guarantee) };
+    let effort = shrink::Effort { runs, threads: 1, interrupted: None };
     let reduced = shrink(&aimed, aimed.run(plan.clone()).ok()?, effort)?.plan;
     (base.has_open_load() || reduced.operations() <= MOST_OPERATIONS).then_some(reduced)
 }
@@ -111,6 +137,8 @@ struct Aimed<'a> {
     trial: &'a Trial<'a>,
     base: &'a dyn Pairing,
     guarantee: [String; 1],
+    /// True if only clear examples count.
+    is_clear: bool,
 }
 
 impl Pairing for Aimed<'_> {
@@ -138,8 +166,9 @@ impl Pairing for Aimed<'_> {
         let mut run = suits.then(|| self.trial.run(plan, &self.guarantee)).flatten().ok_or_else(refused)?;
         let [name] = &self.guarantee;
         let aimed = |anomaly| AnomalyRecord { breaks: name.clone(), claimed: true, ..anomaly };
-        run.record.anomalies =
-            breach(&run.record, name).filter(|found| is_planned(&run, found)).map(aimed).into_iter().collect();
+        let counts =
+            |found: &AnomalyRecord| is_planned(&run, found) && (!self.is_clear || self.trial.is_clear(&run, name));
+        run.record.anomalies = breach(&run.record, name).filter(counts).map(aimed).into_iter().collect();
         Ok(run)
     }
 }

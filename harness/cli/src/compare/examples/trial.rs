@@ -1,6 +1,6 @@
 //! Runs plans in a mode, and judges them by guarantees that the mode does not claim.
 
-use shakedown_checkers::Claim;
+use shakedown_checkers::{Claim, Level};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
 use shakedown_engine::scenario::Scenario;
@@ -77,6 +77,18 @@ impl<'a> Trial<'a> {
             run.record.anomalies.extend(found.map(|anomaly| AnomalyRecord { claimed: false, ..anomaly.clone() }));
         }
         Some(run)
+    }
+
+    /// True if a run breaks a guarantee, and does not seem to break another one that the mode promises.
+    ///
+    /// A set in a register loses concurrent additions, which illustrates only `writes-kept`. A client whose write lost
+    /// to that of another client seems to contradict read-your-writes.
+    pub fn is_clear(&self, run: &JudgedRun, guarantee: &str) -> bool {
+        let Some(anomaly) = breach(&run.record, guarantee) else { return false };
+        let is_apt = guarantee == WRITES_KEPT || run.plan.workload != "set" || self.shows_reads("set");
+        let mut levels = self.mode.claims.iter().filter_map(|claim| claim.level());
+        let shows_own_writes = levels.any(|level| level.implies(Level::ReadYourWrites));
+        is_apt && !(shows_own_writes && reads::cites_own_write(run, &anomaly))
     }
 
     /// True if the reads of a workload show the consistency of the mode. A mode with registers may store a set in one,

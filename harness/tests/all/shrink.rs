@@ -1,7 +1,5 @@
-//! Tests of shrinking failing plans, and of comparing modes under the same plans.
+//! Tests of shrinking failing plans.
 
-use shakedown::catalogue::Pairing;
-use shakedown::compare::{Measured, SamePlans};
 use shakedown::scenario::Scenario;
 use shakedown::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
@@ -45,31 +43,4 @@ fn a_passing_run_is_not_shrunk() {
     let scenario = Scenario { stop_ms: 1_000, ..Scenario::new("raft-kv", "log") };
     let judged = kv.run(kv.draw(&scenario, 1).expect("the plan is valid")).expect("the plan is valid");
     assert!(shrink(&*kv, judged, Effort { runs: 10, threads: 2, interrupted: None }).is_none());
-}
-
-/// The CAP theorem: a consistent system refuses requests on the minority side of a partition, and an available one
-/// answers some of them wrongly (Gilbert & Lynch 2002).
-#[test]
-fn the_minority_side_of_a_partition_is_refused_or_served_stale_data() {
-    let measure = |system: &str, mode: &str, workload: &str| {
-        let pairing = serving(system, workload);
-        let same = SamePlans(&*pairing);
-        let scenario = Scenario { nodes: Some(5), stop_ms: 4_000, ..Scenario::new(system, mode) };
-        let mut measured = Measured::new(&same, mode);
-        for seed in 0..6 {
-            let plan = same.draw(&scenario, seed).expect("the plan is valid");
-            measured.add(&same.run(plan).expect("the plan is valid"));
-        }
-        measured.finish()
-    };
-    let broken = |mode: &shakedown_results::comparison::ModeRecord, name: &str| {
-        mode.guarantees.iter().find(|one| one.name == name).map(|one| one.broken)
-    };
-    let raft = measure("raft-kv", "log", "kv");
-    assert_eq!((raft.minority.served, broken(&raft, "linearizable")), (0, Some(0)));
-    assert!(raft.minority.asked > 10 && raft.majority.availability() > Some(0.9), "{raft:?}");
-    let sloppy = measure("quorum-cache", "r1-w1", "registers");
-    assert!(sloppy.minority.availability() > Some(0.8), "{sloppy:?}");
-    assert!(broken(&sloppy, "linearizable") > Some(0), "{sloppy:?}");
-    assert!([&raft, &sloppy].iter().all(|mode| mode.calm.availability() > Some(0.95)));
 }

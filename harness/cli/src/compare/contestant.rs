@@ -1,0 +1,175 @@
+//! One mode in a comparison: the runs that it needs, and its results.
+
+use shakedown_checkers::{Claim, Level};
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::plan::PlanError;
+use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::scenario::Scenario;
+use shakedown_results::comparison::{Figure, MeasuredMode, ModeRecord, Situation};
+use shakedown_system::{ComparedUnder, ModeInfo};
+
+use super::failure::Failure;
+use super::load::{Load, Requests};
+use super::plans::{LoadTest, SamePlans, is_lock_service};
+use super::sample::Sample;
+use super::setting::Setting;
+use super::statistics::{self, Selection, percentile, sorted};
+use super::totals::Measured;
+
+/// A mode with its workload.
+pub struct Contestant<'a> {
+    pub pairing: &'a dyn Pairing,
+    pub mode: &'a ModeInfo,
+    pub scenario: Scenario,
+    pub setting: &'a Setting,
+    /// `None` in a rollout, and if the workload has a load of its own.
+    pub load: Option<Load>,
+    /// Normal operation first. Empty without a load.
+    pub failures: Vec<Failure>,
+}
+
+impl Contestant<'_> {
+    fn tests(&self) -> Vec<LoadTest<'_>> {
+        let Contestant { pairing, mode, setting, .. } = *self;
+        let test = |failure| Some(LoadTest { pairing, mode, setting, load: self.load.as_ref()?, failure });
+        self.failures.iter().filter_map(test).collect()
+    }
+
+    /// The source of the plans for each situation.
+    pub fn situations(&self) -> Vec<Box<dyn Pairing + '_>> {
+        match self.load {
+            Some(_) => self.tests().into_iter().map(|test| Box::new(test) as _).collect(),
+            None => vec![Box::new(SamePlans(self.pairing))],
+        }
+    }
+
+    /// Checks that the system supports the settings.
+    ///
+    /// # Errors
+    /// If it does not.
+    pub fn check(&self) -> Result<(), PlanError> {
+        self.situations().iter().try_for_each(|situation| situation.draw(&self.scenario, 0).map(drop))
+    }
+
+    pub fn results(&self) -> Results<'_> {
+        let kinds: Vec<&str> = self.failures.iter().filter_map(Failure::kind).collect();
+        let totals = Measured::under(self.pairing, &self.mode.name, &kinds).during(self.scenario.rollout());
+        Results { mode: self.mode, totals, tests: self.tests().into_iter().map(|test| (test, Vec::new())).collect() }
+    }
+}
+
+/// The results of a mode so far.
+pub struct Results<'a> {
+    mode: &'a ModeInfo,
+    totals: Measured,
+    tests: Vec<(LoadTest<'a>, Vec<Sample>)>,
+}
+
+impl Results<'_> {
+    /// True if the mode claims anything under the failures.
+    pub fn promises(&self) -> bool {
+        self.totals.promises
+    }
+
+    /// Adds a run of one of the [situations](Contestant::situations), given by its index.
+    pub fn add(&mut self, situation: usize, judged: &JudgedRun) {
+        let shows_handovers = |(test, _): &(LoadTest<'_>, _)| match is_lock_service(test.mode) {
+            true => *test.failure == Failure::Pause,
+            false => matches!(test.failure, Failure::Partition(_)),
+        };
+        let drawn = self.tests.iter().position(shows_handovers).unwrap_or(self.tests.len().saturating_sub(1));
+        let Some((test, samples)) = self.tests.get_mut(situation) else { return self.totals.add(judged) };
+        self.totals.add_verdict(judged);
+        if *test.failure == Failure::None {
+            self.totals.add_traffic(judged, &test.measured());
+        }
+        if situation == drawn && samples.is_empty() {
+            self.totals.draw_timeline(judged);
+        }
+        samples.push(Sample::of(judged, test));
+    }
+
+    pub fn finish(mut self) -> MeasuredMode {
+        let blocking = self.tests.pop_if(|(test, _)| *test.failure == Failure::Coordinator);
+        let blocked = blocking.into_iter().flat_map(|(_, samples)| samples).filter_map(|sample| sample.blocked_ms);
+        let coordinator_blocks_ms = Figure::of(blocked.map(|time| time as f64));
+        let mut record = self.totals.finish();
+        let headline = headline(self.mode, &record).unwrap_or_default();
+        let Some((first, _)) = self.tests.first() else {
+            return MeasuredMode { record, headline, ..MeasuredMode::default() };
+        };
+        record.client_waits_ms = record.client_waits_ms.map(|time| time * f64::from(first.setting.timeout_factor));
+        let situations: Vec<Situation> =
+            self.tests.iter().map(|(test, samples)| statistics::situation(samples, test)).collect();
+        // Of two failures of one kind, the first one counts.
+        for ((test, samples), situation) in self.tests.iter().zip(&situations).rev() {
+            add_merged_figures(&mut record, test, samples);
+            add_outage(&mut record, test, situation);
+        }
+        let writes = |(test, samples): &(LoadTest<'_>, Vec<Sample>)| {
+            Selection::measured(samples, test).only(|request| !request.is_read)
+        };
+        let during_failures = self.tests[1..].iter().map(writes).reduce(Selection::and);
+        record.writes = during_failures.map(|writes| writes.record()).unwrap_or_default();
+        let all = self.tests.iter().map(writes).reduce(Selection::and).map(|all| all.record()).unwrap_or_default();
+        (record.writes.p50_ms, record.writes.p99_ms) = (all.p50_ms, all.p99_ms);
+        MeasuredMode { record, headline, load: Some(first.load.record.clone()), situations, coordinator_blocks_ms }
+    }
+}
+
+/// The strongest level that the mode claims. Convergence alone says little, so its first claim goes before that.
+fn headline(mode: &ModeInfo, record: &ModeRecord) -> Option<String> {
+    let promised = || record.guarantees.iter().filter(|guarantee| guarantee.claimed).map(|guarantee| &guarantee.name);
+    let mut levels = promised().filter(|name| {
+        Level::from_name(name)
+            .is_some_and(|level| level != Level::Eventual && mode.claims.contains(&Claim::Level(level)))
+    });
+    let first = mode.claims.first()?.name();
+    levels.next().or_else(|| promised().find(|name| *name == first)).cloned()
+}
+
+/// Fills the fields of a record that do not keep reads and writes apart.
+fn add_merged_figures(record: &mut ModeRecord, test: &LoadTest<'_>, samples: &[Sample]) {
+    let all = Selection::measured(samples, test);
+    match test.failure {
+        Failure::None => record.calm = all.record(),
+        Failure::Node(_) | Failure::Leader => record.one_dead = all.record(),
+        Failure::Partition(_) => {
+            record.majority = all.only(|request| !request.is_in_minority).record();
+            record.minority = all.only(|request| request.is_in_minority).record();
+            let healed = test.setting.failure().end;
+            let recovery = |sample: &Sample| {
+                let after = sample.within(&(healed..u64::MAX)).iter().filter(|request| request.is_in_minority);
+                after.filter_map(|request| Some(request.at + request.latency? - healed)).min()
+            };
+            record.recovery_ms = percentile(&sorted(samples.iter().filter_map(recovery)), 50).map(|time| time as f64);
+        }
+        _ => {}
+    }
+}
+
+/// Adds the figures of a failure that takes the leader away. An outage that lasts as long as the failure has none.
+fn add_outage(record: &mut ModeRecord, test: &LoadTest<'_>, situation: &Situation) {
+    let name = match test.failure {
+        Failure::Leader => "dead-leader-ns",
+        Failure::Bridge => "partial-partition-ns",
+        _ => return,
+    };
+    if test.mode.roles.is_empty() {
+        return;
+    }
+    let window = test.measured();
+    let ended = situation.write_outage_ms.filter(|outage| outage.mean < (window.end - window.start) as f64);
+    record.figures.extend(ended.map(|outage| (name.to_owned(), (outage.mean * MILLISECOND as f64) as u64)));
+    // Only a log that every node keeps, and that a quorum commits, tolerates any such minority.
+    let is_consensus =
+        test.mode.compared_under == ComparedUnder::CommonFaults && test.load.requests == Requests::Registers;
+    if is_consensus {
+        let others = test.setting.nodes as u64 - 1;
+        let (name, count) = match test.mode.endures.contains(&"twin") {
+            true => ("lying-nodes-endured", others / 3),
+            false => ("stopped-nodes-endured", others / 2),
+        };
+        record.figures.insert(name.to_owned(), count);
+    }
+}

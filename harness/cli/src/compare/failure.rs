@@ -1,0 +1,248 @@
+//! The failures that `--lose` names, and their faults.
+//!
+//! Targets rotate by seed instead of being random, so that few plans give a fair mean. A failure of any node hits the
+//! next one in each plan. In all other plans the first node, which leads, moves to the next place.
+
+use std::fmt;
+
+use shakedown_engine::faults::{Bridge, FaultKind, Kill, Partition, Pause, SlowNode, THERE, largest_minority};
+use shakedown_engine::plan::{Deployment, Moment, Region, Regions, offered};
+use shakedown_system::{ComparedUnder, ModeInfo};
+
+use super::setting::Setting;
+
+/// The time for which a slow node stands still between two milliseconds of work, before the timeout factor applies.
+const STILL_MS: u64 = 50;
+/// The duration of a pause, which exceeds every lease.
+const PAUSE_MS: u64 = 450;
+
+/// The event of a coordinator that has all votes, and has not decided yet.
+pub const ALL_VOTED: &str = "all-voted";
+
+/// A failure. Its target is a node or a region.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Failure {
+    None,
+    Node(Option<String>),
+    Leader,
+    Region(String),
+    /// Without regions, it has no target.
+    Partition(Option<String>),
+    SlowNode,
+    /// The partial partition of Ng, Haridi & Carbone, "Omni-Paxos" (2023), §2.
+    Bridge,
+    Pause,
+    /// A coordinator dies before its decision. This measures only how long transactions block, and has no name in
+    /// `--lose`.
+    Coordinator,
+}
+
+/// A fault with its start and its duration in milliseconds.
+pub type Timed = (Moment, u64, FaultKind);
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Failure::None => f.write_str("none"),
+            Failure::Node(None) => f.write_str("node"),
+            Failure::Node(Some(node)) => write!(f, "node:{node}"),
+            Failure::Leader => f.write_str("leader"),
+            Failure::Region(region) => write!(f, "region:{region}"),
+            Failure::Partition(None) => f.write_str("partition"),
+            Failure::Partition(Some(region)) => write!(f, "partition:{region}"),
+            Failure::SlowNode => f.write_str("slow-node"),
+            Failure::Bridge => f.write_str("bridge"),
+            Failure::Pause => f.write_str("pause"),
+            Failure::Coordinator => f.write_str("coordinator"),
+        }
+    }
+}
+
+impl Failure {
+    /// Parses a name such as `region:eu`. `region` and `partition` alone stand for one failure in each region. The
+    /// caller checks the names of nodes, which depend on the system.
+    ///
+    /// # Errors
+    /// If the failure is unknown or does not fit the regions.
+    pub fn parse(text: &str, setting: &Setting) -> Result<Vec<Failure>, String> {
+        let (kind, target) = text.split_once(':').map_or((text, None), |(kind, target)| (kind, Some(target)));
+        Ok(vec![match (kind, target) {
+            ("none", None) => Failure::None,
+            ("node", target) => Failure::Node(target.map(str::to_owned)),
+            ("leader", None) => Failure::Leader,
+            ("partition", None) if setting.regions.is_none() => Failure::Partition(None),
+            ("region" | "partition", target) => return Failure::of_regions(kind == "partition", target, setting),
+            ("slow-node", None) => Failure::SlowNode,
+            ("bridge", None) => Failure::Bridge,
+            ("pause", None) => Failure::Pause,
+            _ if setting.region_names().contains(&text) => {
+                return Err(format!("use region:{text} or partition:{text}"));
+            }
+            _ => {
+                let known = ["node", "leader", "region", "partition", "slow-node", "bridge", "pause", "none"];
+                return Err(format!("there is no such failure; {}", offered(kind, &known)));
+            }
+        }])
+    }
+
+    /// The loss of one region or of each, or their isolation.
+    pub fn of_regions(cuts_off: bool, target: Option<&str>, setting: &Setting) -> Result<Vec<Failure>, String> {
+        let Some(sizes) = setting.regions.as_ref().map(Regions::sizes).filter(|sizes| sizes.len() > 1) else {
+            return Err("it needs several regions, such as --regions eu=2,us=1 --rtt eu-us=80ms".to_owned());
+        };
+        let failure = |name: &str| match cuts_off {
+            true => Failure::Partition(Some(name.to_owned())),
+            false => Failure::Region(name.to_owned()),
+        };
+        let Some(target) = target else {
+            // Two regions have only one partition.
+            let count = if cuts_off && sizes.len() == 2 { 1 } else { sizes.len() };
+            let hit = sizes[..count].iter().filter(|(_, nodes)| cuts_off || *nodes > 0);
+            return Ok(hit.map(|(name, _)| failure(name)).collect());
+        };
+        match sizes.iter().find(|(name, _)| name == target) {
+            None => Err(format!("there is no region {target:?}; {}", offered(target, &setting.region_names()))),
+            Some((_, 0)) if !cuts_off => Err(format!("{target} has no nodes; partition:{target} cuts off its clients")),
+            Some(_) => Ok(vec![failure(target)]),
+        }
+    }
+
+    pub fn description(&self, setting: &Setting) -> String {
+        let leader = setting.region_of_first_node().map(|region| format!("; a leader starts in {region}"));
+        let in_turn = format!("each in turn{}", leader.unwrap_or_default());
+        match self {
+            Failure::None => "no failure".to_owned(),
+            Failure::Node(None) => format!("one node is down, {in_turn}"),
+            Failure::Node(Some(node)) => format!("{node} is down"),
+            Failure::Leader => "the leader is down, or one node if there is no leader".to_owned(),
+            Failure::Region(region) => format!("all nodes in {region} are down"),
+            Failure::Partition(Some(region)) => format!("{region} is cut off, with its clients"),
+            Failure::Partition(None) => "a minority of the nodes is cut off, with half of the clients".to_owned(),
+            Failure::SlowNode => format!("one node works only once in {} ms, {in_turn}", setting.scaled(STILL_MS)),
+            Failure::Bridge => "one follower reaches all nodes, which do not reach each other".to_owned(),
+            Failure::Coordinator => "a coordinator dies after the last vote".to_owned(),
+            Failure::Pause => format!("the leader or lock holder is paused twice for {} ms", setting.scaled(PAUSE_MS)),
+        }
+    }
+
+    /// The kind of its faults.
+    pub fn kind(&self) -> Option<&'static str> {
+        match self {
+            Failure::None => None,
+            Failure::Node(_) | Failure::Leader | Failure::Region(_) | Failure::Coordinator => Some("kill"),
+            Failure::Partition(_) => Some("partition"),
+            Failure::SlowNode => Some("slow-node"),
+            Failure::Bridge => Some("bridge"),
+            Failure::Pause => Some("pause"),
+        }
+    }
+
+    /// True if the faults follow events that requests cause. The load then begins with the failure.
+    pub fn follows_requests(&self, mode: &ModeInfo) -> bool {
+        *self == Failure::Coordinator
+            || *self == Failure::Pause && matches!(mode.compared_under, ComparedUnder::Pauses { .. })
+    }
+
+    /// Places the nodes for a plan.
+    pub fn deployment(&self, setting: &Setting, nodes: &[String], turn: usize) -> Deployment {
+        match self {
+            Failure::Partition(None) => {
+                let mut nodes = nodes.to_vec();
+                nodes.rotate_left(turn);
+                let (minority, majority) = nodes.split_at(largest_minority(&nodes));
+                setting.two_sides([majority, minority])
+            }
+            Failure::Node(_) | Failure::SlowNode => setting.deployment(nodes, 0),
+            _ => setting.deployment(nodes, turn),
+        }
+    }
+
+    /// The faults of a plan.
+    pub fn faults(
+        &self,
+        setting: &Setting,
+        mode: &ModeInfo,
+        placed: &Deployment,
+        nodes: &[String],
+        turn: usize,
+    ) -> Vec<Timed> {
+        let throughout = |fault| (Moment::At { at_ms: setting.failure().start }, setting.failure_ms, fault);
+        let kill = |nodes| vec![throughout(FaultKind::Kill(Kill { nodes }))];
+        let leader = mode.roles.first().map_or_else(|| nodes[0].clone(), |role| (*role).to_owned());
+        let is_hit = |region: &&Region| match self {
+            Failure::Region(name) | Failure::Partition(Some(name)) => region.name == *name,
+            _ => region.nodes.contains(&nodes[turn]),
+        };
+        let (hit, others): (Vec<&Region>, Vec<&Region>) = placed.regions.iter().partition(is_hit);
+        match self {
+            Failure::None => Vec::new(),
+            Failure::Node(target) => kill(vec![target.as_ref().unwrap_or(&nodes[turn]).clone()]),
+            Failure::Leader => kill(vec![leader]),
+            Failure::Region(_) => kill(hit.into_iter().flat_map(|region| region.nodes.clone()).collect()),
+            Failure::Partition(_) => {
+                let hosts =
+                    |region: &Region| region.nodes.iter().cloned().chain([region.clients()]).collect::<Vec<_>>();
+                let sides = [hit, others].map(|side| side.into_iter().flat_map(hosts).collect()).into();
+                vec![throughout(FaultKind::Partition(Partition { sides }))]
+            }
+            Failure::SlowNode => {
+                let slow = SlowNode { nodes: vec![nodes[turn].clone()], still_ms: setting.scaled(STILL_MS) };
+                vec![throughout(FaultKind::SlowNode(slow))]
+            }
+            Failure::Bridge => bridges(nodes, &nodes[1 + turn % (nodes.len() - 1)]).map(throughout).collect(),
+            Failure::Pause => pauses(setting, mode, &leader).into(),
+            Failure::Coordinator => {
+                let begins = Moment::On { on: ALL_VOTED.to_owned(), node: None, nth: 1 + turn as u32 % 5, plus_ms: 0 };
+                vec![(begins, setting.failure_ms, FaultKind::Kill(Kill { nodes: vec![THERE.to_owned()] }))]
+            }
+        }
+    }
+}
+
+/// One bridge for each bit of the node numbers: any two nodes differ in some bit, so only `middle` connects them.
+fn bridges<'a>(nodes: &'a [String], middle: &'a String) -> impl Iterator<Item = FaultKind> + 'a {
+    let others: Vec<&String> = nodes.iter().filter(|node| *node != middle).collect();
+    (0..others.len().next_power_of_two().trailing_zeros()).map(move |bit| {
+        let side = |which| {
+            let on_side = others.iter().enumerate().filter(|(number, _)| number >> bit & 1 == which);
+            on_side.map(|(_, node)| (*node).clone()).collect()
+        };
+        FaultKind::Bridge(Bridge { bridge: vec![middle.clone()], sides: [side(0), side(1)] })
+    })
+}
+
+/// Two pauses. If the system names an event, they begin shortly after it, when the holder has checked its lease.
+fn pauses(setting: &Setting, mode: &ModeInfo, leader: &str) -> [Timed; 2] {
+    [0, 1].map(|nth| {
+        let (target, begins) = match mode.compared_under {
+            ComparedUnder::Pauses { role, after } => {
+                let plus_ms = setting.scaled(6);
+                (role, Moment::On { on: after.to_owned(), node: None, nth: 15 + 25 * nth, plus_ms })
+            }
+            _ => (leader, Moment::At { at_ms: setting.failure().start + u64::from(nth) * setting.failure_ms / 2 }),
+        };
+        (begins, setting.scaled(PAUSE_MS), FaultKind::Pause(Pause { nodes: vec![target.to_owned()] }))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_others_reach_only_the_node_in_the_middle() {
+        for count in 3..10 {
+            let nodes: Vec<String> = (1..=count).map(|node| format!("n{node}")).collect();
+            let middle = &nodes[1];
+            let are_apart = |one: &String, other: &String| {
+                bridges(&nodes, middle).any(|fault| {
+                    let FaultKind::Bridge(Bridge { sides: [left, right], .. }) = fault else { return false };
+                    left.contains(one) && right.contains(other) || left.contains(other) && right.contains(one)
+                })
+            };
+            for (one, other) in nodes.iter().flat_map(|one| nodes.iter().map(move |other| (one, other))) {
+                assert_eq!(are_apart(one, other), one != other && one != middle && other != middle, "{count} nodes");
+            }
+        }
+    }
+}

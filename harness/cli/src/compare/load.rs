@@ -1,0 +1,207 @@
+//! The requests of a comparison. They arrive at a fixed rate, and depend on the seed but not on the mode.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use rand::seq::SliceRandom;
+use rand::{Rng, RngExt};
+use serde_json::{Value as Json, json};
+use shakedown_engine::chance::Seed;
+use shakedown_engine::plan::{ClientPlan, Step};
+use shakedown_results::comparison::LoadRecord;
+use shakedown_workloads::txn::{self, Contention, Transaction};
+use shakedown_workloads::{OpenLoad, RegistersOperation, SagaOperation, SetOperation};
+
+/// The most requests in one run. Its history and trace then take about a gigabyte.
+const MOST_REQUESTS: f64 = 150_000.0;
+/// The most elements that the reads of one run may return, where values are growing lists.
+const MOST_ELEMENTS: f64 = 8_000_000.0;
+/// The most registers that the final reads visit, each at every node.
+pub const FINAL_REGISTERS: u32 = 2_000;
+/// The most lists that the final reads visit, all in one transaction.
+const FINAL_LISTS: u32 = 100;
+
+/// A workload for which a load can be generated. A mode runs the first one that it serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Requests {
+    Registers,
+    Transactions,
+    Orders,
+    Set,
+}
+
+impl Requests {
+    pub const ALL: [Requests; 4] = [Requests::Registers, Requests::Transactions, Requests::Orders, Requests::Set];
+
+    /// The name of the workload.
+    pub fn name(self) -> &'static str {
+        match self {
+            Requests::Registers => "registers",
+            Requests::Transactions => "list-append",
+            Requests::Orders => "saga",
+            Requests::Set => "set",
+        }
+    }
+
+    /// The default number of keys, if there are keys. Transactions lock theirs, so they get more.
+    pub fn usual_keys(self) -> Option<u32> {
+        match self {
+            Requests::Registers => Some(100),
+            Requests::Transactions => Some(1_000),
+            Requests::Orders | Requests::Set => None,
+        }
+    }
+}
+
+/// A workload with a rate, a mix and a distribution of keys.
+#[derive(Clone, Debug)]
+pub struct Load {
+    pub requests: Requests,
+    pub record: LoadRecord,
+    /// For each key, the sum of the weights up to it.
+    weights: Vec<f64>,
+}
+
+/// A request before it is turned into an operation of the workload.
+struct Arrival {
+    at_ms: u64,
+    is_read: bool,
+    /// The ranks of two keys. Only transactions use the second one.
+    keys: [usize; 2],
+}
+
+impl Load {
+    pub fn new(requests: Requests, record: LoadRecord) -> Load {
+        let weights = (1..=record.keys.unwrap_or(1)).scan(0.0, |sum, rank| {
+            *sum += f64::from(rank).powf(-record.skew);
+            Some(*sum)
+        });
+        Load { requests, weights: weights.collect(), record }
+    }
+
+    /// The writes of this load alone, at least 20 a second.
+    pub fn without_reads(&self) -> Load {
+        let rate = (self.record.rate * (1.0 - self.record.reads)).max(20.0);
+        Load { record: LoadRecord { rate, reads: 0.0, ..self.record }, ..self.clone() }
+    }
+
+    /// The highest rate that the simulation carries for this long.
+    pub fn most_rate(&self, milliseconds: u64) -> f64 {
+        let writes = 1.0 - self.record.reads;
+        // A read returns the elements of all earlier writes of its key, on average half of the run's.
+        let elements_per_pair = match self.requests {
+            Requests::Set => writes,
+            Requests::Transactions => 2.0 * writes * self.collision(),
+            Requests::Registers | Requests::Orders => 0.0,
+        };
+        let requests = (MOST_ELEMENTS / elements_per_pair).sqrt().min(MOST_REQUESTS);
+        (requests * 1e3 / milliseconds as f64).min(OpenLoad::MAX_RATE.into())
+    }
+
+    /// The probability that two requests have the same key.
+    fn collision(&self) -> f64 {
+        let total = self.weights[self.weights.len() - 1];
+        let before = std::iter::once(&0.0).chain(&self.weights);
+        self.weights.iter().zip(before).map(|(sum, before)| ((sum - before) / total).powi(2)).sum()
+    }
+
+    /// Returns the parameters of the workload and the operations of each client. The final reads visit the keys that
+    /// are written first from `watched_ms` on.
+    pub fn draw(&self, seed: u64, clients: usize, time: Range<u64>, watched_ms: u64) -> (Json, Vec<ClientPlan>) {
+        let chance = &mut Seed(seed).stream("compare/load");
+        let arrivals = self.arrivals(&time, chance);
+        let numbers = number_keys(&arrivals, watched_ms);
+        let mut plans = vec![(0, ClientPlan { operations: Vec::new() }); clients];
+        let (mut writes, mut order): (u32, Vec<usize>) = (0, (0..clients).collect());
+        for (nth, arrival) in arrivals.iter().enumerate() {
+            // Each client gets the same load. In a fixed order, a region's reads could always miss another's writes.
+            if nth % clients == 0 {
+                order.shuffle(chance);
+            }
+            writes += u32::from(!arrival.is_read);
+            let operation = self.operation(arrival.is_read, arrival.keys.map(|rank| numbers[&rank]), writes);
+            let (last_ms, plan) = &mut plans[order[nth % clients]];
+            plan.operations.push(Step { after_ms: arrival.at_ms - *last_ms, operation });
+            *last_ms = arrival.at_ms;
+        }
+        let keys = numbers.len().max(1) as u32;
+        let parameters = match self.requests {
+            Requests::Registers => json!({"keys": keys.min(FINAL_REGISTERS)}),
+            Requests::Transactions => json!(Contention { keys: keys.min(FINAL_LISTS), ..Contention::default() }),
+            Requests::Orders => json!({"orders": writes.max(1)}),
+            Requests::Set => Json::Null,
+        };
+        (parameters, plans.into_iter().map(|(_, plan)| plan).collect())
+    }
+
+    /// One request arrives at some time in each interval.
+    fn arrivals(&self, time: &Range<u64>, chance: &mut impl Rng) -> Vec<Arrival> {
+        let interval_ms = 1e3 / self.record.rate;
+        let arrival = |nth: u32| {
+            let at_ms = time.start + ((f64::from(nth) + chance.random::<f64>()) * interval_ms) as u64;
+            let is_read = chance.random_bool(self.record.reads);
+            let first = self.draw_rank(chance);
+            let second = if self.requests == Requests::Transactions { self.draw_rank(chance) } else { first };
+            Arrival { at_ms, is_read, keys: [first, second] }
+        };
+        (0..).map(arrival).take_while(|arrival| arrival.at_ms < time.end).collect()
+    }
+
+    fn draw_rank(&self, chance: &mut impl Rng) -> usize {
+        let drawn = chance.random::<f64>() * self.weights[self.weights.len() - 1];
+        self.weights.partition_point(|sum| *sum < drawn)
+    }
+
+    /// `writes` counts the writes so far, including this one, so it is a unique value.
+    fn operation(&self, is_read: bool, keys: [u32; 2], writes: u32) -> Json {
+        let (key, value) = (keys[0], i64::from(writes));
+        match (self.requests, is_read) {
+            (Requests::Registers, true) => json!(RegistersOperation::Read { key }),
+            (Requests::Registers, false) => json!(RegistersOperation::Write { key, value }),
+            (Requests::Set, true) => json!(SetOperation::Read),
+            (Requests::Set, false) => json!(SetOperation::Add { element: value }),
+            (Requests::Orders, true) => json!(SagaOperation::Look { order: writes.saturating_sub(1), last: false }),
+            (Requests::Orders, false) => json!(SagaOperation::Place { order: writes - 1, refused: None }),
+            (Requests::Transactions, _) => {
+                let keys = &keys[..if keys[0] == keys[1] { 1 } else { 2 }];
+                let appends = keys.iter().filter(|_| !is_read).map(|key| txn::Step::Append(*key, value));
+                json!(Transaction { steps: keys.iter().map(|key| txn::Step::Read(*key)).chain(appends).collect() })
+            }
+        }
+    }
+}
+
+/// Numbers the keys by rank. Workloads read the lowest numbers at the end, so those go to the watched writes.
+fn number_keys(arrivals: &[Arrival], watched_ms: u64) -> BTreeMap<usize, u32> {
+    let watched = arrivals.iter().filter(|arrival| !arrival.is_read && arrival.at_ms >= watched_ms);
+    let mut numbers = BTreeMap::new();
+    for rank in watched.chain(arrivals).flat_map(|arrival| arrival.keys) {
+        let next = numbers.len() as u32;
+        numbers.entry(rank).or_insert(next);
+    }
+    numbers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_follow_the_rate_the_mix_and_the_skew() {
+        let record = LoadRecord { rate: 1_500.0, reads: 0.9, keys: Some(3), skew: 1.0 };
+        let (_, clients) = Load::new(Requests::Registers, record).draw(1, 4, 500..10_500, 0);
+        let all: Vec<&Json> =
+            clients.iter().flat_map(|client| &client.operations).map(|step| &step.operation).collect();
+        let share = |field: &str, value: Json| all.iter().filter(|step| step[field] == value).count() as f64 / 15e3;
+        assert_eq!(all.len(), 15_000);
+        assert!((share("f", "read".into()) - 0.9).abs() < 0.01);
+        let mut keys = [0, 1, 2].map(|key| share("key", key.into()));
+        keys.sort_by(f64::total_cmp);
+        // Weights of 1/3, 1/2 and 1.
+        assert!(keys.iter().zip([2.0, 3.0, 6.0]).all(|(share, of_11)| (share - of_11 / 11.0).abs() < 0.02), "{keys:?}");
+        for client in &clients {
+            let last: u64 = client.operations.iter().map(|step| step.after_ms).sum();
+            assert!(client.operations.len() == 3_750 && (10_497..10_500).contains(&last), "{last}");
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The plans of a comparison. They depend on the seed, the load and the failure, and not on the mode.
+
+use std::ops::Range;
+
+use shakedown_built_in::LOCK_SERVER;
+use shakedown_engine::catalogue::{Pairing, Replanned};
+use shakedown_engine::chance::Seed;
+use shakedown_engine::faults::{ClockDrift, ClockJump, EmptyCache, FaultKind};
+use shakedown_engine::plan::{Deployment, Fault, Moment, Plan, PlanError};
+use shakedown_engine::scenario::Scenario;
+use shakedown_engine::scenario::rollouts;
+use shakedown_system::{ComparedUnder, ModeInfo};
+use shakedown_workloads::OpenLoad;
+
+use super::failure::{Failure, Timed};
+use super::load::Load;
+use super::setting::Setting;
+
+/// A pairing whose plans apply a load and a failure.
+#[derive(Clone, Copy)]
+pub struct LoadTest<'a> {
+    pub pairing: &'a dyn Pairing,
+    pub mode: &'a ModeInfo,
+    pub setting: &'a Setting,
+    pub load: &'a Load,
+    pub failure: &'a Failure,
+}
+
+impl LoadTest<'_> {
+    /// The time in which requests arrive.
+    pub fn loaded(&self) -> Range<u64> {
+        let LoadTest { setting, failure, .. } = self;
+        match failure {
+            Failure::None => setting.load_begins()..setting.calm().end,
+            _ if failure.follows_requests(self.mode) => setting.failure().start..setting.after_failure(),
+            _ => setting.load_begins()..setting.after_failure(),
+        }
+    }
+
+    /// The arrivals that count.
+    pub fn measured(&self) -> Range<u64> {
+        if *self.failure == Failure::None { self.setting.calm() } else { self.setting.during_failure() }
+    }
+
+    /// The faults that prepare the cluster: they make the first node lead, or set clocks wrong.
+    fn preparation(&self, nodes: &[String], turn: usize) -> Vec<Timed> {
+        let node = |nth: usize| vec![nodes[nth % nodes.len()].clone()];
+        let from_start = |lasts_ms, fault| (Moment::At { at_ms: 0 }, lasts_ms, fault);
+        if self.mode.compared_under == ComparedUnder::WrongClocks {
+            let ahead = FaultKind::ClockJump(ClockJump { nodes: node(turn), by_ms: 200 });
+            let slow = FaultKind::ClockDrift(ClockDrift { nodes: node(turn + 1), rate: 0.95 });
+            return [ahead, slow].map(|fault| from_start(self.loaded().end, fault)).into();
+        }
+        // With a fast clock, the node's election timeout ends first. The clock is right again before the load begins.
+        let hurried = FaultKind::ClockDrift(ClockDrift { nodes: node(0), rate: 4.0 });
+        let is_elected = self.mode.roles.contains(&"leader");
+        is_elected.then(|| from_start(self.setting.load_begins() / 3, hurried)).into_iter().collect()
+    }
+}
+
+/// The names of the nodes. A lock server and the resource get one each, so that either can fail alone.
+pub fn node_names(mode: &ModeInfo, count: usize) -> Vec<String> {
+    let special: &[&str] = if is_lock_service(mode) { &[LOCK_SERVER, "resource"] } else { &[] };
+    let numbered = (1..=count - special.len()).map(|node| format!("n{node}"));
+    numbered.chain(special.iter().map(|name| (*name).to_owned())).collect()
+}
+
+pub fn is_lock_service(mode: &ModeInfo) -> bool {
+    matches!(mode.compared_under, ComparedUnder::Pauses { .. })
+}
+
+impl Replanned for LoadTest<'_> {
+    fn base(&self) -> &dyn Pairing {
+        self.pairing
+    }
+
+    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let LoadTest { pairing, mode, setting, load, failure } = *self;
+        let usual = pairing.draw(&Scenario { clients: 1, operations: Some(1), ..without_faults(scenario) }, seed)?;
+        let nodes = node_names(mode, setting.nodes);
+        let turn = (seed % nodes.len() as u64) as usize;
+        let deployment = failure.deployment(setting, &nodes, turn);
+        let faults = failure.faults(setting, mode, &deployment, &nodes, turn);
+        // The writes that a failure loses are those around its start.
+        let watched_ms = setting.failure().start - setting.scaled(20);
+        // Read-only transactions prepare nothing, so they would not block.
+        let writes = (*failure == Failure::Coordinator).then(|| load.without_reads());
+        let (parameters, clients) =
+            writes.as_ref().unwrap_or(load).draw(seed, setting.clients(&load.record), self.loaded(), watched_ms);
+        let failure = failure.to_string().replace(':', "-");
+        let plan = Plan {
+            name: format!("{}-{}-{}-{seed}-lose-{failure}-compared", usual.system, usual.mode, usual.workload),
+            parameters,
+            latency_ms: setting.latency_ms(),
+            sync_ms: setting.sync_ms,
+            stop_ms: self.loaded().end,
+            recovery_ms: setting.scaled(usual.recovery_ms),
+            quiet_ms: setting.scaled(usual.quiet_ms),
+            faults: numbered(faults.into_iter().chain(self.preparation(&nodes, turn)), seed),
+            healed: nodes.clone(),
+            nodes,
+            clients,
+            ..usual
+        };
+        plan.with_deployment(&deployment)
+    }
+}
+
+/// A pairing with the plans of a rollout, or of a workload that has a load of its own.
+pub struct SamePlans<'a>(pub &'a dyn Pairing);
+
+impl SamePlans<'_> {
+    /// True if the system has faults of its own, because the common ones do not show how its modes differ.
+    pub fn has_own_faults(&self) -> bool {
+        let is_own = |mode: &ModeInfo| mode.compared_under != ComparedUnder::CommonFaults;
+        self.0.has_open_load() || self.0.system().modes.iter().any(is_own)
+    }
+}
+
+impl Replanned for SamePlans<'_> {
+    fn base(&self) -> &dyn Pairing {
+        self.0
+    }
+
+    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let mut plan = self.0.draw(&without_faults(scenario), seed)?;
+        let (mode, has_open_load, stop_ms) = (self.system().mode(&plan.mode), self.0.has_open_load(), plan.stop_ms);
+        plan.faults = match scenario.rollout().zip(mode) {
+            Some((rollout, mode)) => {
+                let nodes = &plan.nodes;
+                let setting =
+                    rollouts::Setting { nodes, mode, stop_ms, has_open_load, has_damage: false, is_plain: true };
+                rollouts::faults(rollout, &setting, 0, Seed(seed))
+            }
+            None => numbered(has_open_load.then(|| empty_caches(&plan.nodes, stop_ms)), seed),
+        };
+        let rollout = scenario.rollout().map(|rollout| format!("-{}", rollout.name())).unwrap_or_default();
+        plan.name = format!("{}-{}-{}-{seed}{rollout}-compared", plan.system, plan.mode, plan.workload);
+        if has_open_load {
+            return Ok(plan);
+        }
+        // Clients that wait for their answers would send few requests during an outage, and so hide it.
+        for client in &mut plan.clients {
+            let interval_ms = stop_ms / client.operations.len().max(1) as u64;
+            client.operations.iter_mut().skip(1).for_each(|step| step.after_ms = interval_ms);
+        }
+        let mut deployment = Deployment::default();
+        deployment.open_load = true;
+        plan.with_deployment(&deployment)
+    }
+}
+
+fn without_faults(scenario: &Scenario) -> Scenario {
+    Scenario { faults: Some(Vec::new()), heal_all: true, ..scenario.clone() }
+}
+
+/// The fault of a service under its own load: all nodes but the first and the last, which have special roles, lose their
+/// caches. They still answer some requests, so that modes differ during the fault, too.
+fn empty_caches(nodes: &[String], stop_ms: u64) -> Timed {
+    let [begins, ends] = OpenLoad::TRIGGER.map(|part| (stop_ms as f64 * part) as u64);
+    let inner = if nodes.len() > 2 { &nodes[1..nodes.len() - 1] } else { nodes };
+    (Moment::At { at_ms: begins }, ends - begins, FaultKind::EmptyCache(EmptyCache { nodes: inner.to_vec() }))
+}
+
+fn numbered(faults: impl IntoIterator<Item = Timed>, seed: u64) -> Vec<Fault> {
+    let fault = |((begins, lasts_ms, fault), id): (Timed, u32)| Fault {
+        id,
+        seed: Seed(seed).below("compare").0.wrapping_add(id.into()),
+        begins,
+        lasts_ms,
+        fault,
+    };
+    faults.into_iter().zip(0..).map(fault).collect()
+}

@@ -1,0 +1,158 @@
+//! The requests of one run, with the answers that they got.
+
+use std::ops::Range;
+
+use shakedown_checkers::{Operation, Outcome, Value};
+use shakedown_engine::catalogue::JudgedRun;
+use shakedown_engine::faults::FaultKind;
+use shakedown_engine::plan::{Deployment, Plan};
+use shakedown_engine::runner::MILLISECOND;
+
+use super::failure::Failure;
+use super::freshness::Writes;
+use super::plans::LoadTest;
+
+/// A request. Times are in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub struct Request {
+    pub at: u64,
+    /// `None` if it got no answer.
+    pub latency: Option<u64>,
+    pub is_read: bool,
+    /// The index of the client's region.
+    pub region: usize,
+    /// True if the client is on the side of a partition with fewer nodes.
+    pub is_in_minority: bool,
+    /// For an answered read, see [`Writes::staleness`].
+    pub staleness: Option<u64>,
+}
+
+impl Request {
+    /// The request of an operation, without its place and its staleness.
+    pub fn of(operation: Operation<'_>) -> Option<Request> {
+        let at = operation.invoked_at()?;
+        let (latency, is_read) = (answered(&operation).map(|end| (end - at) / MILLISECOND), only_reads(&operation));
+        Some(Request { at: at / MILLISECOND, latency, is_read, region: 0, is_in_minority: false, staleness: None })
+    }
+}
+
+/// The measurements of one run.
+pub struct Sample {
+    /// All requests of the load, in the order of their arrival.
+    pub requests: Vec<Request>,
+    pub lost_writes: Option<u64>,
+    pub blocked_ms: Option<u64>,
+    /// The region of the leader, or without regions its name.
+    pub leader: Option<String>,
+}
+
+impl Sample {
+    pub fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
+        let JudgedRun { plan, record, execution } = judged;
+        let deployment = plan.deployment();
+        let minority = minority(plan, &deployment);
+        let writes = Writes::of(execution, test.load.requests);
+        let request = |operation| {
+            let request = Request::of(operation)?;
+            let region = operation.process() as usize % plan.clients.len() % deployment.regions.len();
+            let writes = writes.as_ref().filter(|_| request.is_read && request.latency.is_some());
+            let staleness = writes.map(|writes| writes.staleness(operation) / MILLISECOND);
+            Some(Request { region, is_in_minority: minority[region], staleness, ..request })
+        };
+        let seen_lost = writes.as_ref().and_then(Writes::lost).map(|lost| lost as u64);
+        let leader = leader(judged, test).map(|node| match (&test.setting.regions, deployment.region_of(node)) {
+            (Some(_), Some(region)) => deployment.regions[region].name.clone(),
+            _ => node.to_owned(),
+        });
+        // A fault that follows an event may begin late, or never. The time in doubt then says nothing.
+        let lasted = record.applied_faults.first().and_then(|fault| Some(fault.ended? - fault.began?));
+        let has_lasted = *test.failure != Failure::Coordinator || lasted >= Some(test.setting.failure_ms * MILLISECOND);
+        Sample {
+            // The probes of the recovery and the final reads follow the planned operations.
+            requests: execution.history.operations().take(plan.operations()).filter_map(request).collect(),
+            // Final reads do not show a lost write that was overwritten later. Some systems count those.
+            lost_writes: seen_lost
+                .max(record.figures.get("writes-lost").copied())
+                .filter(|_| test.load.record.reads < 1.0),
+            blocked_ms: record.figures.get("blocked-longest-ns").filter(|_| has_lasted).map(|time| time / MILLISECOND),
+            leader,
+        }
+    }
+
+    /// The requests that arrived in this time.
+    pub fn within(&self, time: &Range<u64>) -> &[Request] {
+        let [from, to] = [time.start, time.end].map(|at| self.requests.partition_point(|request| request.at < at));
+        &self.requests[from..to.max(from)]
+    }
+
+    /// The longest part of this time in which a write was waiting and none was acknowledged.
+    pub fn write_outage(&self, time: &Range<u64>) -> u64 {
+        let writes: Vec<&Request> = self.requests.iter().filter(|request| !request.is_read).collect();
+        let acknowledged =
+            writes.iter().filter_map(|write| Some(write.at + write.latency?)).filter(|at| time.contains(at));
+        let mut moments: Vec<u64> = acknowledged.chain([time.start, time.end]).collect();
+        moments.sort_unstable();
+        // Until the next write arrives, a gap says nothing about the system.
+        let next_arrival =
+            |from: u64| writes.get(writes.partition_point(|write| write.at < from)).map(|write| write.at);
+        moments.windows(2).filter_map(|pair| pair[1].checked_sub(next_arrival(pair[0])?)).max().unwrap_or(0)
+    }
+}
+
+/// For each region, true if the plan's partition leaves it on the side with fewer nodes.
+fn minority(plan: &Plan, deployment: &Deployment) -> Vec<bool> {
+    let nodes = |side: &&Vec<String>| side.iter().filter(|host| plan.nodes.contains(host)).count();
+    let smaller = plan.faults.iter().find_map(|fault| match &fault.fault {
+        FaultKind::Partition(partition) => partition.sides.iter().min_by_key(nodes),
+        _ => None,
+    });
+    deployment.regions.iter().map(|region| smaller.is_some_and(|side| side.contains(&region.clients()))).collect()
+}
+
+/// The node that last took the mode's leading role before the measurement began.
+fn leader<'a>(judged: &'a JudgedRun, test: &LoadTest<'_>) -> Option<&'a str> {
+    let role = *test.mode.roles.first()?;
+    let before = judged.execution.trace.iter().take_while(|event| event.time < test.measured().start * MILLISECOND);
+    let taken = before.filter(|event| event.event == "role" && event.text("role") == Some(role)).last()?;
+    judged.plan.nodes.get(taken.host).map(String::as_str)
+}
+
+/// The time at which an operation was answered. A `cas` that fails counts too: its client learned the value.
+pub fn answered(operation: &Operation<'_>) -> Option<u64> {
+    let is_answer = match operation.outcome() {
+        Outcome::Ok => true,
+        Outcome::Fail => operation.function() == "cas",
+        Outcome::Info => false,
+    };
+    operation.completed_at().filter(|_| is_answer)
+}
+
+/// Returns true for reads, and for transactions that write nothing.
+fn only_reads(operation: &Operation<'_>) -> bool {
+    let is_read = |step: &Value| matches!(step, Value::List(step) if step.first() == Some(&Value::text("r")));
+    match (operation.function(), operation.argument()) {
+        ("txn", Value::List(steps)) => steps.iter().all(is_read),
+        (function, _) => ["read", "look"].contains(&function),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_outage_lasts_from_the_arrival_of_a_write_to_the_next_acknowledgement() {
+        let request = |(at, latency, is_read)| Request {
+            at,
+            latency,
+            is_read,
+            region: 0,
+            is_in_minority: false,
+            staleness: None,
+        };
+        let requests = [(100, Some(10), false), (200, None, false), (300, Some(5), true), (400, Some(210), false)];
+        let sample =
+            Sample { requests: requests.map(request).into(), lost_writes: None, blocked_ms: None, leader: None };
+        assert_eq!([0..2_000, 0..300, 700..900].map(|time| sample.write_outage(&time)), [410, 100, 0]);
+    }
+}

@@ -1,0 +1,213 @@
+//! Turns the samples of all plans into figures. Each figure is computed for each plan, and then averaged.
+
+use std::ops::Range;
+
+use shakedown_results::comparison::{
+    Course, Figure, Group, Interval, LEAST_REQUESTS, Service, ServiceRecord, Situation,
+};
+
+use super::failure::Failure;
+use super::plans::LoadTest;
+use super::sample::{Request, Sample};
+
+/// The number of intervals in the course of a run.
+const INTERVALS: u64 = 30;
+/// The width of the sampling error of a percentile, to each side.
+const STANDARD_ERRORS: f64 = 2.0;
+
+/// Some requests of each plan.
+pub struct Selection {
+    plans: Vec<Vec<Request>>,
+    deadline_ms: u64,
+}
+
+impl Selection {
+    pub fn new(plans: Vec<Vec<Request>>, deadline_ms: u64) -> Selection {
+        Selection { plans, deadline_ms }
+    }
+
+    /// The requests that count for a test.
+    pub fn measured(samples: &[Sample], test: &LoadTest<'_>) -> Selection {
+        let mut selection = Selection::within(samples, &test.measured(), test.setting.deadline_ms);
+        // An answer after the end of a failure says nothing about the latency during it.
+        let ends = if *test.failure == Failure::None { u64::MAX } else { test.setting.failure().end };
+        for request in selection.plans.iter_mut().flatten() {
+            if request.latency.is_some_and(|latency| request.at + latency > ends) {
+                (request.latency, request.staleness) = (None, None);
+            }
+        }
+        selection
+    }
+
+    fn within(samples: &[Sample], time: &Range<u64>, deadline_ms: u64) -> Selection {
+        Selection { plans: samples.iter().map(|sample| sample.within(time).to_vec()).collect(), deadline_ms }
+    }
+
+    pub fn only(&self, keeps: impl Fn(&Request) -> bool) -> Selection {
+        let plans = self.plans.iter().map(|plan| plan.iter().copied().filter(&keeps).collect());
+        Selection { plans: plans.collect(), deadline_ms: self.deadline_ms }
+    }
+
+    /// Adds the requests of another selection to each plan.
+    pub fn and(mut self, other: Selection) -> Selection {
+        self.plans.iter_mut().zip(other.plans).for_each(|(plan, more)| plan.extend(more));
+        self
+    }
+
+    fn is_in_time(&self, request: &Request) -> bool {
+        request.latency.is_some_and(|latency| latency <= self.deadline_ms)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Request> {
+        self.plans.iter().flatten()
+    }
+
+    /// Summarises the sorted values of each plan. Returns `None` if there are too few.
+    fn figure(&self, value: impl Fn(&Request) -> Option<u64>, summary: impl Fn(&[u64]) -> f64) -> Option<Figure> {
+        let plans: Vec<Vec<u64>> = self.plans.iter().map(|plan| sorted(plan.iter().filter_map(&value))).collect();
+        let is_enough = plans.iter().map(Vec::len).sum::<usize>() >= LEAST_REQUESTS;
+        Figure::of(plans.iter().filter(|values| is_enough && !values.is_empty()).map(|values| summary(values)))
+    }
+
+    /// The share of true among the requests for which `test` has an answer.
+    fn share(&self, test: impl Fn(&Request) -> Option<bool>) -> Option<Figure> {
+        self.figure(|request| test(request).map(u64::from), mean)
+    }
+
+    /// Latencies cluster around a few values, so all plans may agree on a percentile that is about to jump to the next
+    /// cluster. The spread therefore includes the sampling error of each plan. A tail needs enough requests in each plan.
+    fn percentile(&self, value: impl Fn(&Request) -> Option<u64>, percent: usize) -> Option<Figure> {
+        let counted = self.all().filter_map(&value).count();
+        if percent > 50 && counted < LEAST_REQUESTS * self.plans.len() {
+            return None;
+        }
+        let share = percent as f64 / 100.0;
+        let shifted = |errors: f64| {
+            self.figure(&value, |values| {
+                let error = (share * (1.0 - share) / values.len() as f64).sqrt();
+                values[((share + errors * error).clamp(0.0, 1.0) * (values.len() - 1) as f64) as usize] as f64
+            })
+        };
+        Some(Figure {
+            mean: shifted(0.0)?.mean,
+            least: shifted(-STANDARD_ERRORS)?.least,
+            most: shifted(STANDARD_ERRORS)?.most,
+        })
+    }
+
+    fn service(&self) -> Service {
+        Service {
+            requests: self.all().count(),
+            availability: self.share(|request| Some(self.is_in_time(request))),
+            p50_ms: self.percentile(|request| request.latency, 50),
+            p99_ms: self.percentile(|request| request.latency, 99),
+        }
+    }
+
+    /// The service without a distinction between reads and writes.
+    pub fn record(&self) -> ServiceRecord {
+        let Service { requests, p50_ms, p99_ms, .. } = self.service();
+        let served = self.all().filter(|request| self.is_in_time(request)).count();
+        ServiceRecord {
+            asked: requests,
+            served,
+            p50_ms: p50_ms.map(|p50| p50.mean),
+            p99_ms: p99_ms.map(|p99| p99.mean),
+        }
+    }
+
+    fn reads_and_writes(&self) -> [Selection; 2] {
+        [true, false].map(|is_read| self.only(|request| request.is_read == is_read))
+    }
+
+    fn group(&self, name: &str) -> Group {
+        let [reads, writes] = self.reads_and_writes().map(|selection| selection.service());
+        Group { name: name.to_owned(), reads, writes }
+    }
+
+    fn latencies(&self) -> Vec<u64> {
+        sorted(self.all().filter_map(|request| request.latency))
+    }
+
+    fn mean_latencies(&self) -> Vec<f64> {
+        let plans = self.plans.iter().map(|plan| plan.iter().filter_map(|request| request.latency).collect::<Vec<_>>());
+        plans.filter(|latencies| !latencies.is_empty()).map(|latencies| mean(&latencies)).collect()
+    }
+
+    fn distribution(&self) -> Vec<f64> {
+        let latencies = self.latencies();
+        let percents = (1..100).filter(|_| latencies.len() >= LEAST_REQUESTS);
+        percents.filter_map(|percent| percentile(&latencies, percent)).map(|latency| latency as f64).collect()
+    }
+}
+
+/// Summarises the runs of one test.
+pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
+    let LoadTest { setting, failure, .. } = *test;
+    let all = Selection::measured(samples, test);
+    let region = |(at, name): (usize, &str)| all.only(|request| request.region == at).group(name);
+    let side = |(is_minority, name)| all.only(|request| request.is_in_minority == is_minority).group(name);
+    let sides = [(false, "majority"), (true, "minority")].into_iter();
+    let of_plans =
+        |count: &dyn Fn(&Sample) -> Option<u64>| Figure::of(samples.iter().filter_map(count).map(|count| count as f64));
+    let [reads, writes] = all.reads_and_writes();
+    let has_outage = *failure != Failure::None && writes.all().count() >= LEAST_REQUESTS;
+    Situation {
+        name: failure.to_string(),
+        description: failure.description(setting),
+        all: all.group("all"),
+        regions: setting.region_names().into_iter().enumerate().map(region).collect(),
+        sides: sides.filter(|_| matches!(failure, Failure::Partition(_))).map(side).collect(),
+        write_outage_ms: of_plans(&|sample| has_outage.then(|| sample.write_outage(&setting.failure()))),
+        lost_writes: of_plans(&|sample| sample.lost_writes),
+        stale_reads: reads.share(|read| read.staleness.map(|age| age > 0)),
+        staleness_p99_ms: reads.percentile(|read| read.staleness, 99),
+        blocked_ms: of_plans(&|sample| sample.blocked_ms),
+        leaders: samples.iter().filter_map(|sample| sample.leader.clone()).collect(),
+        mean_latencies_ms: all.mean_latencies(),
+        course: course(samples, test),
+        read_percentiles_ms: reads.distribution(),
+        write_percentiles_ms: writes.distribution(),
+    }
+}
+
+fn course(samples: &[Sample], test: &LoadTest<'_>) -> Course {
+    let (setting, loaded) = (test.setting, test.loaded());
+    let start = loaded.start.max(setting.calm().start);
+    let interval_ms = ((loaded.end - start) / INTERVALS).max(1);
+    let interval = |nth: u64| {
+        let from = start + nth * interval_ms;
+        let [reads, writes] =
+            Selection::within(samples, &(from..from + interval_ms), setting.deadline_ms).reads_and_writes();
+        let seconds = (interval_ms * samples.len() as u64) as f64 / 1e3;
+        let per_second = |of: &Selection| of.all().filter(|request| of.is_in_time(request)).count() as f64 / seconds;
+        let median = |of: &Selection| percentile(&of.latencies(), 50).map(|latency| latency as f64);
+        Interval {
+            reads_per_second: per_second(&reads),
+            writes_per_second: per_second(&writes),
+            read_p50_ms: median(&reads),
+            write_p50_ms: median(&writes),
+        }
+    };
+    let is_timed = *test.failure != Failure::None && !test.failure.follows_requests(test.mode);
+    let failure = setting.failure();
+    Course {
+        interval_ms: interval_ms as f64,
+        failure_ms: is_timed.then(|| [failure.start, failure.end].map(|at| (at - start) as f64)),
+        intervals: (0..(loaded.end - start) / interval_ms).map(interval).collect(),
+    }
+}
+
+fn mean(values: &[u64]) -> f64 {
+    values.iter().sum::<u64>() as f64 / values.len() as f64
+}
+
+pub fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
+    let mut values: Vec<u64> = values.collect();
+    values.sort_unstable();
+    values
+}
+
+pub fn percentile(sorted: &[u64], percent: usize) -> Option<u64> {
+    sorted.get((sorted.len().max(1) - 1) * percent / 100).copied()
+}
