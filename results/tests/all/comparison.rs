@@ -95,7 +95,7 @@ fn modes_that_qualify_come_first_by_availability_and_then_latency() {
         weak("weak"),
         mode("fragile", &[2.0, 2.0], &[0.0]),
         mode("slow", &[30.0, 30.0], &[1.0]),
-        mode("fast", &[10.0, 12.0], &[0.74, 1.0]),
+        mode("fast", &[10.0, 12.0], &[0.84, 1.0]),
     ];
     let study = study(&["linearizable"], modes);
     let expected = [
@@ -106,12 +106,12 @@ fn modes_that_qualify_come_first_by_availability_and_then_latency() {
         "fast 11±1",
         "slow 30",
         "fragile 2",
-        "100 87±13",
+        "100 92±8",
         "weak breaks linearizable: stale read",
     ];
     assert_in_order(&words(&study), &expected);
     let expected =
-        ["value=\"linearizable\" checked", ">fast<", "87 <small>74–100<", ">slow<", ">fragile<", "\"out\"><th"];
+        ["value=\"linearizable\" checked", ">fast<", "92 <small>84–100<", ">slow<", ">fragile<", "\"out\"><th"];
     assert_in_order(&study.page(), &expected);
 }
 
