@@ -109,24 +109,28 @@ pub(super) type Wanted<'a> = (&'a dyn Pairing, Scenario);
 /// Like [`Wanted`], in the regions that the user asked for.
 pub(super) type Selected<'a> = (Deployed<'a>, Scenario);
 
-/// Splits a name such as `raft-kv/log`. `mode` is the value of `--mode`.
+/// Splits `raft-kv/log` into the system and the mode.
+pub(super) fn split_name(name: &str) -> (&str, Option<&str>) {
+    name.split_once('/').map_or((name, None), |(system, mode)| (system, Some(mode)))
+}
+
+/// Like [`split_name`], and checks that `--mode` agrees. `mode` is its value.
 pub(super) fn system_and_mode<'a>(
     name: &'a str,
     mode: Option<&'a str>,
 ) -> Result<(&'a str, Option<&'a str>), CliError> {
-    match (name.split_once('/'), mode) {
-        (None, _) => Ok((name, mode)),
-        (Some((_, named)), Some(mode)) if named != mode => {
+    match (split_name(name), mode) {
+        ((_, Some(named)), Some(mode)) if named != mode => {
             Err(CliError(format!("--mode {mode}: {name} already names the mode {named}; leave out one of them")))
         }
-        (Some((system, named)), _) => Ok((system, Some(named))),
+        ((system, named), _) => Ok((system, named.or(mode))),
     }
 }
 
 impl ScenarioArguments {
     /// The mode that the user named, alone or after the system.
     pub(super) fn named_mode(&self) -> Option<&str> {
-        self.mode.as_deref().or_else(|| Some(self.system.as_deref()?.split_once('/')?.1))
+        self.mode.as_deref().or_else(|| split_name(self.system.as_deref()?).1)
     }
 
     /// The same arguments, with the mode of a name such as `raft-kv/log` moved to `mode`.

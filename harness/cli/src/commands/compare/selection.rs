@@ -8,7 +8,7 @@ use shakedown_system::{ComparedUnder, ModeInfo};
 
 use super::options::Options;
 use super::question::Question;
-use crate::commands::selection::rollout_named;
+use crate::commands::selection::{rollout_named, split_name};
 use crate::commands::{CliError, limits, unknown};
 use crate::compare::SamePlans;
 use crate::compare::contestant::Contestant;
@@ -24,15 +24,10 @@ const TIME_MS: u64 = 6_000;
 /// A mode with the first pairing that has it.
 type Mode<'a> = (&'a dyn Pairing, &'a ModeInfo);
 
-/// Splits `raft-kv/log` into the system and the mode.
-fn split(name: &str) -> (&str, Option<&str>) {
-    name.split_once('/').map_or((name, None), |(system, mode)| (system, Some(mode)))
-}
-
 /// The names of all modes that the user typed.
 pub(super) fn named_modes(options: &Options) -> Vec<&str> {
-    let of_systems = options.compare.iter().filter_map(|name| split(name).1);
-    of_systems.chain(options.modes.iter().map(|name| split(name).1.unwrap_or(name))).collect()
+    let of_systems = options.compare.iter().filter_map(|name| split_name(name).1);
+    of_systems.chain(options.modes.iter().map(|name| split_name(name).1.unwrap_or(name))).collect()
 }
 
 /// Returns the requested modes, ordered by table.
@@ -95,7 +90,7 @@ fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<
     for pairing in pairings {
         pairing.system().modes.iter().for_each(|mode| add_once(&mut all, (&**pairing, mode)));
     }
-    let is_listed = |(pairing, mode): &Mode<'_>, name: &String| match split(name) {
+    let is_listed = |(pairing, mode): &Mode<'_>, name: &String| match split_name(name) {
         (system, Some(name)) => pairing.system().name == system && mode.name == name,
         (name, None) => mode.name == name,
     };
@@ -124,7 +119,7 @@ fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<
     }
     let mut modes = Vec::new();
     for name in &options.compare {
-        let named = named(name, &all)?.into_iter().filter(|mode| split(name).1.is_some() || is_wanted(mode));
+        let named = named(name, &all)?.into_iter().filter(|mode| split_name(name).1.is_some() || is_wanted(mode));
         named.for_each(|mode| add_once(&mut modes, mode));
     }
     Ok(modes)
@@ -138,7 +133,7 @@ fn add_once<'a>(modes: &mut Vec<Mode<'a>>, (pairing, mode): Mode<'a>) {
 
 /// The modes that a name such as `raft-kv` or `raft-kv/log` stands for.
 fn named<'a>(name: &str, all: &[Mode<'a>]) -> Result<Vec<Mode<'a>>, CliError> {
-    let (system, mode) = split(name);
+    let (system, mode) = split_name(name);
     let mut modes: Vec<Mode<'a>> = all.iter().copied().filter(|(pairing, _)| pairing.system().name == system).collect();
     if modes.is_empty() {
         let mut systems: Vec<&str> = all.iter().map(|(pairing, _)| pairing.system().name.as_str()).collect();
