@@ -23,7 +23,7 @@ use options::Options;
 use question::Question;
 use runs::Outcome;
 
-/// The share of its time that a node may spend on syncs, at one for each write, before queueing shows in the latency.
+/// The share of time spent in syncs, at one sync per write, above which a note warns of queueing.
 const BUSY_DISK: f64 = 0.15;
 
 #[derive(Args)]
@@ -99,7 +99,7 @@ fn need(options: &Options, contestants: &[Contestant<'_>]) -> Result<Vec<String>
     options.need.iter().map(check).collect()
 }
 
-/// The limits of the figures, each with the option that lifts it.
+/// The caveats that stand below the tables.
 fn notes(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
     let (plans, nodes) = (question.plans(), question.setting.nodes);
     let loads = || outcomes.iter().filter_map(|outcome| outcome.mode.load.as_ref());

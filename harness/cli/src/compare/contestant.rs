@@ -117,7 +117,7 @@ impl Results<'_> {
     }
 }
 
-/// The strongest level that the mode claims. Convergence alone says little, so its first claim goes before that.
+/// The strongest claimed level other than `eventual`, or else the mode's first claim.
 fn headline(mode: &ModeInfo, record: &ModeRecord) -> Option<String> {
     let promised = || record.guarantees.iter().filter(|guarantee| guarantee.claimed).map(|guarantee| &guarantee.name);
     let mut levels = promised().filter(|name| {
@@ -148,7 +148,7 @@ fn add_merged_figures(record: &mut ModeRecord, test: &LoadTest<'_>, samples: &[S
     }
 }
 
-/// Adds the figures of a failure that takes the leader away. An outage that lasts as long as the failure has none.
+/// Adds the write outage of `leader` or `bridge`, unless it lasted for the whole failure, and the tolerated nodes.
 fn add_outage(record: &mut ModeRecord, test: &LoadTest<'_>, situation: &Situation) {
     let name = match test.failure {
         Failure::Leader => "dead-leader-ns",
@@ -161,7 +161,7 @@ fn add_outage(record: &mut ModeRecord, test: &LoadTest<'_>, situation: &Situatio
     let window = test.measured();
     let ended = situation.write_outage_ms.filter(|outage| outage.mean < (window.end - window.start) as f64);
     record.figures.extend(ended.map(|outage| (name.to_owned(), (outage.mean * MILLISECOND as f64) as u64)));
-    // Only a log that every node keeps, and that a quorum commits, tolerates any such minority.
+    // These formulas hold only for consensus over a log that every node keeps.
     let is_consensus =
         test.mode.compared_under == ComparedUnder::CommonFaults && test.load.requests == Requests::Registers;
     if is_consensus {

@@ -12,7 +12,7 @@ use shakedown_results::comparison::LoadRecord;
 use shakedown_workloads::txn::{self, Contention, Transaction};
 use shakedown_workloads::{OpenLoad, RegistersOperation, SagaOperation, SetOperation};
 
-/// The most requests in one run. Its history and trace then take about a gigabyte.
+/// The most requests in one run, whose history and trace stay in memory.
 const MOST_REQUESTS: f64 = 150_000.0;
 /// The most elements that the reads of one run may return, where values are growing lists.
 const MOST_ELEMENTS: f64 = 8_000_000.0;

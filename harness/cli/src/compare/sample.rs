@@ -64,7 +64,7 @@ impl Sample {
             (Some(_), Some(region)) => deployment.regions[region].name.clone(),
             _ => node.to_owned(),
         });
-        // A fault that follows an event may begin late, or never. The time in doubt then says nothing.
+        // A fault that follows an event may begin late, or never. Its blocking time would then be too short.
         let lasted = record.applied_faults.first().and_then(|fault| Some(fault.ended? - fault.began?));
         let has_lasted = *test.failure != Failure::Coordinator || lasted >= Some(test.setting.failure_ms * MILLISECOND);
         Sample {

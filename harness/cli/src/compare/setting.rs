@@ -27,9 +27,9 @@ const WARMING_REQUESTS: f64 = 2.0;
 /// The syncs that timeouts allow for. A node that saves a snapshot syncs several times before it answers again.
 const SYNCS: u64 = 4;
 
-/// The deadline in one place, in milliseconds.
+/// The default deadline without regions, in milliseconds.
 pub const DEADLINE_MS: u64 = 400;
-/// The round trips that the deadline allows in addition. A distributed transaction takes about this many.
+/// The round trips that the default deadline adds, since a distributed transaction needs several.
 const ROUND_TRIPS: u64 = 5;
 
 /// The settings of a comparison, except for the load and the failures. Times are in milliseconds.
@@ -120,7 +120,7 @@ impl Setting {
         self.regions.iter().flat_map(Regions::sizes).map(|(name, _)| name.as_str()).collect()
     }
 
-    /// The region of the first node in a deployment without turns.
+    /// The region of the first node in plans that do not move it.
     pub fn region_of_first_node(&self) -> Option<&str> {
         let sizes = self.regions.as_ref()?.sizes();
         let first = self.leader.or_else(|| sizes.iter().position(|(_, nodes)| *nodes > 0))?;

@@ -37,7 +37,7 @@ pub(super) struct Options {
     pub need: Vec<String>,
     /// The failures to survive, each in a run of its own: node, node:NAME, leader, region:NAME, partition:REGION,
     /// slow-node, bridge, pause, or none. `region` and `partition` alone stand for each region [default: region, or
-    /// without regions partition; node; and what else suits the systems]
+    /// without regions partition; node; and further ones for some systems]
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     #[serde(deserialize_with = "list")]
     pub lose: Vec<String>,
@@ -54,7 +54,7 @@ pub(super) struct Options {
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     #[serde(deserialize_with = "list")]
     pub rtt: Vec<String>,
-    /// The region of the leader [default: each node's region in turn, except while nodes fail in turn]
+    /// The region of the leader [default: another node leads in each plan; for `node` and `slow-node`, the first region]
     #[arg(long, value_name = "REGION")]
     #[serde(deserialize_with = "text")]
     pub leader: Option<String>,
@@ -99,8 +99,7 @@ pub(super) struct Options {
     #[arg(long, value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub nodes: Option<String>,
-    /// Number of clients, if the load keeps so many busy. Each has as many requests in progress as the rate demands
-    /// [default: 10]
+    /// Maximum number of clients; a low rate uses fewer. Each client opens connections as needed [default: 10]
     #[arg(long, value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub clients: Option<String>,

@@ -20,7 +20,7 @@ const NODES: usize = 5;
 const PLANS: usize = 5;
 /// The default rate before the timeout factor applies. The number of requests is thus independent of the latency.
 const RATE: f64 = 200.0;
-/// The least rate to which a long run may lower the default, unless a lower one suffices.
+/// A long run lowers the default rate. Below this rate it is refused, unless the figures get enough requests.
 const LEAST_RATE: f64 = 50.0;
 const HOUR_MS: u64 = 3_600_000;
 
@@ -115,7 +115,7 @@ impl Question {
     }
 }
 
-/// Gives each node the same number of turns, unless there are many.
+/// The default number of plans. In a small cluster it is a multiple of the nodes, so that each leads equally often.
 fn usual_plans(nodes: usize) -> u64 {
     (if nodes > 3 * PLANS { PLANS } else { PLANS.next_multiple_of(nodes) }) as u64
 }

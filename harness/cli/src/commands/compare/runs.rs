@@ -53,7 +53,7 @@ pub(super) fn measure(contestants: &[Contestant<'_>], seeds: &Range<u64>, thread
     campaign.run(&jobs, |judged, _| {
         let (mode, situation) = owners.next().expect("runs arrive in the order of their jobs");
         let (results, undecided, sources) = &mut results[mode];
-        // A mode may fail where it promises nothing.
+        // A run does not count as failing if the mode claims nothing under its faults.
         match results.promises() || judged.record.verdict != VerdictWord::Invalid {
             true => progress.finished(&judged.record),
             false => progress.finished(&RunRecord { verdict: VerdictWord::Valid, ..judged.record.clone() }),

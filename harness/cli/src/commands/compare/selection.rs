@@ -100,7 +100,7 @@ fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<
         names.dedup();
         return Err(unknown("mode", missing, &names));
     }
-    // Of a whole system, these modes take part.
+    // Filters the modes of a system that was named without a mode.
     let is_wanted = |candidate: &Mode<'_>| {
         let (pairing, mode) = *candidate;
         // Under a constant load, only the last mode has all the policies that a service needs during a rollout.

@@ -14,7 +14,7 @@ use super::trial::Trial;
 #[serde(deny_unknown_fields)]
 pub struct Kept {
     pub system: String,
-    /// The listed modes in which the plan is worth a run.
+    /// The listed modes that replay the plan.
     pub modes: Vec<String>,
     pub workload: String,
     #[serde(default, skip_serializing_if = "Json::is_null")]

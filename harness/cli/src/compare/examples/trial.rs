@@ -37,7 +37,7 @@ impl<'a> Trial<'a> {
         self.pairings().find(|pairing| pairing.workload() == workload)
     }
 
-    /// The size of the smallest cluster that shows the mode as it is meant: with a minority, and with all replicas.
+    /// The size of the smallest cluster that has a minority and holds all replicas.
     pub fn least_nodes(&self) -> u32 {
         let copies = self.mode.copies.filter(|copies| *copies <= self.mode.most_nodes);
         self.mode.least_nodes.max(copies.unwrap_or(0)).max(3) as u32
