@@ -18,6 +18,7 @@ use shakedown_checkers::history::read_file;
 use shakedown_checkers::history::write_json_lines;
 use thiserror::Error;
 
+use crate::explanation::Explanation;
 use crate::owned::{self, Folder, Origin};
 use crate::page::{self, RunPage};
 use crate::record::RunRecord;
@@ -93,6 +94,7 @@ pub fn prepare(root: &Path) -> Result<Root, WriteError> {
 }
 
 const MESSAGES: &str = "messages.jsonl.gz";
+const EXPLANATION: &str = "explanation.json";
 const SPANS: &str = "spans.jsonl.gz";
 const VERDICT: &str = "verdict.json";
 /// The end of the name of a file with the trace of a run that has not ended.
@@ -111,6 +113,17 @@ pub fn write(root: &Path, run: &Run<'_>) -> Result<PathBuf, WriteError> {
 /// # Errors
 /// If it can't be written. No partial directory is left behind.
 pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Result<PathBuf, WriteError> {
+    write_explained(root, run, spans, None)
+}
+
+/// Like [`write_with_spans`], with the explanation of a failure.
+#[doc(hidden)]
+pub fn write_explained(
+    root: &Path,
+    run: &Run<'_>,
+    spans: &[SpanLine],
+    explanation: Option<&Explanation>,
+) -> Result<PathBuf, WriteError> {
     let target = place(root, &run.record.run);
     let part = owned::new_folder(root).map_err(WriteError::at(root))?;
     let file = |name: &str, fill: &dyn Fn(&mut BufWriter<File>) -> io::Result<()>| {
@@ -127,7 +140,10 @@ pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Resul
     file("trace.jsonl", &|out| write_lines(run.trace, out))?;
     file(MESSAGES, &|out| write_packed(run.messages, out))?;
     file(SPANS, &|out| write_packed(spans, out))?;
-    file(VERDICT, &|out| out.write_all(record_text(run.record).as_bytes()))?;
+    file(VERDICT, &|out| out.write_all(json_text(run.record).as_bytes()))?;
+    if let Some(explanation) = explanation {
+        file(EXPLANATION, &|out| out.write_all(json_text(explanation).as_bytes()))?;
+    }
     let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;
     let page = page::render(&RunPage { record, history, trace, messages, plan: &plan });
@@ -143,6 +159,25 @@ pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Resul
 /// If `verdict.json` can't be read or parsed.
 pub fn read_record(folder: &Path) -> Result<RunRecord, ReadError> {
     read_json(&folder.join(VERDICT))
+}
+
+/// Reads the explanation of a failure. Passing runs have none, nor have those of earlier releases.
+///
+/// # Errors
+/// If `explanation.json` is damaged.
+#[doc(hidden)]
+pub fn read_explanation(folder: &Path) -> Result<Option<Explanation>, ReadError> {
+    let path = folder.join(EXPLANATION);
+    path.exists().then(|| read_json(&path)).transpose()
+}
+
+/// Returns the text that the terminal shows for a failing run, with the details from its directory if that was kept.
+/// `program` is the command that calls Shakedown.
+#[cfg(feature = "exports")]
+#[doc(hidden)]
+pub fn finding(record: &RunRecord, program: &str) -> String {
+    let events = record.directory.as_ref().and_then(|folder| read_events(Path::new(folder)).ok());
+    crate::terminal::finding(record, events.as_ref().map(|(history, trace)| (history, &trace[..])), program)
 }
 
 /// Reads the history and the trace of a run.
@@ -166,7 +201,7 @@ pub fn read_events(folder: &Path) -> Result<(History, Vec<TraceLine>), ReadError
 /// If they can't be written, or were edited.
 pub fn amend(folder: &Path, record: &RunRecord) -> Result<(), WriteError> {
     release_record(folder)?;
-    write_file(folder, VERDICT, &record_text(record)).map(drop)
+    write_file(folder, VERDICT, &json_text(record)).map(drop)
 }
 
 /// Prepares for [`amend`]: renames results that an earlier release wrote, and returns their new path.
@@ -181,7 +216,7 @@ pub fn release_record(folder: &Path) -> Result<Option<PathBuf>, WriteError> {
     }
 }
 
-fn record_text(record: &RunRecord) -> String {
+fn json_text(record: &impl Serialize) -> String {
     let text = serde_json::to_string_pretty(record).expect("a record can be serialized");
     text + "\n"
 }

@@ -20,7 +20,11 @@ mod bound;
 pub mod cause;
 #[cfg(feature = "exports")]
 pub mod comparison;
+#[doc(hidden)]
+pub mod diagram;
 pub mod directory;
+#[doc(hidden)]
+pub mod explanation;
 #[cfg(feature = "exports")]
 pub mod export;
 #[cfg(feature = "exports")]
@@ -45,6 +49,8 @@ pub mod spans;
 pub mod tally;
 pub mod terminal;
 pub mod trace;
+#[doc(hidden)]
+pub mod traffic;
 mod transactions;
 mod versions;
 

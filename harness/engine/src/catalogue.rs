@@ -133,7 +133,7 @@ impl JudgedRun {
         let trace = &self.read_trace().map_err(|source| WriteError { path: out.join(&record.run), source })?;
         let messages = &self.messages();
         let run = Run { record, history: &execution.history, trace, messages, plan: &plan };
-        directory::write_with_spans(out, &run, &self.spans())
+        directory::write_explained(out, &run, &self.spans(), self.explanation())
     }
 }
 

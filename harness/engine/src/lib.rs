@@ -28,11 +28,17 @@ mod test;
 #[doc(hidden)]
 pub mod campaign;
 #[doc(hidden)]
+pub mod capture;
+#[doc(hidden)]
 pub mod chance;
 #[doc(hidden)]
 pub mod clients;
 #[doc(hidden)]
 pub mod determinism;
+#[doc(hidden)]
+pub mod experiments;
+#[doc(hidden)]
+pub mod explain;
 #[doc(hidden)]
 pub mod judge;
 #[doc(hidden)]

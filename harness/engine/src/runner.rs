@@ -424,6 +424,7 @@ impl Run {
             spans: spans::take(),
             reach: self.reach.into_iter().collect(),
             hash,
+            explanation: None,
         }
     }
 }

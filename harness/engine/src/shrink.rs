@@ -95,7 +95,7 @@ pub fn shrink_and_report(
         is_minimal,
         left_out,
     });
-    shrunk.explain();
+    crate::explain::investigate(pairing, &mut shrunk, effort.threads);
     Some(shrunk)
 }
 

@@ -40,7 +40,9 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     };
     // The plan alone does not say whether the failure needs all of its faults.
     judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
-    judged.explain();
+    if judged.record.verdict == VerdictWord::Invalid {
+        shakedown_engine::explain::investigate(&*pairing, &mut judged, shakedown_checkers::parallel::cores());
+    }
     let folder = match own {
         Some(folder) => {
             judged.settle(folder, campaign::replay(folder));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History};
+use shakedown_results::explanation::Explanation;
 use shakedown_results::{FaultRecord, Messages, Phases, TraceLine};
 use shakedown_system::Invariant;
 
@@ -46,6 +47,7 @@ pub struct Execution {
     pub reach: BTreeMap<&'static str, u64>,
     /// A digest of everything that happened, in order.
     pub hash: u64,
+    pub(crate) explanation: Option<Box<Explanation>>,
 }
 
 /// The events that are still in memory, in order. They include all `role` and `installed` events of the run.

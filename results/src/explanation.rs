@@ -1,0 +1,113 @@
+//! The explanation of a failure: `explanation.json`.
+//!
+//! Runs are deterministic, so a cause can be tested: the engine changes one part of the failing plan, and runs it again.
+
+use serde::{Deserialize, Serialize};
+
+use crate::diagram::Diagram;
+
+/// The schema of [`Explanation`].
+pub const EXPLANATION_SCHEMA: &str = "shakedown/explanation/1";
+
+/// Everything that is known about a failure beyond its verdict.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Explanation {
+    /// [`EXPLANATION_SCHEMA`].
+    pub schema: String,
+    /// The variants of the plan that were run, in the order of the faults' starts.
+    pub experiments: Vec<Experiment>,
+    /// The passing run whose plan differs least.
+    pub nearest: Option<NearestPass>,
+    /// The messages that led to the failure.
+    pub diagram: Option<Diagram>,
+}
+
+/// A run of the failing plan with one change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Experiment {
+    /// The change.
+    #[serde(flatten)]
+    pub change: Change,
+    /// The result.
+    pub result: Trial,
+}
+
+/// A change of a plan. Faults are given by their `id`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "change", rename_all = "kebab-case")]
+pub enum Change {
+    /// The fault is left out.
+    Without {
+        /// The fault.
+        fault: u32,
+    },
+    /// The fault is replaced by one of a milder kind, such as `kill` for `power-loss`.
+    Milder {
+        /// The fault.
+        fault: u32,
+        /// The new kind.
+        kind: String,
+    },
+    /// The fault ends sooner.
+    Shorter {
+        /// The fault.
+        fault: u32,
+        /// The new duration.
+        lasts_ms: u64,
+    },
+    /// Messages have other latencies.
+    Retimed {
+        /// The seed of the new latencies.
+        seed: u64,
+    },
+    /// An operation is left out.
+    WithoutOperation {
+        /// The index of its invocation in the failing run.
+        operation: u64,
+    },
+}
+
+/// The result of an experiment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Trial {
+    /// Every claim held.
+    Passed,
+    /// The run failed in the same way.
+    Failed,
+    /// The run failed, but in another way.
+    FailedOtherwise,
+    /// The run has no verdict, or its plan is invalid.
+    Undecided,
+}
+
+/// A passing run beside the failing one.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NearestPass {
+    /// The difference between the plans.
+    #[serde(flatten)]
+    pub change: Change,
+    /// The points at which the runs part, earliest first.
+    pub differences: Vec<Difference>,
+}
+
+/// The first point at which a node or a client acts differently in the two runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Difference {
+    /// The node, or a client.
+    pub node: String,
+    /// Its next actions in the failing run. Empty if it does nothing more.
+    pub failing: Vec<Action>,
+    /// Its next actions in the passing run.
+    pub passing: Vec<Action>,
+}
+
+/// An action of a node or a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Action {
+    /// In simulated nanoseconds.
+    pub at: u64,
+    /// Example: `sent Vote term=2 to n3`.
+    pub words: String,
+}
