@@ -146,7 +146,7 @@ pub fn write_explained(
     }
     let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;
-    let page = page::render(&RunPage { record, history, trace, messages, plan: &plan });
+    let page = page::render_explained(&RunPage { record, history, trace, messages, plan: &plan }, explanation);
     file("report.html", &|out| out.write_all(page.as_bytes()))?;
     owned::adopt(part.path()).map_err(WriteError::at(&target))?;
     Folder::lock(root)?.replace_folder(part, &target)?;
@@ -176,8 +176,11 @@ pub fn read_explanation(folder: &Path) -> Result<Option<Explanation>, ReadError>
 #[cfg(feature = "exports")]
 #[doc(hidden)]
 pub fn finding(record: &RunRecord, program: &str) -> String {
-    let events = record.directory.as_ref().and_then(|folder| read_events(Path::new(folder)).ok());
-    crate::terminal::finding(record, events.as_ref().map(|(history, trace)| (history, &trace[..])), program)
+    let folder = record.directory.as_deref().map(Path::new);
+    let events = folder.and_then(|folder| read_events(folder).ok());
+    let explanation = folder.and_then(|folder| read_explanation(folder).ok().flatten());
+    let events = events.as_ref().map(|(history, trace)| (history, &trace[..]));
+    crate::terminal::explained_finding(record, events, explanation.as_ref(), program)
 }
 
 /// Reads the history and the trace of a run.

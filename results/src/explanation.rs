@@ -3,8 +3,12 @@
 //! Runs are deterministic, so a cause can be tested: the engine changes one part of the failing plan, and runs it again.
 
 use serde::{Deserialize, Serialize};
+use shakedown_checkers::History;
 
+use crate::cause::{Cause, seen_by_clients};
 use crate::diagram::Diagram;
+use crate::record::{RunRecord, VerdictWord};
+use crate::trace::TraceLine;
 
 /// The schema of [`Explanation`].
 pub const EXPLANATION_SCHEMA: &str = "shakedown/explanation/1";
@@ -15,12 +19,58 @@ pub const EXPLANATION_SCHEMA: &str = "shakedown/explanation/1";
 pub struct Explanation {
     /// [`EXPLANATION_SCHEMA`].
     pub schema: String,
+    /// The facts that the failing run gives.
+    pub cause: Cause,
+    /// The run before reduction.
+    pub original: Option<Original>,
     /// The variants of the plan that were run, in the order of the faults' starts.
     pub experiments: Vec<Experiment>,
     /// The passing run whose plan differs least.
     pub nearest: Option<NearestPass>,
     /// The messages that led to the failure.
     pub diagram: Option<Diagram>,
+}
+
+impl Explanation {
+    /// An explanation without experiments.
+    pub fn new(cause: Cause) -> Explanation {
+        Explanation { schema: EXPLANATION_SCHEMA.to_owned(), cause, ..Explanation::default() }
+    }
+
+    /// Explains a failure from its files alone, for runs that were stored without an explanation.
+    pub fn of_run(record: &RunRecord, history: &History, trace: &[TraceLine]) -> Option<Explanation> {
+        Cause::of(record, history, trace, None).map(Explanation::new)
+    }
+
+    /// True if clients saw harm in the original run, but not in this reduced one.
+    pub fn has_lost_harm(&self, record: &RunRecord) -> bool {
+        self.original.as_ref().is_some_and(|original| original.harm.is_some()) && seen_by_clients(record).is_none()
+    }
+
+    /// True if a claim was broken before reduction.
+    pub fn was_broken(&self, claim: &str) -> bool {
+        self.original.as_ref().is_some_and(|original| original.broken.iter().any(|broken| broken == claim))
+    }
+}
+
+/// The failure of a run before it was reduced. Reduction keeps one violation, and may lose its consequences.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Original {
+    /// The sentence of the first anomaly that clients saw.
+    pub harm: Option<String>,
+    /// The broken claims.
+    pub broken: Vec<String>,
+}
+
+impl Original {
+    /// Takes the facts from the record of the unreduced run.
+    pub fn of(record: &RunRecord) -> Original {
+        let broken = record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Invalid);
+        Original {
+            harm: seen_by_clients(record).map(|seen| crate::page::text::shortened(&seen.sentence, 300)),
+            broken: broken.map(|claim| claim.claim.clone()).collect(),
+        }
+    }
 }
 
 /// A run of the failing plan with one change.

@@ -12,7 +12,6 @@ use shakedown_checkers::sorting::SharedSort;
 
 use crate::bound;
 use crate::page::policy;
-use crate::page::sentences::split;
 use crate::page::text::{anomaly_words, clipped, counted, grouped, shortened, visible};
 use crate::page::verdict::{failing, subject};
 use crate::record::{RunRecord, VerdictWord};
@@ -257,10 +256,7 @@ fn row(run: &RunRecord) -> Run {
         seed: run.seed,
         names: visible(&names(run)),
         findings: match (failing(run), &run.undecided) {
-            (Some(anomaly), _) => {
-                let headline = run.cause.as_deref().and_then(|cause| split(cause).headline);
-                shortened(headline.as_ref().unwrap_or(&anomaly.sentence), 240)
-            }
+            (Some(anomaly), _) => shortened(&anomaly.sentence, 240),
             (None, Some(reason)) => shortened(reason, 240),
             (None, None) if allowed > 0 => {
                 format!("{} allowed by the mode", counted(allowed as u64, "anomaly").replace("anomalys", "anomalies"))

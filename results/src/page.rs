@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!   RunRecord ──► analysis    facts that several sections need: the failure, its cause, the roles of the nodes
-//!             ──► explanation the verdict, and the cause of a failure
+//!             ──► headline    the verdict, and the cause of a failure
+//!             ──► nearest     the nearest run that passes, and where it differs
 //!             ──► next_steps  what to read, run and search for after a failure
 //!   anomalies ──► witness ──► proof       the operations that prove the anomaly, and the faults at the time
 //!             ──►         ──► picture     the same as plain SVG
@@ -30,12 +31,14 @@ mod circumstances;
 pub(crate) mod cycle;
 mod drawn;
 mod evidence;
-mod explanation;
-mod happened;
+#[doc(hidden)]
+pub mod happened;
+mod headline;
 mod keys;
 mod knowledge;
 mod lanes;
 mod log;
+pub(crate) mod nearest;
 mod next_steps;
 mod packed;
 mod performance;
@@ -55,16 +58,19 @@ pub(crate) mod witness;
 use askama::Template;
 use shakedown_checkers::History;
 
+use crate::diagram::Diagram;
+use crate::explanation::Explanation;
 use crate::record::{RunRecord, VerdictWord};
 use crate::trace::{MessageLine, TraceLine};
 use analysis::{Analysis, Witnesses};
 use aside::Aside;
 use drawn::Drawn;
 use evidence::Evidence;
-use explanation::Explanation;
+use headline::Headline;
 use keys::KeyRow;
 use knowledge::Knowledge;
 use log::LogSection;
+use nearest::Nearest;
 use next_steps::NextSteps;
 use performance::PaceRow;
 use plan::PlanSection;
@@ -103,7 +109,10 @@ struct Report {
     is_run: bool,
     /// The page that lists the run: its name and address.
     campaign: (&'static str, &'static str),
-    explanation: Explanation,
+    explanation: Headline,
+    /// The messages that led to the failure, as HTML.
+    diagram: Option<String>,
+    nearest: Option<Nearest>,
     /// How a checked file was understood.
     reading: Vec<String>,
     proof: AnomalyProof,
@@ -133,15 +142,18 @@ struct Known {
 
 /// Renders `report.html`. The same input produces the same bytes.
 pub fn render(page: &RunPage<'_>) -> String {
-    render_checked(page, &[], false)
+    render_explained(page, None)
+}
+
+/// Like [`render`], with the stored explanation of a failure.
+pub(crate) fn render_explained(page: &RunPage<'_>, explanation: Option<&Explanation>) -> String {
+    html(&report(page, explanation))
 }
 
 /// Renders the page of a checked file. `reading` says how the file was understood. `has_skipped` is true if the verdict
 /// ignores something that was not understood.
 pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool) -> String {
-    let spaced = spaced(page.history);
-    let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
-    let mut report = report(page, spaced.is_some());
+    let mut report = report(page, None);
     report.reading = reading.iter().map(|line| visible(line)).collect();
     if has_skipped {
         report.explanation.line += ", except for what was not understood (--skip-unreadable)";
@@ -149,6 +161,10 @@ pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool)
             report.explanation.class = VerdictWord::Unknown.as_str();
         }
     }
+    html(&report)
+}
+
+fn html(report: &Report) -> String {
     report.render().expect("writing to memory does not fail")
 }
 
@@ -158,13 +174,16 @@ fn spaced(history: &History) -> Option<History> {
     (!is_timed && !history.is_empty()).then(|| history.clone().with_times(|position| u64::from(position) * 1_000_000))
 }
 
-/// `is_untimed` is true if the times are not those of the history.
-fn report(page: RunPage<'_>, is_untimed: bool) -> Report {
+fn report(page: &RunPage<'_>, explanation: Option<&Explanation>) -> Report {
+    let spaced = spaced(page.history);
+    let is_untimed = spaced.is_some();
+    let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
     let RunPage { record, history, trace, .. } = page;
-    let analysis = Analysis::of(page);
+    let derived = explanation.is_none().then(|| Explanation::of_run(record, history, trace)).flatten();
+    let explanation = explanation.or(derived.as_ref());
+    let analysis = Analysis::of(page, explanation);
     let witnesses = analysis.witnesses();
     let (first, main) = (witnesses.first(), witnesses.main());
-    let explanation = Explanation::of(&analysis);
     let (drawn, drawn_left_out) = Drawn::all(&analysis.scene(), &witnesses);
     let (keys, all_keys) = keys::rows(history, first);
     let has_latency = !is_untimed && !history.is_empty();
@@ -176,8 +195,10 @@ fn report(page: RunPage<'_>, is_untimed: bool) -> Report {
         run: visible(&record.run),
         is_run: !record.nodes.is_empty(),
         campaign: sentences::campaign(record),
-        next: main.and_then(|main| NextSteps::of(&analysis, main, &explanation)),
-        explanation,
+        next: main.and_then(|main| NextSteps::of(&analysis, main)),
+        explanation: Headline::of(&analysis),
+        diagram: explanation.and_then(|explanation| explanation.diagram.as_ref()).map(Diagram::html),
+        nearest: explanation.and_then(|explanation| Nearest::of(record, explanation)),
         reading: Vec::new(),
         proof: AnomalyProof::of(&analysis, main, is_untimed),
         evidence: analysis.failing.is_none().then(|| Evidence::of(record, history)),

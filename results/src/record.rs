@@ -223,6 +223,17 @@ pub struct ShrunkRecord {
 impl ShrunkRecord {
     /// Describes the shrunk plan: `2 of 9 faults and 3 of 2,400 operations, on 3 of 5 nodes; …`.
     pub fn describe(&self) -> String {
+        let proof = match self.faults[1] + self.operations[1] {
+            0 => "",
+            _ if !self.is_minimal => "; fewer may be enough",
+            1 => "; removing it makes this failure disappear",
+            _ => "; removing any one of them makes this failure disappear",
+        };
+        self.size() + proof
+    }
+
+    /// Example: `2 of 9 faults and 3 of 2,400 operations, on 3 of 5 nodes`.
+    pub(crate) fn size(&self) -> String {
         let of = |[before, left]: [usize; 2], what: &str| match (before, left) {
             (_, 0) => format!("no {what}s"),
             (before, left) if before == left => format!("{left} {what}{}", if left == 1 { "" } else { "s" }),
@@ -230,13 +241,10 @@ impl ShrunkRecord {
         };
         let nodes =
             if self.nodes[0] == self.nodes[1] { String::new() } else { format!(", on {}", of(self.nodes, "node")) };
-        let proof = match self.faults[1] + self.operations[1] {
-            0 => return format!("only the setup and the final reads{nodes}"),
-            _ if !self.is_minimal => "; fewer may be enough",
-            1 => "; removing it makes this failure disappear",
-            _ => "; removing any one of them makes this failure disappear",
-        };
-        format!("{} and {}{nodes}{proof}", of(self.faults, "fault"), of(self.operations, "operation"))
+        match self.faults[1] + self.operations[1] {
+            0 => format!("only the setup and the final reads{nodes}"),
+            _ => format!("{} and {}{nodes}", of(self.faults, "fault"), of(self.operations, "operation")),
+        }
     }
 }
 

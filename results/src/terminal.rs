@@ -3,6 +3,7 @@
 //! The text contains ANSI styles. Callers that write it elsewhere strip them.
 
 mod finding;
+mod operations;
 mod overview;
 #[cfg(feature = "exports")]
 mod table;
@@ -15,11 +16,15 @@ use anstyle::{AnsiColor, Style};
 use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome, Value};
 use terminal_size::terminal_size_of;
 
+use crate::cause::seen_by_clients;
+use crate::explanation::Explanation;
 use crate::page::witness::letter as letter_of;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord, VerdictWord};
 use crate::trace::TraceLine;
 use crate::{plural, visible};
 
+#[doc(hidden)]
+pub use finding::explained_finding;
 #[cfg(feature = "exports")]
 pub(crate) use finding::what_failed;
 pub use finding::{finding, headline};
@@ -34,53 +39,28 @@ const DIM: Style = Style::new().dimmed();
 
 /// Returns the summary of a failed or undecided run. `program` is the command name to show in the replay command.
 pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, program: &str) -> String {
-    let word = if record.verdict == VerdictWord::Unknown { "UNKNOWN" } else { "FAIL" };
-    let what = match record.anomalies.iter().find(|anomaly| anomaly.claimed) {
-        Some(anomaly) if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {
-            format!("{} is broken", anomaly.name)
-        }
-        Some(anomaly) if anomaly.breaks == anomaly.name => anomaly.name.clone(),
-        Some(anomaly) => format!("{} is broken ({})", anomaly.breaks, anomaly.name),
-        None => record.undecided.clone().unwrap_or_else(|| "undecided".to_owned()),
-    };
-    let defect = record.defect.as_ref().map(|defect| format!(" with {defect}")).unwrap_or_default();
-    let RunRecord { system, mode, workload, seed, .. } = record;
-    let mode = if mode == ONLY_MODE { String::new() } else { format!("/{mode}") };
-    let heading = visible(&format!("{system}{mode} {workload}{defect} seed {seed}: {what}"));
-    let mut lines = vec![format!("{BAD}{word}{BAD:#} {heading}")];
+    explained_failure(record, history, None, program)
+}
+
+/// Like [`failure`], with the results of experiments.
+#[doc(hidden)]
+pub fn explained_failure(
+    record: &RunRecord,
+    events: Option<(&History, &[TraceLine])>,
+    explanation: Option<&Explanation>,
+    program: &str,
+) -> String {
+    let mut lines = vec![heading(record)];
     if let Some(anomaly) = record.anomalies.iter().find(|anomaly| anomaly.claimed) {
-        // The message of a panic may have several lines.
-        lines.extend(anomaly.sentence.lines().map(wrapped));
-        let mut described = vec![anomaly];
-        // A violated invariant comes first, followed by its effect on clients.
-        if anomaly.operations.is_empty()
-            && let Some(seen) =
-                record.anomalies.iter().find(|anomaly| anomaly.claimed && !anomaly.operations.is_empty())
-        {
-            lines.push(wrapped(&format!("Seen by clients: {}", seen.sentence)));
-            described.push(seen);
-        }
-        if let Some((history, trace)) = history {
-            lines.extend(described.iter().flat_map(|anomaly| witness(history, trace, anomaly)));
-        }
-        lines.extend(during(record, anomaly, history.map(|(history, _)| history)));
-        let why = record.cause.as_ref().map(|_| finding::reason(record, anomaly, !anomaly.operations.is_empty()));
-        let is_known = |why: &str| !why.starts_with("No fault is needed") && !why.ends_with("the cause is not known");
-        let is_new = |why: &&str| !anomaly.sentence.contains(why) && is_known(why);
-        lines.extend(why.filter(is_new).map(|why| label("why", why)));
-        lines.extend(record.mixed_versions.as_ref().map(|mixed| label("versions", &mixed.describe())));
-        let is_other = |a: &&AnomalyRecord| a.claimed && described.iter().all(|described| described.name != a.name);
-        let others = record.anomalies.iter().filter(is_other).map(|a| a.name.as_str());
-        let others: Vec<&str> = others.collect();
-        if !others.is_empty() {
-            lines.push(label("also", &tally(&others)));
-        }
+        let explanation = explanation.cloned().unwrap_or_else(|| finding::from_the_run(record, anomaly, events));
+        lines.extend(details(record, anomaly, events, &explanation));
     }
     if let Some(shrunk) = &record.shrunk {
         lines.push(label("needs", &shrunk.describe()));
     }
-    // Without a successful operation, every guarantee holds trivially.
-    if !record.fingerprint.is_empty() && record.operations.ok > 0 {
+    // Without a successful operation, every guarantee holds trivially. So may one whose violation was reduced away.
+    let is_milder = explanation.is_some_and(|explanation| explanation.has_lost_harm(record));
+    if !record.fingerprint.is_empty() && record.operations.ok > 0 && !is_milder {
         lines.push(label("held", &record.fingerprint.join(", ")));
     }
     let is_new = |level: &&RuledOut| record.claims.iter().all(|claim| claim.claim != level.level);
@@ -94,6 +74,57 @@ pub fn failure(record: &RunRecord, history: Option<(&History, &[TraceLine])>, pr
     }
     lines.push(String::new());
     lines.join("\n")
+}
+
+fn heading(record: &RunRecord) -> String {
+    let word = if record.verdict == VerdictWord::Unknown { "UNKNOWN" } else { "FAIL" };
+    let what = match record.anomalies.iter().find(|anomaly| anomaly.claimed) {
+        Some(anomaly) if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {
+            format!("{} is broken", anomaly.name)
+        }
+        Some(anomaly) if anomaly.breaks == anomaly.name => anomaly.name.clone(),
+        Some(anomaly) => format!("{} is broken ({})", anomaly.breaks, anomaly.name),
+        None => record.undecided.clone().unwrap_or_else(|| "undecided".to_owned()),
+    };
+    let defect = record.defect.as_ref().map(|defect| format!(" with {defect}")).unwrap_or_default();
+    let RunRecord { system, mode, workload, seed, .. } = record;
+    let mode = if mode == ONLY_MODE { String::new() } else { format!("/{mode}") };
+    let heading = visible(&format!("{system}{mode} {workload}{defect} seed {seed}: {what}"));
+    format!("{BAD}{word}{BAD:#} {heading}")
+}
+
+/// The lines on the anomaly that made a run fail.
+fn details(
+    record: &RunRecord,
+    anomaly: &AnomalyRecord,
+    events: Option<(&History, &[TraceLine])>,
+    explanation: &Explanation,
+) -> Vec<String> {
+    // The message of a panic may have several lines.
+    let mut lines: Vec<String> = anomaly.sentence.lines().map(wrapped).collect();
+    // A violated invariant comes first, followed by its effect on clients.
+    lines.extend(explanation.harm(record).map(|harm| wrapped(&format!("Seen by clients: {harm}"))));
+    let seen = seen_by_clients(record).filter(|_| anomaly.operations.is_empty());
+    let described: Vec<&AnomalyRecord> = std::iter::once(anomaly).chain(seen).collect();
+    if let Some((history, trace)) = events {
+        lines.extend(described.iter().flat_map(|anomaly| witness(history, trace, anomaly)));
+    }
+    match &explanation.diagram {
+        Some(diagram) => {
+            let rows = diagram.lines().into_iter().map(|line| format!("  {line}"));
+            lines.extend(std::iter::once(String::new()).chain(rows).chain([String::new()]));
+        }
+        None => lines.extend(during(record, anomaly, events.map(|(history, _)| history))),
+    }
+    let why = explanation.why(record);
+    lines.extend((!why.is_empty()).then(|| label("why", &why.join(". "))));
+    let nearest = finding::nearest(record, explanation).into_iter().enumerate();
+    lines.extend(nearest.map(|(at, line)| label(if at == 0 { "nearest" } else { "" }, &line)));
+    lines.extend(record.mixed_versions.as_ref().map(|mixed| label("versions", &mixed.describe())));
+    let is_other = |other: &&AnomalyRecord| other.claimed && described.iter().all(|known| known.name != other.name);
+    let others: Vec<&str> = record.anomalies.iter().filter(is_other).map(|other| other.name.as_str()).collect();
+    lines.extend((!others.is_empty()).then(|| label("also", &tally(&others))));
+    lines
 }
 
 /// Returns a guarantee that doesn't hold, with the anomaly if that has another name: `sequential (CyclicHB)`.
@@ -234,27 +265,17 @@ fn faults_around<'a>(
     begun.partition(|fault| fault.ended.is_none_or(|ended| ended >= from))
 }
 
-/// Returns the lines on the faults during the anomaly. For a shrunk plan, which needs all of its faults, earlier ones
-/// are listed too.
-fn during(record: &RunRecord, anomaly: &AnomalyRecord, history: Option<&History>) -> Option<String> {
-    anomaly.at?;
-    let describe = |fault: &FaultRecord| {
-        let end = fault.ended.map_or("end".to_owned(), |ended| format!("{:.3} s", ended as f64 / 1e9));
-        let began = fault.began.unwrap_or(0) as f64 / 1e9;
-        format!("{} {}, {began:.3}..{end}", fault.kind, fault.description)
-    };
+/// Returns the lines on the faults before and during the anomaly. Earlier ones are only counted, unless the plan was
+/// reduced.
+fn during(record: &RunRecord, anomaly: &AnomalyRecord, history: Option<&History>) -> Vec<String> {
     let (during, before) = faults_around(record, anomaly, history);
-    let line = |name: &str, faults: &[&FaultRecord]| {
-        label(name, &faults.iter().map(|fault| describe(fault)).collect::<Vec<_>>().join("; "))
-    };
-    match (&*during, &*before) {
-        ([], [_, ..]) if record.is_reduced() => Some(line("before", &before)),
-        ([], _) => Some(label("during", "no faults")),
-        (_, [_, ..]) if record.is_reduced() => {
-            Some(format!("{}\n{}", line("before", &before), line("during", &during)))
-        }
-        _ => Some(line("during", &during)),
-    }
+    let list = |faults: &[&FaultRecord]| faults.iter().copied().map(finding::described).collect::<Vec<_>>().join("; ");
+    let earlier = if record.is_reduced() { list(&before) } else { plural(before.len(), "fault") };
+    let lines = [
+        (!before.is_empty()).then(|| label("before", &earlier)),
+        (!during.is_empty()).then(|| label("during", &list(&during))),
+    ];
+    lines.into_iter().flatten().collect()
 }
 
 fn tally(names: &[&str]) -> String {

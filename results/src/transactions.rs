@@ -87,6 +87,12 @@ pub(crate) fn transactions(trace: &[TraceLine]) -> Vec<Transaction<'_>> {
     found
 }
 
+/// Returns the transaction that an event is about.
+pub(crate) fn transaction_of<'t, 'a>(line: &TraceLine, all: &'t [Transaction<'a>]) -> Option<&'t Transaction<'a>> {
+    let id = line.number("transaction")?;
+    all.iter().find(|transaction| transaction.id == id)
+}
+
 /// A transaction whose participants waited for a stopped coordinator.
 pub(crate) struct Blocked<'t, 'a> {
     pub transaction: &'t Transaction<'a>,

@@ -19,6 +19,7 @@
 //! ```
 
 pub mod client;
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -39,7 +40,7 @@ use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use client::EqualAnswers;
@@ -175,6 +176,10 @@ impl System for BftKv {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

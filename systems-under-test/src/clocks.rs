@@ -12,6 +12,7 @@
 //! known in every mode.
 
 pub mod client;
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -28,7 +29,8 @@ use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    self, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, System, SystemWithModes,
+    self, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, System,
+    SystemWithModes,
 };
 
 use client::Client;
@@ -139,6 +141,10 @@ impl System for Clocks {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(|packet| (&packet).into())
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -21,6 +21,7 @@
 pub mod candidate;
 pub mod client;
 pub mod fence;
+mod glossary;
 pub mod invariants;
 mod layout;
 pub mod message;
@@ -43,8 +44,8 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft::DRIFT_BOUND;
 use crate::system::{
-    Address, Client, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Address, Client, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 pub use layout::LOCK_SERVER;
@@ -230,6 +231,10 @@ impl System for LockService {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

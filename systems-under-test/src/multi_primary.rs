@@ -24,6 +24,7 @@
 pub mod asynchronous;
 pub mod certifying;
 pub mod clients;
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -46,7 +47,7 @@ use crate::parts::process::MOST_NODES;
 use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
@@ -182,6 +183,10 @@ impl System for MultiPrimary {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -13,6 +13,7 @@
 //! `invariants` checks that a slot has one chosen value, that this value was proposed, and that no later ballot
 //! proposes another.
 
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -34,7 +35,8 @@ use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use invariants::Agreement;
@@ -175,6 +177,10 @@ impl System for PaxosKv {
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate::<Packet>(client, command)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

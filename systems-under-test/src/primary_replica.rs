@@ -22,6 +22,7 @@
 //!
 //! A restarted primary needs a new epoch, because it may have lost entries that replicas already have.
 
+mod glossary;
 pub mod invariants;
 pub mod leading;
 pub mod message;
@@ -48,7 +49,7 @@ use crate::raft_kv::invariants::{
     WRITES_KEPT,
 };
 use crate::system::{
-    Client, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    Client, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System,
     SystemWithModes,
 };
 
@@ -209,6 +210,10 @@ impl System for PrimaryReplica {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

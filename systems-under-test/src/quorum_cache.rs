@@ -44,6 +44,7 @@ pub mod defects;
 pub mod deletions;
 pub mod epoch;
 pub mod explored;
+mod glossary;
 pub mod hints;
 pub mod merkle;
 pub mod message;
@@ -69,7 +70,8 @@ use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -334,6 +336,10 @@ impl System for QuorumCache {
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate(client, command, self.settings)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -24,6 +24,7 @@
 
 pub mod defects;
 pub mod explored;
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -39,7 +40,8 @@ use strum::VariantNames;
 use crate::parts::boxed::boxed;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use crate::parts::packet;
@@ -264,6 +266,10 @@ impl System for RaftKv {
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate::<Packet>(client, command)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

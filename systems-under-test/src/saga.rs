@@ -13,6 +13,7 @@
 pub mod call;
 pub mod client;
 pub mod explored;
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -30,7 +31,7 @@ use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use client::SagaClient;
@@ -149,6 +150,10 @@ impl System for Sagas {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -25,9 +25,11 @@
 pub mod breaker;
 pub mod caller;
 pub mod canary;
+mod causes;
 pub mod charges;
 pub mod client;
 pub mod features;
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -50,7 +52,8 @@ use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::User;
@@ -242,6 +245,10 @@ impl System for ServiceTiers {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -38,6 +38,7 @@ pub mod client;
 pub mod coordinator;
 pub mod defects;
 pub mod explored;
+mod glossary;
 pub mod invariants;
 pub mod locks;
 pub mod message;
@@ -62,7 +63,7 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::raft;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use client::TwoPhaseCommitClient;
@@ -154,6 +155,10 @@ impl System for TwoPhaseCommit {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(|packet| packet.kind())
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -138,7 +138,8 @@ pub fn check(trace: &[Entry]) -> Commitments {
     let end = trace.last().map_or(0, |entry| entry.at);
     let mut commitments = Commitments::default();
     for (name, transaction) in &transactions {
-        let breaches = transaction.wrong_decisions(&failures).chain(transaction.missing_decision(&failures));
+        let breaches =
+            transaction.wrong_decisions(&failures, &participant).chain(transaction.missing_decision(&failures));
         commitments.breaches.extend(breaches.map(|breach| named(*name, breach)));
         if let Some(first) = transaction.decisions.first() {
             commitments.decided[usize::from(!first.commit)] += 1;
@@ -159,9 +160,20 @@ pub fn check(trace: &[Entry]) -> Commitments {
 /// Returns the first violation of AC1 to AC4, for a trace that still grows. Only its end can show a violation of AC5.
 pub fn first_breach_so_far(trace: &[Entry]) -> Option<Breach> {
     let (transactions, failures) = by_transaction(trace);
-    transactions
-        .iter()
-        .find_map(|(name, transaction)| Some(named(*name, transaction.wrong_decisions(&failures).next()?)))
+    transactions.iter().find_map(|(name, transaction)| {
+        Some(named(*name, transaction.wrong_decisions(&failures, &participant).next()?))
+    })
+}
+
+/// Like [`first_breach_so_far`] for the trace of a single transaction, with the caller's names for participants.
+#[doc(hidden)]
+pub fn first_breach_among(trace: &[Entry], name: &dyn Fn(u32) -> String) -> Option<Breach> {
+    let (transactions, failures) = by_transaction(trace);
+    transactions.values().find_map(|transaction| transaction.wrong_decisions(&failures, name).next())
+}
+
+fn participant(who: u32) -> String {
+    format!("participant {who}")
 }
 
 fn named(transaction: u64, breach: Breach) -> Breach {
@@ -268,18 +280,22 @@ impl Transaction {
     }
 
     /// The violations of AC1 to AC4.
-    fn wrong_decisions(&self, failures: &Failures) -> impl Iterator<Item = Breach> {
+    fn wrong_decisions(
+        &self,
+        failures: &Failures,
+        name: &dyn Fn(u32) -> String,
+    ) -> impl Iterator<Item = Breach> + use<> {
         [
-            self.conflicting_decisions(),
-            self.reversed_decision(),
-            self.unjustified_commit(),
-            self.unjustified_abort(failures),
+            self.conflicting_decisions(name),
+            self.reversed_decision(name),
+            self.unjustified_commit(name),
+            self.unjustified_abort(failures, name),
         ]
         .into_iter()
         .flatten()
     }
 
-    fn conflicting_decisions(&self) -> Option<Breach> {
+    fn conflicting_decisions(&self, name: &dyn Fn(u32) -> String) -> Option<Breach> {
         // Two decisions of the same node violate AC2, not AC1. So for each decision, two nodes that made it are kept.
         let mut known: [[Option<Decision>; 2]; 2] = Default::default();
         let (earlier, later) = self.decisions.iter().find_map(|later| {
@@ -293,27 +309,27 @@ impl Transaction {
             Some((opposite?, *later))
         })?;
         let sentence = format!(
-            "participant {} decided to {} and participant {} to {}",
-            earlier.who,
+            "{} decided to {} and {} to {}",
+            name(earlier.who),
             word(earlier.commit),
-            later.who,
+            name(later.who),
             word(later.commit)
         );
         Some(Breach { rule: "AC1", entries: vec![earlier.place, later.place], sentence })
     }
 
-    fn reversed_decision(&self) -> Option<Breach> {
+    fn reversed_decision(&self, name: &dyn Fn(u32) -> String) -> Option<Breach> {
         let mut first: BTreeMap<u32, Decision> = BTreeMap::new();
         let (before, after) = self.decisions.iter().find_map(|decision| {
             let before = *first.entry(decision.who).or_insert(*decision);
             (before.commit != decision.commit).then_some((before, decision))
         })?;
         let (was, is) = (word(before.commit), word(after.commit));
-        let sentence = format!("participant {} decided to {was} and later to {is}", before.who);
+        let sentence = format!("{} decided to {was} and later to {is}", name(before.who));
         Some(Breach { rule: "AC2", entries: vec![before.place, after.place], sentence })
     }
 
-    fn unjustified_commit(&self) -> Option<Breach> {
+    fn unjustified_commit(&self, name: &dyn Fn(u32) -> String) -> Option<Breach> {
         let commit = self.decisions.iter().find(|decision| decision.commit)?;
         let is_right = |votes: &[Option<usize>; 2]| matches!(votes, [None, Some(yes)] if *yes < commit.place);
         let (voter, votes) = self.votes.iter().find(|(_, votes)| !is_right(votes))?;
@@ -324,11 +340,11 @@ impl Transaction {
         };
         let mut entries: Vec<usize> = shows.into_iter().chain([commit.place]).collect();
         entries.sort_unstable();
-        let sentence = format!("participant {} decided to commit, although participant {voter} {why}", commit.who);
+        let sentence = format!("{} decided to commit, although {} {why}", name(commit.who), name(*voter));
         Some(Breach { rule: "AC3", entries, sentence })
     }
 
-    fn unjustified_abort(&self, failures: &Failures) -> Option<Breach> {
+    fn unjustified_abort(&self, failures: &Failures, name: &dyn Fn(u32) -> String) -> Option<Breach> {
         let abort = self.decisions.iter().find(|decision| !decision.commit)?;
         if self.votes.is_empty() || failures.touch(self.first, abort.place) {
             return None;
@@ -340,7 +356,7 @@ impl Transaction {
         }
         entries.sort_unstable();
         let sentence =
-            format!("participant {} decided to abort, although all voted yes and there were no failures", abort.who);
+            format!("{} decided to abort, although all voted yes and there were no failures", name(abort.who));
         Some(Breach { rule: "AC4", entries, sentence })
     }
 

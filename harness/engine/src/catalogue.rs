@@ -6,7 +6,7 @@ use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
-use shakedown_results::{RunRecord, VerdictWord, cause, terminal};
+use shakedown_results::{RunRecord, terminal};
 use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
@@ -92,19 +92,22 @@ pub struct JudgedRun {
 impl JudgedRun {
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
     pub fn block(&self, program: &str) -> String {
-        terminal::failure(&self.record, Some((&self.execution.history, &self.trace())), program)
-    }
-
-    /// Adds the cause of a failure to the record, once the rest of the record is complete.
-    pub fn explain(&mut self) {
-        if self.record.verdict == VerdictWord::Invalid {
-            self.record.cause = cause::sentence(&self.record, &self.execution.history, &self.trace());
-        }
+        terminal::explained_failure(
+            &self.record,
+            Some((&self.execution.history, &self.trace())),
+            self.explanation(),
+            program,
+        )
     }
 
     /// Like [`JudgedRun::block`], but only a few lines of 80 columns.
     pub fn finding(&self, program: &str) -> String {
-        terminal::finding(&self.record, Some((&self.execution.history, &self.trace())), program)
+        terminal::explained_finding(
+            &self.record,
+            Some((&self.execution.history, &self.trace())),
+            self.explanation(),
+            program,
+        )
     }
 
     /// Records the directory of the run and the command that replays it.
@@ -323,9 +326,17 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
         Ok(self.judged(plan, options.plan_hash, &mode, &workload, execution))
     }
 
-    fn judged(&self, plan: Plan, plan_hash: &str, mode: &ModeInfo, workload: &W, execution: Execution) -> JudgedRun {
+    fn judged(
+        &self,
+        plan: Plan,
+        plan_hash: &str,
+        mode: &ModeInfo,
+        workload: &W,
+        mut execution: Execution,
+    ) -> JudgedRun {
         let mut record = judge::judge_hashed(&plan, plan_hash.to_owned(), mode, workload, &execution);
         record.planted_bug = planted_bug(&plan, &self.info);
+        execution.glossary = self.source.build(&plan.mode, None).glossary();
         JudgedRun { plan, record, execution }
     }
 

@@ -1,25 +1,124 @@
-//! Explains a failure.
+//! Explains a failure: first from the run itself, then by running its plan again.
+//!
+//! ```text
+//!   failing run ──► cause          the violation in the system's words, and what the trace proves
+//!     its plan  ──► capture ──►    diagram: the messages that led to the failure
+//!               ──► experiments    the faults that it needs, and the nearest run that passes
+//! ```
 
+use shakedown_results::cause::Cause;
 use shakedown_results::diagram::Diagram;
-use shakedown_results::explanation::{EXPLANATION_SCHEMA, Explanation};
+use shakedown_results::explanation::{Explanation, Original};
+use shakedown_results::page::happened;
+use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord};
+use shakedown_system::{FailedRun, Observation};
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::{capture, experiments};
 
-/// Runs the plan of a failing run again to explain its failure.
+/// Runs the plan of a failing run again, with and without changes, to explain its failure.
 pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usize) {
-    let Ok((_, traffic)) = capture::run(pairing, failing.plan.clone()) else { return };
-    let (experiments, nearest) = experiments::run(pairing, failing, &traffic, threads);
-    let diagram = Diagram::of(&failing.record, &failing.execution.history, &failing.trace(), &traffic);
-    let explanation = Explanation { schema: EXPLANATION_SCHEMA.to_owned(), experiments, nearest, diagram };
-    failing.execution.explanation = Some(Box::new(explanation));
     failing.explain();
+    let Some(explanation) = failing.explanation() else { return };
+    // A second run of a system that does not repeat says nothing about the first.
+    let repeats = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
+    let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(repeats) else { return };
+    let (experiments, nearest) = experiments::run(pairing, failing, &traffic, threads);
+    let diagram = Diagram::of(&failing.record, &failing.execution.history, &failing.described_trace(), &traffic);
+    failing.adopt(Explanation { experiments, nearest, diagram, ..explanation.clone() });
 }
 
 impl JudgedRun {
+    /// Adds the cause of a failure to the record, once the rest of the record is complete.
+    pub fn explain(&mut self) {
+        if let Some(cause) = self.cause() {
+            self.adopt(Explanation {
+                cause,
+                ..self.explanation().cloned().unwrap_or_else(|| Explanation::new(Cause::default()))
+            });
+        }
+    }
+
     /// The explanation of the failure.
     #[doc(hidden)]
     pub fn explanation(&self) -> Option<&Explanation> {
         self.execution.explanation.as_deref()
+    }
+
+    /// Adds the failure of the run from which this one was reduced to the explanation.
+    #[doc(hidden)]
+    pub fn set_original(&mut self, original: Option<Original>) {
+        if let Some(explanation) = &mut self.execution.explanation {
+            explanation.original = original;
+        }
+    }
+
+    /// The trace, with the words of the system's glossary.
+    pub(crate) fn described_trace(&self) -> Vec<TraceLine> {
+        let trace = self.trace();
+        let mut described = trace.clone();
+        happened::describe(&mut described, &trace, self.execution.glossary.descriptions());
+        described
+    }
+
+    fn adopt(&mut self, explanation: Explanation) {
+        self.record.cause = Some(explanation.sentence(&self.record));
+        self.execution.explanation = Some(Box::new(explanation));
+    }
+
+    fn cause(&self) -> Option<Cause> {
+        let JudgedRun { record, execution, .. } = self;
+        let anomaly =
+            record.anomalies.iter().find(|anomaly| anomaly.claimed && record.verdict == VerdictWord::Invalid)?;
+        let trace = self.trace();
+        let trigger = execution.trigger(&anomaly.name, &record.nodes).filter(|_| anomaly.operations.is_empty());
+        let mut cause = Cause::of(record, &execution.history, &trace, trigger)?;
+        happened::describe(&mut cause.events, &trace, execution.glossary.descriptions());
+        if let Some(meaning) = execution.glossary.meaning(&anomaly.name) {
+            cause.title = meaning.title.to_owned();
+            (cause.rule, cause.risk) = (meaning.rule.map(str::to_owned), Some(meaning.risk.to_owned()));
+        }
+        cause.facts.extend(self.facts_of_the_system(anomaly, &trace));
+        Some(cause)
+    }
+
+    /// Applies the rules of the system's glossary.
+    fn facts_of_the_system(&self, anomaly: &AnomalyRecord, trace: &[TraceLine]) -> Vec<String> {
+        let lines: Vec<Observed<'_>> = trace.iter().map(Observed).collect();
+        let events: Vec<&dyn Observation> = lines.iter().map(|line| line as _).collect();
+        let faults = &self.record.applied_faults;
+        let began = faults.iter().filter_map(|fault| fault.began).min().unwrap_or_default();
+        let ended = faults.iter().filter_map(|fault| fault.ended).max().unwrap_or_default();
+        let run = FailedRun {
+            breaks: &anomaly.breaks,
+            events: &events,
+            faults: began..ended,
+            healed: self.record.phases.healed,
+        };
+        self.execution.glossary.rules().iter().filter_map(|rule| rule(&run)).collect()
+    }
+}
+
+struct Observed<'a>(&'a TraceLine);
+
+impl Observation for Observed<'_> {
+    fn node(&self) -> &str {
+        &self.0.node
+    }
+
+    fn at(&self) -> u64 {
+        self.0.time
+    }
+
+    fn event(&self) -> &str {
+        &self.0.event
+    }
+
+    fn number(&self, field: &str) -> Option<u64> {
+        self.0.fields.get(field)?.as_u64()
+    }
+
+    fn text(&self, field: &str) -> Option<&str> {
+        self.0.fields.get(field)?.as_str()
     }
 }

@@ -424,6 +424,8 @@ impl Run {
             spans: spans::take(),
             reach: self.reach.into_iter().collect(),
             hash,
+            triggers: self.observers.triggers,
+            glossary: Default::default(),
             explanation: None,
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Properties, System};
+use shakedown_system::{Client, Command, Failure, Glossary, Invariant, Local, Node, Properties, System};
 
 /// A dependency of the service under test. Add it with [`Test::with`](crate::Test::with).
 ///
@@ -84,5 +84,9 @@ impl<S: System> System for Surrounded<S> {
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         self.system.invariants()
+    }
+
+    fn glossary(&self) -> Glossary {
+        self.system.glossary()
     }
 }

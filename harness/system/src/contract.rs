@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Client, Command, FaultName, Invariant, Node, Properties};
+use super::{Client, Command, FaultName, Glossary, Invariant, Node, Properties};
 
 /// The error with which a node's process ended.
 pub type Failure = Box<dyn Error>;
@@ -129,6 +129,11 @@ pub trait System: 'static {
     /// The invariants of the system's internal state. Each observes the whole run.
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         Vec::new()
+    }
+
+    /// The words in which reports describe the system's events and invariants.
+    fn glossary(&self) -> Glossary {
+        Glossary::default()
     }
 
     /// Use [`Properties::roles`].
@@ -268,6 +273,7 @@ impl<S: System> System for Arc<S> {
         name: String,
         properties: Properties,
         invariants: Vec<Box<dyn Invariant>>,
+        glossary: Glossary,
         roles: &'static [&'static str],
         moments: &'static [&'static str],
         frequent_moments: &'static [&'static str],

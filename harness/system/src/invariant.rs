@@ -16,6 +16,10 @@ pub trait Observation {
     fn number(&self, field: &str) -> Option<u64>;
     /// Returns a text field.
     fn text(&self, field: &str) -> Option<&str>;
+    /// The number of earlier events in the run, for [`Invariant::trigger`].
+    fn position(&self) -> usize {
+        0
+    }
 }
 
 /// A property of a system that is checked at every event.
@@ -52,6 +56,12 @@ pub trait Invariant {
     /// If something that must eventually happen has not.
     fn finish(&mut self) -> Result<(), Violation> {
         Ok(())
+    }
+
+    /// After [`finish`](Invariant::finish) has failed: the [`position`](Observation::position) of the event that
+    /// violated the invariant. The report shows the messages that led to that event, instead of the last ones of the run.
+    fn trigger(&self) -> Option<usize> {
+        None
     }
 }
 

@@ -18,6 +18,7 @@ mod contract;
 mod defect;
 mod disk;
 pub mod explored;
+mod glossary;
 mod invariant;
 mod mode;
 mod network;
@@ -34,6 +35,9 @@ pub use clock::Clock;
 pub use contract::{Failure, Recovery, System};
 pub use defect::{Defect, DefectInfo};
 pub use disk::{Disk, Files};
+#[doc(hidden)]
+pub use glossary::{CauseRule, FailedRun};
+pub use glossary::{Glossary, Meaning};
 pub use invariant::{Invariant, Observation, Violation};
 pub use mode::{Mode, ModeInfo, SystemInfo, SystemWithModes};
 pub use network::{Address, Datagrams, Socket};

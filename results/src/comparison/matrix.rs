@@ -1,7 +1,7 @@
 //! The matrix of the guarantees that each mode of a system promises or breaks.
 
 use super::{GuaranteeRecord, MeasuredMode, ModeRecord, Study, distinct};
-use crate::page::text::{visible, without_rule};
+use crate::page::text::visible;
 
 /// The tested guarantees of one system's modes.
 pub(super) struct Matrix<'a> {
@@ -53,7 +53,7 @@ impl Entry {
         Entry {
             class,
             text: guarantee.state(),
-            title: example.map(|example| visible(without_rule(&example.sentence))).unwrap_or_default(),
+            title: example.map(|example| visible(&example.sentence)).unwrap_or_default(),
             run: example.and_then(|example| example.run.clone()),
             at: if at.is_empty() { String::new() } else { format!("#{}", at.join("&")) },
         }

@@ -9,7 +9,8 @@ use serde_json::Value;
 use shakedown_checkers::History;
 
 use super::{
-    MESSAGES, ReadError, SPANS, WriteError, read_events, read_json, read_packed, read_record, unreadable, write_beside,
+    MESSAGES, ReadError, SPANS, WriteError, read_events, read_explanation, read_json, read_packed, read_record,
+    unreadable, write_beside,
 };
 use crate::owned::Folder;
 use crate::page::{self, RunPage};
@@ -48,7 +49,7 @@ pub fn draw(folder: &Path, drawing: Drawing) -> Result<PathBuf, ReadError> {
     let (name, text) = match drawing {
         Drawing::Page => {
             let page = RunPage { record: &record, history: &history, trace: &trace, messages: &messages, plan: &plan };
-            ("report.html", page::render(&page))
+            ("report.html", page::render_explained(&page, read_explanation(folder)?.as_ref()))
         }
         Drawing::Perfetto => ("trace.perfetto.json", perfetto::trace(&record, &history, &trace)),
         Drawing::Shiviz => ("trace.shiviz", shiviz::log(&record, &history, &trace, &messages)),

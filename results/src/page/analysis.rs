@@ -4,13 +4,12 @@ use std::collections::HashMap;
 
 use super::picture::{self, Scene};
 use super::roles::{self, Answer, Band};
-use super::text::visible;
 use super::witness::Witness;
-use super::{NO_RECOVERY, RunPage, sentences, verdict};
-use crate::cause;
+use super::{NO_RECOVERY, RunPage, verdict};
+use crate::explanation::Explanation;
 use crate::record::{AnomalyRecord, VerdictWord};
 use crate::trace::TraceLine;
-use crate::transactions::{Blocked, Transaction, longest_blocked, transactions};
+use crate::transactions::{Blocked, Transaction, longest_blocked, transaction_of, transactions};
 
 /// The shortest time, in nanoseconds, after which a passing page mentions a blocked transaction.
 const LONG_BLOCK: u64 = 100_000_000;
@@ -19,10 +18,8 @@ pub struct Analysis<'a> {
     pub page: RunPage<'a>,
     /// The anomaly that made the run fail.
     pub failing: Option<&'a AnomalyRecord>,
-    /// The cause of the failure in a few sentences.
-    pub cause: Option<String>,
-    /// The events that prove the cause. `None` if no cause is proven.
-    pub cited: Option<Vec<&'a TraceLine>>,
+    /// `None` if the run didn't fail, and for a history file.
+    pub explanation: Option<&'a Explanation>,
     /// The answering nodes, by operation index.
     pub answers: HashMap<u64, Answer<'a>>,
     /// The roles of the nodes.
@@ -53,15 +50,13 @@ impl Witnesses<'_> {
 }
 
 impl<'a> Analysis<'a> {
-    pub fn of(page: RunPage<'a>) -> Analysis<'a> {
-        let RunPage { record, history, trace, .. } = page;
+    pub fn of(page: RunPage<'a>, explanation: Option<&'a Explanation>) -> Analysis<'a> {
+        let RunPage { record, trace, .. } = page;
         let end = end(&page);
         Analysis {
             page,
             failing: verdict::failing(record),
-            // Records written by earlier versions don't contain the cause.
-            cause: record.cause.as_deref().map(visible).or_else(|| cause::sentence(record, history, trace)),
-            cited: cause::events(record, history, trace),
+            explanation,
             answers: roles::answers(trace),
             bands: roles::bands(record, trace, end),
             transactions: transactions(trace),
@@ -82,19 +77,32 @@ impl<'a> Analysis<'a> {
             .unzip();
         let has_main = anomalies.first().is_some_and(|first| is_failing(first));
         if has_main {
-            let times = self.cause.as_deref().map(sentences::times).unwrap_or_default();
-            let main = all.remove(0).centred(&self.mistake()).telling(&times);
+            let main = all.remove(0).centred(self.mistake()).including(&self.needed_faults());
             all.insert(0, main);
         }
         Witnesses { anomalies, all, has_main }
     }
 
-    /// Returns the events of the mistake: those that prove the cause, or else the one at which the anomaly began.
-    pub fn mistake(&self) -> Vec<&'a TraceLine> {
-        match &self.cited {
-            Some(cited) if !cited.is_empty() => cited.clone(),
-            _ => self.failing.and_then(|failing| beginning(&self.page, failing)).into_iter().collect(),
-        }
+    /// The event that broke an invariant.
+    pub fn trigger(&self) -> Option<&'a TraceLine> {
+        self.explanation?.cause.trigger.as_ref()
+    }
+
+    /// Returns the event of the mistake: the one that broke an invariant, or the last one before clients got no more
+    /// answers.
+    pub fn mistake(&self) -> Option<&'a TraceLine> {
+        let RunPage { history, trace, .. } = self.page;
+        self.trigger().or_else(|| {
+            let last =
+                picture::last_answer(history).filter(|_| self.failing.is_some_and(|it| it.name == NO_RECOVERY))?;
+            trace[..trace.partition_point(|line| line.time <= last)].last()
+        })
+    }
+
+    /// The starts of the faults of a reduced run.
+    pub fn needed_faults(&self) -> Vec<u64> {
+        let record = self.page.record;
+        record.applied_faults.iter().filter(|_| record.is_reduced()).filter_map(|fault| fault.began).collect()
     }
 
     /// Returns the transaction that was blocked for the longest time in a run that passed, if that time is worth
@@ -107,7 +115,7 @@ impl<'a> Analysis<'a> {
 
     /// Returns the data that the charts show around the operations.
     pub fn scene(&self) -> Scene<'_> {
-        let named = self.cause.as_deref().and_then(|cause| named(&self.transactions, cause));
+        let named = self.trigger().and_then(|trigger| transaction_of(trigger, &self.transactions));
         Scene {
             record: self.page.record,
             bands: &self.bands,
@@ -120,27 +128,6 @@ impl<'a> Analysis<'a> {
             first: true,
         }
     }
-}
-
-/// Returns the event at which an anomaly began that was only found later: the last one before clients got no more
-/// answers, or for an anomaly found at the end of the run, the one at which a planted defect first took effect.
-fn beginning<'a>(page: &RunPage<'a>, anomaly: &AnomalyRecord) -> Option<&'a TraceLine> {
-    let RunPage { record, history, trace, .. } = *page;
-    if anomaly.name == NO_RECOVERY {
-        let last = picture::last_answer(history)?;
-        return trace[..trace.partition_point(|line| line.time <= last)].last();
-    }
-    let is_late = anomaly.operations.is_empty() && anomaly.at >= Some(record.phases.ended);
-    trace.iter().find(|line| line.event == "defect-bit").filter(|_| is_late)
-}
-
-/// Returns the transaction that a sentence mentions by its short name.
-fn named<'t, 'a>(transactions: &'t [Transaction<'a>], sentence: &str) -> Option<&'t Transaction<'a>> {
-    let mut words = sentence.split(|character: char| !character.is_ascii_alphanumeric());
-    words.find_map(|word| {
-        let number: usize = word.strip_prefix('T')?.parse().ok()?;
-        transactions.get(number.checked_sub(1)?)
-    })
 }
 
 fn end(page: &RunPage<'_>) -> u64 {

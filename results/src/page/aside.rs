@@ -5,11 +5,10 @@ use shakedown_checkers::History;
 
 use super::RunPage;
 use super::analysis::Analysis;
-use super::sentences::short_names;
-use super::text::{anomaly_words, clipped, counted, grouped, seconds, shortened, visible, without_rule};
+use super::text::{anomaly_words, clipped, counted, grouped, seconds, shortened, visible};
 use super::verdict::is_precaution;
+use crate::explanation::Explanation;
 use crate::record::{AnomalyRecord, ClaimRecord, RunRecord, VerdictWord};
-use crate::transactions::Transaction;
 
 /// The content of the column.
 pub struct Aside {
@@ -32,11 +31,11 @@ impl Aside {
             replay: visible(&record.replay),
             replays_test: record.replay.contains("SHAKEDOWN_REPLAY="),
             facts: facts(record, history, trace.len(), analysis.end).into_iter().chain(regions(record, plan)).collect(),
-            claims: claims(record),
-            claims_note: claims_note(record),
+            claims: claims(record, analysis.explanation),
+            claims_note: claims_note(record, analysis.explanation),
             fingerprint: record.fingerprint.iter().map(|level| visible(level)).collect(),
             above: above(record),
-            others: others(record, analysis.failing, &analysis.transactions),
+            others: others(record, analysis.failing),
         }
     }
 }
@@ -171,15 +170,17 @@ fn recovery(record: &RunRecord) -> Fact {
     Fact::new("recovered", after)
 }
 
-fn claims(record: &RunRecord) -> Vec<Claim> {
+fn claims(record: &RunRecord, explanation: Option<&Explanation>) -> Vec<Claim> {
+    let was_broken = |claim: &ClaimRecord| explanation.is_some_and(|explanation| explanation.was_broken(&claim.claim));
     record
         .claims
         .iter()
         .map(|claim| Claim {
             claim: visible(&claim.claim),
             summary: visible(&claim.summary),
-            class: claim.verdict.as_str(),
+            class: if was_broken(claim) { VerdictWord::Invalid } else { claim.verdict }.as_str(),
             verdict: match claim.verdict {
+                VerdictWord::Valid if was_broken(claim) => "✗ broken before reduction",
                 VerdictWord::Valid => "✓ held",
                 VerdictWord::Unknown => "? undecided",
                 VerdictWord::Invalid if is_at_risk(record, &claim.claim) => "✗ at risk",
@@ -190,7 +191,7 @@ fn claims(record: &RunRecord) -> Vec<Claim> {
 }
 
 /// Says why a run is invalid although some or all of its claims held.
-fn claims_note(record: &RunRecord) -> Option<&'static str> {
+fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<&'static str> {
     let is = |verdict: VerdictWord| move |claim: &&ClaimRecord| claim.verdict == verdict;
     let held = record.claims.iter().filter(is(VerdictWord::Valid)).count();
     let broken: Vec<&ClaimRecord> = record.claims.iter().filter(is(VerdictWord::Invalid)).collect();
@@ -198,13 +199,16 @@ fn claims_note(record: &RunRecord) -> Option<&'static str> {
         return None;
     }
     match &broken[..] {
+        _ if explanation.is_some_and(|explanation| explanation.has_lost_harm(record)) => {
+            Some("Clients saw harm in the original run. Reduction has kept only the violation inside the system.")
+        }
         [] if held > 0 => Some(match record.anomalies.iter().find(|anomaly| anomaly.claimed)?.name.as_str() {
             "no-recovery" => "Invalid all the same: clients got no answers after the faults. Those before were right.",
             "panic" | "failure" => "Invalid all the same: a node crashed. What clients were told was right.",
-            _ => "Invalid all the same: the failure is inside the system, and clients have not noticed it yet.",
+            _ => "Invalid all the same: the failure is inside the system, and no result of this run shows it.",
         }),
         [_, ..] if broken.iter().all(|claim| is_at_risk(record, &claim.claim)) => {
-            Some("At risk: a rule that protects this claim was broken, but no client saw wrong data yet.")
+            Some("At risk: a rule that protects this claim was broken, but no result of this run shows it.")
         }
         [_, _, ..] if held > 0 => Some("Each broken claim makes the run invalid. The others held in this run."),
         [_] if held > 0 => Some("One broken claim makes the run invalid. The others held in this run."),
@@ -231,7 +235,7 @@ fn above(record: &RunRecord) -> Vec<Above> {
 }
 
 /// Returns the other anomalies. Those with the same sentence share an entry: a cycle often breaks several guarantees.
-fn others(record: &RunRecord, failing: Option<&AnomalyRecord>, transactions: &[Transaction<'_>]) -> Vec<Other> {
+fn others(record: &RunRecord, failing: Option<&AnomalyRecord>) -> Vec<Other> {
     const INDICES: usize = 6;
     let mut others: Vec<Other> = Vec::new();
     // An anomaly that breaks a claim is not allowed, even if it also breaks a guarantee that is not claimed.
@@ -245,7 +249,7 @@ fn others(record: &RunRecord, failing: Option<&AnomalyRecord>, transactions: &[T
         let is_repeated = failing.is_some_and(|first| first.sentence == anomaly.sentence);
         let sentence = match is_repeated {
             true => "in the same operations as above".to_owned(),
-            false => short_names(shortened(without_rule(&anomaly.sentence), 400), transactions),
+            false => shortened(&anomaly.sentence, 400),
         };
         let same = others.iter_mut().find(|other| other.sentence == sentence && other.claimed == anomaly.claimed);
         if let Some(same) = same {

@@ -1,10 +1,12 @@
 //! The events that led to a failure, in plain words: `voted for n1 in term 3`.
 //!
-//! The words explain the events that several systems emit. Any other event is shown with its name and fields.
+//! An event is shown by its `message`, by a description, or else with its name and fields.
+
+use serde_json::Value as Json;
 
 use super::text;
 use crate::trace::TraceLine;
-use crate::transactions::Transaction;
+use crate::transactions::{Transaction, transactions};
 
 /// An event of a node.
 pub struct Happening {
@@ -39,133 +41,60 @@ pub fn distinct(lines: &[&TraceLine], transactions: &[Transaction<'_>]) -> Vec<H
     all
 }
 
-/// The descriptions of events, with their fields in braces. Parts in brackets are left out if the event lacks their
-/// fields. If an event has several descriptions, the first one applies whose fields it has.
+/// The descriptions of the events that `docs/explanations.md` lists, in the syntax of a system's glossary.
 const DESCRIPTIONS: &[(&str, &str)] = &[
-    // Leaders, terms and members
     ("role", "became {role}[ of term {term}]"),
-    ("voted", "voted for {candidate}[ in term {term}]"),
-    ("votes-for", "sent its vote to {candidate}[ in term {term}]"),
-    ("elected", "won the election of term {term}"),
-    ("promoted", "won the election of term {term}"),
-    ("leader-stepped-down", "stepped down as leader of term {term}"),
-    ("deposed", "stepped down in term {term}"),
-    ("leadership-handed-over", "told {to} to take over in term {term}"),
-    ("learner-promoted", "made {learner} a voter"),
-    ("configuration-changed", "learned of new members: {voters}"),
-    ("members-changed", "learned of new members: {voters}"),
-    // Replicated logs
-    ("appended", "added entry {index} of term {term} to its log"),
-    ("acknowledged", "acknowledged entry {index}[ of term {term}]"),
-    ("write-acknowledged", "acknowledged the write in entry {index}[ to the client, as primary of term {term}]"),
-    ("proposed", "proposed a value for entry {index} in term {term}"),
-    ("value-adopted", "took over the value of entry {index} that others had reported"),
-    ("gap-filled", "filled entry {index}, for which nobody reported a value"),
-    ("log-truncated", "removed its log from entry {from} on"),
-    ("configuration-truncated", "removed a change of the members with the entries of its log from {from} on"),
-    ("older-term-on-majority", "saw an entry of an older term on a majority of disks, which does not commit it yet"),
-    ("prepared", "agreed to batch {sequence}"),
-    ("executed", "applied batch {sequence}[ of view {view}]"),
-    ("snapshot-installed", "replaced its data by a snapshot up to entry {index}"),
-    ("snapshot-taken", "took a snapshot up to entry {index}"),
-    ("snapshot-sent", "sent a snapshot to {to}"),
-    ("sessions-expired", "removed {count|old session} of clients"),
-    // Answers to clients
     ("answered", "answered operation #{operation}[ as {role}][ of term {term}][ with version {version}]"),
-    ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
-    ("read-begun", "received a read, and asked the others whether it still leads"),
-    ("read-confirmed", "answered a read from the state after entry {index}"),
-    ("read-locally", "answered a read of key {key} from its own copy: {value}"),
-    ("read-locally", "answered a read of key {key} from its own copy: nothing"),
-    ("cache-hit", "answered a read of key {key} from its cache"),
-    ("cache-miss", "did not find the key in its cache"),
-    ("cache-emptied", "lost the content of its cache"),
-    ("invalidated-during-read", "was told that a value had changed while it read that value for its cache"),
-    ("retry-answered-from-session", "answered a repeated request without applying it again"),
-    ("request-refused", "refused a request, because too many were waiting"),
-    // Processes and their disks
     ("started", "started"),
     ("stopped", "stopped[: {message}]"),
     ("paused", "was paused"),
     ("resumed", "was resumed"),
     ("lost-power", "lost power, and with it {bytes|byte} not yet on disk"),
     ("wiped", "lost its disk"),
-    ("recovered-from-disk", "found entries up to {entries} on its disk"),
-    ("recovered-from-disk", "found {records|record} on its disk"),
-    ("torn-record-found", "found a record on its disk that had only been written in part"),
-    ("corruption-found", "found damaged data on its disk"),
     ("installed", "got version {version}, for its next start"),
-    ("feature-used", "used a feature of its new version"),
-    // Locks
-    ("lock-asked", "asked for the lock"),
-    ("lock-granted", "gave the lock to {holder}, with token {token}"),
-    ("lock-released", "released the lock of {holder}, as {by} had asked"),
-    ("token-accepted", "accepted a write of {holder} with token {token}"),
-    ("token-refused", "refused a write of {holder} with token {token}"),
-    ("fenced", "cut {holder} off from the data"),
-    ("fencing-failed", "failed to cut {holder} off from the data"),
-    ("fenced-access-refused", "refused an access of {holder}, which is cut off"),
-    // Replicas without a leader
-    ("stored", "stored version {version} of key {key}"),
-    ("tombstone-collected", "discarded its record of the delete of key {key}"),
-    ("hint-stored", "kept a write for {home}, which it could not reach"),
-    ("hint-replayed", "delivered a write that it had kept for {home}"),
-    ("hint-expired", "gave up a write that it had kept for {home}"),
-    ("replica-repaired", "got another value of key {key} by a repair"),
-    ("write-stamped", "gave a write of key {key} the timestamp {time_}; the value before it had {replaced}"),
-    ("write-stamped", "received a write of key {key} from a client"),
-    ("write-applied-again", "applied a write of key {key} again, which its data already included"),
-    ("write-identified", "gave a write of key {key} the identifier {actor}/{nth}"),
-    // Requests between services
-    ("attempt", "sent a request to {callee}[, attempt {number}]"),
-    ("attempt-ended", "ended its request: {outcome}"),
-    ("work-began", "began to work with token {token}"),
-    ("work-began", "began to work on a request"),
-    ("restarted-by-health-check", "was restarted, because it did not answer a health check, and lost {lost|request}"),
-    ("breaker-opened", "stopped sending requests for a while (its breaker opened)"),
-    // Transactions, orders and payments
     ("collects", "began {transaction} as coordinator"),
     ("voted", "voted {vote} on {transaction}"),
     ("decided", "decided on {transaction}: {outcome}"),
     ("ended", "ended {transaction}: {outcome}"),
     ("in-doubt", "did not know how {transaction} had ended"),
-    ("all-voted", "had all votes on {transaction}"),
     ("recovered-prepared", "found {transaction} on its disk, and that it had promised to commit it"),
-    ("learnt-from-peer", "learned from another node how {transaction} had ended"),
-    ("took-over", "took over {transaction} from its coordinator"),
-    ("gave-way", "aborted a transaction, to avoid a deadlock with an older one"),
-    ("came-after-end", "received steps of a transaction that had already ended"),
-    ("began-after-end", "took locks for {transaction}, which had already ended"),
-    ("lock-broken", "gave away the lock of key {key}, which {prepared} still needed"),
-    ("step-done", "did step {step} of order {order}"),
-    ("step-compensated", "undid step {step} of order {order}"),
-    ("compensation-failed", "failed to undo step {step} of order {order}"),
-    ("turned-back", "began to undo order {order}"),
-    ("charged", "charged account {object}"),
     ("defect-bit", "behaved differently because of the planted bug"),
 ];
 
 /// Describes an event as what its node did.
 pub fn words(line: &TraceLine, transactions: &[Transaction<'_>]) -> String {
-    let field = |name: &str| field_words(line, name, transactions);
-    let words = match line.event.as_str() {
-        "role" if field("role").as_deref() == Some("holder") => filled("got the lock, with token {term}", &field),
-        "voted" if field("candidate").as_ref() == Some(&line.node) => {
-            filled("voted for itself[ in term {term}]", &field)
+    described(line, DESCRIPTIONS, transactions).unwrap_or_else(|| {
+        let mut fields = line.fields.clone();
+        match fields.shift_remove(MESSAGE) {
+            Some(Json::String(message)) => format!("{message} {}", text::fields(&fields)),
+            _ => format!("{} {}", line.event.replace('-', " "), text::fields(&line.fields)),
         }
-        "applied" | "write-applied" => applied(&field),
-        "epoch-began" => period("began term", &field),
-        "view-change" => period("began view", &field),
-        "view-entered" => period("entered view", &field),
-        event => {
-            let mut descriptions = DESCRIPTIONS.iter().filter(|(name, _)| *name == event);
-            descriptions.find_map(|(_, description)| filled(description, &field))
-        }
-    };
-    words.unwrap_or_else(|| {
-        let fields = text::fields(&line.fields);
-        format!("{} {fields}", line.event.replace('-', " ")).trim_end().to_owned()
+        .trim_end()
+        .to_owned()
     })
+}
+
+/// The field in which `tracing` puts the text of an event.
+const MESSAGE: &str = "message";
+/// The field in which [`describe`] puts the words of a system's glossary.
+const WORDS: &str = "shakedown:words";
+
+/// Gives events the words of a system's glossary, so that [`words`] returns them.
+/// `trace` is the whole trace, which numbers the transactions.
+pub fn describe(events: &mut [TraceLine], trace: &[TraceLine], glossary: &[(&str, &str)]) {
+    let transactions = transactions(trace);
+    for line in events {
+        let words = described(line, glossary, &transactions);
+        line.fields.extend(words.map(|words| (WORDS.to_owned(), words.into())));
+    }
+}
+
+fn described(line: &TraceLine, descriptions: &[(&str, &str)], transactions: &[Transaction<'_>]) -> Option<String> {
+    let field = |name: &str| field_words(line, name, transactions);
+    let mut descriptions = descriptions.iter().filter(|(name, _)| *name == line.event);
+    line.text(WORDS)
+        .map(str::to_owned)
+        .or_else(|| descriptions.find_map(|(_, description)| filled(description, &field)))
 }
 
 /// Returns a field as text. Transactions have short names: `transaction T1`.
@@ -177,24 +106,6 @@ fn field_words(line: &TraceLine, name: &str, transactions: &[Transaction<'_>]) -
     }
     let value = line.fields.get(name)?;
     Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
-}
-
-fn applied(field: &dyn Fn(&str) -> Option<String>) -> Option<String> {
-    match (field("index"), field("value")) {
-        (Some(index), Some(value)) => {
-            let change = field("key").map(|key| format!(": key {key} = {value}")).unwrap_or_default();
-            Some(format!("applied entry {index}{change}"))
-        }
-        (Some(index), None) => Some(format!("applied entry {index}, which changes no data")),
-        (None, _) => filled("applied a write of key {key}", field),
-    }
-}
-
-/// Describes the beginning of a term or view.
-fn period(began: &str, field: &dyn Fn(&str) -> Option<String>) -> Option<String> {
-    let number = field("term").or(field("view"))?;
-    let end = filled("[, with batches up to {end}]", field).unwrap_or_default();
-    Some(format!("{began} {number}{end}"))
 }
 
 /// Puts the fields of an event into a text. Parts in brackets are left out if the event lacks their fields. Returns `None`
@@ -232,11 +143,20 @@ mod tests {
         };
         assert_eq!(words("role", json!({"role": "leader", "term": 3})), "became leader of term 3");
         assert_eq!(words("role", json!({"role": "standby"})), "became standby");
-        assert_eq!(words("applied", json!({"index": 7, "key": 1, "value": 5})), "applied entry 7: key 1 = 5");
-        assert_eq!(words("applied", json!({"index": 7, "key": 1, "value": [5]})), "applied entry 7: key 1 = [5]");
-        assert_eq!(words("voted", json!({"term": 3, "candidate": "n1"})), "voted for itself in term 3");
         assert_eq!(words("voted", json!({"transaction": 9, "vote": "yes"})), "voted yes on transaction 9");
         assert_eq!(words("queue-full", json!({"length": 9})), "queue full length=9");
-        assert_eq!(words("hint-stored", json!({})), "hint stored", "a field is missing");
+        assert_eq!(words("log", json!({"message": "sold a seat", "seat": 7})), "sold a seat seat=7");
+        assert_eq!(words("in-doubt", json!({})), "in doubt", "a field is missing");
+    }
+
+    #[test]
+    fn a_glossary_describes_the_events_whose_fields_it_has() {
+        let line = |fields: serde_json::Value| {
+            let fields = fields.as_object().cloned().unwrap_or_default();
+            TraceLine { time: 0, node: "n1".to_owned(), event: "sold".to_owned(), fields }
+        };
+        let mut trace = [json!({"count": 2, "to": "ann"}), json!({"count": 1}), json!({"to": "bob"})].map(line);
+        describe(&mut trace, &[], &[("sold", "sold {count|seat}[ to {to}]")]);
+        assert_eq!(trace.map(|line| words(&line, &[])), ["sold 2 seats to ann", "sold 1 seat", "sold to=bob"]);
     }
 }

@@ -1,10 +1,9 @@
 //! The excerpt of the trace shown on the page.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt::Write as _;
 
 use serde_json::Value as Json;
-use shakedown_checkers::sorting::SharedSort;
 
 use super::packed::packed;
 use super::text;
@@ -122,68 +121,4 @@ pub fn between(trace: &[TraceLine], after: u64, to: u64, count: usize) -> Vec<Lo
     let first = trace.partition_point(|line| line.time <= after);
     let last = trace.partition_point(|line| line.time <= to);
     trace[first.max(last.saturating_sub(count))..last].iter().map(|line| LogRow::of(line, None)).collect()
-}
-
-/// Returns the `count` lines before a moment that are most similar to the event at that moment, such as the first vote
-/// before a second one in the same term. If there are several events at that moment, the one that the sentence mentions
-/// counts.
-pub fn leading_to<'a>(trace: &'a [TraceLine], moment: u64, sentence: &str, count: usize) -> Vec<&'a TraceLine> {
-    let trace = &trace[..trace.partition_point(|line| line.time <= moment)];
-    let words: HashSet<&str> = sentence.split(|character: char| !character.is_alphanumeric()).collect();
-    let named = |line: &&TraceLine| {
-        let values = line.fields.values().filter(|value| words.contains(value.to_string().trim_matches('"')));
-        values.count() + usize::from(words.contains(line.node.as_str()))
-    };
-    let Some(last) = trace.iter().rev().take_while(|line| line.time == moment).max_by_key(named).or(trace.last())
-    else {
-        return Vec::new();
-    };
-    let shared = |line: &TraceLine| {
-        let fields = last.fields.iter().map(|(name, value)| line.fields.get(name) == Some(value));
-        [line.event == last.event, line.node == last.node].into_iter().chain(fields).collect::<Vec<bool>>()
-    };
-    // Rare fields weigh more than common ones.
-    let mut lines_with = vec![0_usize; last.fields.len() + 2];
-    for line in trace {
-        lines_with.iter_mut().zip(shared(line)).for_each(|(lines, is_shared)| *lines += usize::from(is_shared));
-    }
-    let weight = |line: &TraceLine| -> f64 {
-        let weights = lines_with.iter().map(|&lines| (trace.len() as f64 / lines.max(1) as f64).ln());
-        weights.zip(shared(line)).filter_map(|(weight, is_shared)| is_shared.then_some(weight)).sum()
-    };
-    let mut places: Vec<(f64, usize)> = trace.iter().map(weight).zip(0..).collect();
-    // This event only tells that a planted defect took effect.
-    places.retain(|(_, place)| trace[*place].event != "defect-bit");
-    places.shared_sort_by(|one, other| other.0.total_cmp(&one.0).then(other.1.cmp(&one.1)));
-    places.truncate(count);
-    places.shared_sort_by_key(|(_, place)| *place);
-    places.into_iter().map(|(_, place)| &trace[place]).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn the_most_similar_earlier_events_are_shown() {
-        let line = |time, node: &str, event: &str, fields: Json| TraceLine {
-            time,
-            node: node.to_owned(),
-            event: event.to_owned(),
-            fields: fields.as_object().cloned().unwrap_or_default(),
-        };
-        let mut trace = vec![line(1, "n3", "voted", json!({"term": 1, "candidate": "n3"}))];
-        trace.extend((2..90).map(|time| line(time, "n2", "appended", json!({"term": 1, "index": time}))));
-        trace.push(line(90, "n3", "voted", json!({"term": 1, "candidate": "n1"})));
-        trace.push(line(90, "n2", "appended", json!({"term": 1, "index": 90})));
-        let lines = leading_to(&trace, 90, "n3 voted for n3 and for n1 in term 1", 2);
-        let rows: Vec<LogRow> = lines.into_iter().map(|line| LogRow::of(line, None)).collect();
-        assert_eq!(rows.iter().map(|row| row.time.as_str()).collect::<Vec<_>>(), ["0.000", "0.000"]);
-        assert_eq!(
-            rows.iter().map(|row| row.fields.as_str()).collect::<Vec<_>>(),
-            ["term=1 candidate=n3", "term=1 candidate=n1"]
-        );
-    }
 }

@@ -88,16 +88,12 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
         }
         _ => (witness.from, witness.to),
     };
-    let (begins, ends) = witness.told.map_or((begins, ends), |(first, last)| (begins.min(first), ends.max(last)));
+    let (begins, ends) = witness.included.map_or((begins, ends), |(first, last)| (begins.min(first), ends.max(last)));
     let span = (ends - begins).max(4_000_000) as f64;
     let from = (begins as f64 - span * 0.06).max(0.0);
     let axis = Axis { right: width - 1.0, ..Axis::new(from, ends as f64 + span * 0.06) };
     let mut canvas = Canvas::begin(axis, scene, &Circumstances::of(record, witness).faults);
-    let is_apart = |at: u64| !witness.proofs.is_empty() && witness.proofs.iter().all(|proof| proof.is_over(at));
     canvas.cited(scene);
-    if let Some((_, at)) = witness.cause.filter(|(_, at)| is_apart(*at)) {
-        canvas.moment(at);
-    }
     canvas.zones(zones, end);
     let proofs = &witness.proofs[..witness.proofs.len().min(OPERATIONS)];
     let places = canvas.lanes(proofs, !edges.is_empty());

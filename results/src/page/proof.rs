@@ -3,6 +3,7 @@
 
 use shakedown_checkers::requests::RECOVERS;
 
+use super::NO_RECOVERY;
 use super::analysis::Analysis;
 use super::circumstances::Circumstances;
 use super::drawn::drawing;
@@ -10,14 +11,11 @@ use super::happened::{self, Happening};
 use super::picture::{self, Scene};
 use super::text::{seconds, shortened, visible};
 use super::witness::{FaultRow, Proof, Witness};
-use super::{NO_RECOVERY, log};
 use crate::record::{AnomalyRecord, RunRecord};
 use crate::trace::TraceLine;
 
 /// The number of trace lines shown for an anomaly without operations.
 const LAST_WORDS: usize = 7;
-/// The number of them in the chart, if the cause is not proven, but its time is known.
-const SHOWN: usize = 3;
 const CURVES: &str = "Blue: answers, attempts and medians. Dashed: the 99th percentile. Dotted: requests per second. The last \
                       curve is the latency of answered requests.";
 const UNTIMED: &str = "The history contains no times, so its events are shown a millisecond apart.";
@@ -93,16 +91,9 @@ fn is_overload(record: &RunRecord, anomaly: &AnomalyRecord, witness: &Witness) -
 
 fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) -> AnomalyProof {
     let record = analysis.page.record;
-    let cited = analysis.cited.as_deref().unwrap_or_default();
     let moment = witness.at.filter(|_| witness.proofs.is_empty());
-    let leading = match moment {
-        Some(at) if cited.is_empty() => log::leading_to(analysis.page.trace, at, &anomaly.sentence, LAST_WORDS),
-        _ => cited.to_vec(),
-    };
-    let happened = match cited.is_empty() {
-        true => happened::distinct(&leading, &analysis.transactions),
-        false => leading.iter().map(|line| Happening::of(line, &analysis.transactions)).collect(),
-    };
+    let leading = leading(analysis, moment);
+    let happened = happened::distinct(&leading, &analysis.transactions);
     let (picture, edges) = picture_of(analysis, anomaly, witness, &leading);
     let circumstances = Circumstances::of(record, witness);
     let during = || circumstances.faults.iter().map(|fault| FaultRow::from(*fault)).collect();
@@ -131,7 +122,8 @@ fn picture_of(
     leading: &[&TraceLine],
 ) -> (String, String) {
     let history = analysis.page.history;
-    let marked = marked(analysis, witness, leading);
+    // The chart has roles anyway.
+    let marked: Vec<&TraceLine> = analysis.trigger().into_iter().filter(|event| event.event != "role").collect();
     // An anomaly with operations has a picture of their times.
     let events = if witness.proofs.is_empty() { leading } else { &[] };
     let scene = &Scene { events, cited: &marked, ..analysis.scene() };
@@ -144,15 +136,17 @@ fn picture_of(
     }
 }
 
-/// Returns the events to mark in the chart: all that prove the cause, or else the last ones that led to the failure.
-fn marked<'a>(analysis: &Analysis<'_>, witness: &Witness, leading: &[&'a TraceLine]) -> Vec<&'a TraceLine> {
-    let mut marked = leading.to_vec();
-    if analysis.cited.as_ref().is_none_or(Vec::is_empty) {
-        // The chart has roles anyway.
-        marked.retain(|line| witness.cause.is_some() && line.event != "role");
-        marked.drain(..marked.len().saturating_sub(SHOWN));
+/// Returns the events before an anomaly without operations: those like the one that broke an invariant, or the last ones.
+fn leading<'a>(analysis: &Analysis<'a>, moment: Option<u64>) -> Vec<&'a TraceLine> {
+    let trace = analysis.page.trace;
+    match (analysis.explanation.map(|explanation| &explanation.cause.events), moment) {
+        (Some(events), _) if !events.is_empty() => events.iter().collect(),
+        (_, Some(at)) => {
+            let end = trace.partition_point(|line| line.time <= at);
+            trace[end.saturating_sub(LAST_WORDS)..end].iter().collect()
+        }
+        _ => Vec::new(),
     }
-    marked
 }
 
 /// Returns the reasons that aren't already shown at an edge.

@@ -98,7 +98,7 @@ impl fmt::Display for Epoch {
 }
 
 impl Epoch {
-    fn of(line: &TraceLine) -> Option<Epoch> {
+    pub fn of(line: &TraceLine) -> Option<Epoch> {
         // The holder of a lock reports its token in the field for terms.
         let holds_lock = line.text("role") == Some("holder");
         let named = |field| {

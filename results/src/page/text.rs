@@ -131,14 +131,6 @@ pub fn fields(fields: &Map<String, Json>) -> String {
     words
 }
 
-/// Removes the name of the broken rule from the beginning of a sentence: `AC1: transaction 7 …`.
-pub fn without_rule(sentence: &str) -> &str {
-    match sentence.split_once(": ") {
-        Some((rule, rest)) if !rule.contains(' ') => rest,
-        _ => sentence,
-    }
-}
-
 /// Formats an effect of a fault: `1 process stopped`, `paused for 813 ms`.
 fn effect(name: &str, count: u64) -> String {
     let (name, number) = (visible(&name.replace('_', " ")), grouped(count));

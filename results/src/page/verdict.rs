@@ -1,5 +1,7 @@
 //! The headline of a page: the claim and the verdict.
 
+use shakedown_checkers::requests::RECOVERS;
+
 use super::text::{anomaly_words, clipped, visible};
 use crate::record::{AnomalyRecord, ONLY_MODE, RunRecord, VerdictWord};
 
@@ -16,11 +18,7 @@ pub fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
 pub fn line(record: &RunRecord) -> (&'static str, String) {
     let subject = subject(record);
     match record.verdict {
-        VerdictWord::Invalid => {
-            let rule = failing(record).and_then(|anomaly| rule(&anomaly.name));
-            let rule = rule.map(|rule| format!(": {rule}")).unwrap_or_default();
-            ("INVALID", broken(record, &subject) + &rule)
-        }
+        VerdictWord::Invalid => ("INVALID", broken(record, &subject)),
         VerdictWord::Valid => ("VALID", held(record, &subject)),
         VerdictWord::Unknown => ("UNKNOWN", undecided(record, &subject)),
     }
@@ -31,27 +29,7 @@ pub fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
     let is_harm = |other: &AnomalyRecord| {
         other.claimed && other.breaks == anomaly.breaks && (!other.operations.is_empty() || other.name == other.breaks)
     };
-    rule(&anomaly.name).is_some() && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
-}
-
-/// Returns the rule behind the name of an invariant of the built-in systems.
-pub fn rule(invariant: &str) -> Option<&'static str> {
-    Some(match invariant {
-        "votes" => "a node may vote once a term, for a candidate whose log is not behind its own",
-        "election-safety" => "a term may have only one leader",
-        "leader-completeness" => "a new leader must have all committed entries",
-        "log-matching" => "two logs with the same entry must agree on everything before it",
-        "commitment" => "an entry may only be committed once a majority holds it",
-        "persistent-state" => "a restarted node must have its vote and all entries that it acknowledged",
-        "current-reads" => "a read must wait for all entries applied before it arrived",
-        "stable-answers" => "a write must be on a quorum of the replicas before it is acknowledged or read",
-        "deletions-kept" => "a replica must not store a value again that it has seen deleted",
-        "cache-coherence" => "a cache must not keep a value that was invalidated while it was read",
-        "state-machine-safety" => "all nodes must apply the same entries in the same order",
-        "locks-kept" => "a lock must be held until its transaction has ended",
-        "atomic-commitment" => "all participants of a transaction must commit, or none",
-        _ => return None,
-    })
+    anomaly.breaks != RECOVERS.name && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
 }
 
 /// Example: `raft-kv in mode log`. The mode is omitted in systems with a single one.

@@ -14,8 +14,6 @@ use crate::trace::TraceLine;
 const AROUND: u64 = 500_000_000;
 /// The maximum ratio between the time range of a chart and that of its operations.
 const WIDEST: u64 = 20;
-/// A failure that was found later than this after the mistake is left out of the time to look at.
-const SOON: u64 = 500_000_000;
 /// The shortest time range worth a link.
 const SHORT: u64 = 20_000_000;
 
@@ -52,11 +50,6 @@ impl Proof {
         }
     }
 
-    /// Returns true if a time is not during the operation.
-    pub fn is_over(&self, at: u64) -> bool {
-        at < self.from || self.to.is_some_and(|to| to < at)
-    }
-
     pub fn outcome(&self) -> &'static str {
         outcome_word(self.outcome)
     }
@@ -74,10 +67,8 @@ pub struct Witness {
     pub to: u64,
     /// The time at which the anomaly was complete.
     pub at: Option<u64>,
-    /// The times of the first and the last event that prove the cause.
-    pub cause: Option<(u64, u64)>,
-    /// The first and last time that the cause mentions, without those too far away for one chart.
-    pub told: Option<(u64, u64)>,
+    /// The first and last further time for the chart, without those too far away.
+    pub included: Option<(u64, u64)>,
     /// True if operations are labelled with their numbers, because the sentences mention these.
     pub is_numbered: bool,
 }
@@ -93,7 +84,7 @@ impl Witness {
             .collect();
         found.sort_unstable();
         found.dedup_by_key(|(place, _)| *place);
-        let is_numbered = is_numbered(anomaly);
+        let is_numbered = is_numbered(anomaly, history);
         let label = |n: usize, id: OperationId| match is_numbered {
             true => format!("#{}", history.operation(id).index()),
             false => letter(n),
@@ -109,44 +100,28 @@ impl Witness {
             (None, Some(at)) => (at.saturating_sub(AROUND), at + AROUND),
             (None, None) => return None,
         };
-        Some(Witness { proofs, missing, from, to, at: anomaly.at, cause: None, told: None, is_numbered })
+        Some(Witness { proofs, missing, from, to, at: anomaly.at, included: None, is_numbered })
     }
 
-    /// Moves the witness to the events that prove the cause, in order of time. Many rules are only checked long after the
-    /// mistake, some at the end of the run.
-    pub fn centred(mut self, events: &[&TraceLine]) -> Witness {
-        let (Some(first), Some(last)) = (events.first(), events.last()) else { return self };
-        let (first, last) = (first.time, last.time);
-        self.cause = Some((first, last));
-        if self.proofs.is_empty() {
-            let around = ((last - first) / 4).clamp(SHORT, AROUND);
-            self.at = Some(last);
-            (self.from, self.to) = (first.saturating_sub(around), last + around);
-        } else {
-            (self.from, self.to) = (self.from.min(first), self.to.max(last));
+    /// Moves a witness without operations to the event of the mistake. Some rules are only checked at the end of the run.
+    pub fn centred(mut self, mistake: Option<&TraceLine>) -> Witness {
+        if let Some(at) = mistake.map(|event| event.time).filter(|_| self.proofs.is_empty()) {
+            (self.from, self.to, self.at) = (at.saturating_sub(AROUND), at + SHORT, Some(at));
         }
         self
     }
 
-    /// Lets the chart show the times that the cause mentions.
-    pub fn telling(mut self, times: &[u64]) -> Witness {
+    /// Lets the chart show these times too.
+    pub fn including(mut self, times: &[u64]) -> Witness {
         let most = WIDEST * (self.to - self.from).max(SHORT);
-        let (first, last) = (self.to.saturating_sub(most), self.from + most);
-        let near = || times.iter().copied().filter(|time| (first..=last).contains(time));
-        self.told = near().min().zip(near().max());
+        let near = || times.iter().copied().filter(|time| (self.to.saturating_sub(most)..=self.to).contains(time));
+        self.included = near().min().zip(near().max());
         self
     }
 
-    /// Returns the times from the mistake to the failure. The mistake is where the events that prove the cause put it, or
-    /// the reason. Without either, these are the times of the operations.
-    pub fn mistake(&self, reason: &[u64]) -> (u64, u64) {
-        let answered = (!self.proofs.is_empty()).then_some(self.to);
-        let told = reason.iter().copied().min().zip(reason.iter().copied().chain(answered).max());
-        let (from, to) = match (self.cause.or(told), self.at) {
-            (Some((from, to)), at) => (from, at.filter(|at| (to..to + SOON).contains(at)).unwrap_or(to)),
-            (None, Some(at)) if self.proofs.is_empty() => (at, at),
-            _ => (self.from, self.to),
-        };
+    /// Returns the times of the operations, or those just before an anomaly without operations.
+    pub fn mistake(&self) -> (u64, u64) {
+        let (from, to) = self.at.filter(|_| self.proofs.is_empty()).map_or((self.from, self.to), |at| (at, at));
         if to - from < SHORT { (from.saturating_sub(SHORT), to) } else { (from, to) }
     }
 
@@ -161,12 +136,11 @@ impl Witness {
     }
 }
 
-/// Returns true if the explanation names operations by their numbers: `#6 → #2 → #6`.
-fn is_numbered(anomaly: &AnomalyRecord) -> bool {
-    let edges = anomaly.explanation.edges.iter().map(|edge| &edge.reason);
-    let names =
-        |text: &String| text.split('#').skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
-    std::iter::once(&anomaly.sentence).chain(edges).any(names)
+/// Returns true if operations are named by their numbers, as the checkers name transactions and the ends of edges:
+/// `#6 → #2 → #6`.
+pub fn is_numbered(anomaly: &AnomalyRecord, history: &History) -> bool {
+    let first = history.operations().find(|operation| anomaly.operations.first() == Some(&operation.index()));
+    !anomaly.explanation.edges.is_empty() || first.is_some_and(|first| first.function() == "txn")
 }
 
 /// Returns the distinct operations of an anomaly: first those of the record, in order, then those that only occur in

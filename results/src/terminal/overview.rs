@@ -14,6 +14,9 @@ use crate::tally::Tally;
 /// The number of lines that fit on a small terminal, together with the prompt.
 pub const LINES: usize = 20;
 
+/// The number of lines for the failures after the first one.
+const OTHER_FAILURES: usize = 5;
+
 /// The number of lines that a text takes on a terminal of 80 columns.
 pub fn rows(text: &str) -> usize {
     let length = |line: &str| anstream::adapter::strip_str(line).to_string().chars().count();
@@ -34,7 +37,7 @@ pub struct Overview<'a> {
 }
 
 impl Overview<'_> {
-    /// Returns the text, which has at most [`LINES`] lines of 80 columns.
+    /// Returns the text. Without a failure, it has at most [`LINES`] lines of 80 columns.
     pub fn text(&self) -> String {
         let counts = visible(&self.counts());
         let mut notes: Vec<String> = self.notes.iter().map(|note| visible(note)).collect();
@@ -60,8 +63,7 @@ impl Overview<'_> {
                 others.push((other, format!("{DIM}Replay{DIM:#}  {}", visible(&failure.replay))));
             }
         }
-        // One line for the counts, and one below the other failures.
-        let mut room = LINES.saturating_sub(rows(finding) + 1 + 1 + rows(&notes.join("\n")) + 1);
+        let mut room = OTHER_FAILURES;
         let all = others.len();
         for (at, (other, replay)) in others.into_iter().enumerate() {
             let both = format!("{other}\n{replay}");

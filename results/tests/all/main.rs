@@ -9,8 +9,6 @@ mod exports;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
 mod journal;
-mod logs;
-mod mistakes;
 mod owned;
 mod page;
 mod schema;

@@ -25,7 +25,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         (ONE_SIDE_LIVES, one_side_lives, |event| matches!(event, LockEvent::Granted { .. })),
     ];
     let rules = rules.map(|(rule, judge, reads)| {
-        Box::new(OfLog { rule, judge, reads, log: Rc::clone(&log), judged: 0 }) as Box<dyn Invariant>
+        Box::new(OfLog { rule, judge, reads, log: Rc::clone(&log), judged: 0, trigger: None }) as Box<dyn Invariant>
     });
     let collector = Box::new(Collector(Rc::clone(&log))) as Box<dyn Invariant>;
     std::iter::once(collector).chain(rules).collect()
@@ -38,6 +38,8 @@ type Reads = fn(&LockEvent) -> bool;
 #[derive(Default)]
 struct Log {
     entries: Vec<LockEntry>,
+    /// The position of each entry among the events of the run.
+    positions: Vec<usize>,
     /// The time at which each node last asked for the lock.
     asked: BTreeMap<Arc<str>, u64>,
     /// The time of the last event.
@@ -75,6 +77,7 @@ impl Invariant for Collector {
             _ => return Ok(()),
         };
         log.entries.push(LockEntry { at: seen.at(), event });
+        log.positions.push(seen.position());
         Ok(())
     }
 
@@ -99,6 +102,7 @@ struct OfLog {
     log: Rc<RefCell<Log>>,
     /// The number of events that the rule judged.
     judged: u64,
+    trigger: Option<usize>,
 }
 
 impl Invariant for OfLog {
@@ -121,6 +125,12 @@ impl Invariant for OfLog {
     fn finish(&mut self) -> Result<(), Violation> {
         let log = self.log.borrow();
         self.judged = log.entries.iter().filter(|entry| (self.reads)(&entry.event)).count() as u64;
-        (self.judge)(&log.entries).map_or(Ok(()), |breach| Err(Violation(breach.sentence)))
+        let Some(breach) = (self.judge)(&log.entries) else { return Ok(()) };
+        self.trigger = breach.entries.iter().max().map(|last| log.positions[*last]);
+        Err(Violation(breach.sentence))
+    }
+
+    fn trigger(&self) -> Option<usize> {
+        self.trigger
     }
 }

@@ -50,6 +50,10 @@ impl<I: Invariant, const HEARD: bool> Invariant for OfOneProcess<I, HEARD> {
     fn finish(&mut self) -> Result<(), Violation> {
         self.invariant.finish()
     }
+
+    fn trigger(&self) -> Option<usize> {
+        self.invariant.trigger()
+    }
 }
 
 #[cfg(test)]

@@ -60,7 +60,7 @@ impl Invariant for SagasWhole {
 
     fn finish(&mut self) -> Result<(), Violation> {
         match self.all().breaches.first() {
-            Some(breach) => Err(Violation(format!("{}: {}", breach.rule, breach.sentence))),
+            Some(breach) => Err(Violation(format!("{} ({})", breach.sentence, breach.rule))),
             None => Ok(()),
         }
     }
@@ -91,7 +91,7 @@ impl SagasWhole {
         entries.push(Entry { at: seen.at(), saga, event });
         // A saga may still be unfinished until the end of the run.
         match saga::check(entries).breaches.into_iter().find(|breach| breach.rule != "unfinished") {
-            Some(breach) => Err(Violation(format!("{}: {}", breach.rule, breach.sentence))),
+            Some(breach) => Err(Violation(format!("{} ({})", breach.sentence, breach.rule))),
             None => Ok(()),
         }
     }

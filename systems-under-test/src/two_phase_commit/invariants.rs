@@ -60,6 +60,8 @@ struct Transaction {
 struct Doubt {
     /// The time at which the current process became in doubt.
     since: u64,
+    /// The position of that event in the run.
+    position: usize,
     /// The total of earlier processes.
     before: u64,
 }
@@ -96,8 +98,8 @@ impl AtomicCommitment {
             self.ended[usize::from(!commit)] += 1;
         }
         transaction.first = Some(commit);
-        match atomic_commitment::first_breach_so_far(&transaction.entries) {
-            Some(breach) => Err(Violation(format!("{}: {}", breach.rule, self.with_names(breach.sentence)))),
+        match atomic_commitment::first_breach_among(&self.open[&id].entries, &|who| self.name_of(who)) {
+            Some(breach) => Err(Violation(format!("{} ({})", breach.sentence, breach.rule))),
             None => Ok(()),
         }
     }
@@ -136,14 +138,19 @@ impl AtomicCommitment {
         open.for_each(|open| open.entries.push(Entry { at, event: CommitmentEvent::Failed }));
     }
 
-    /// Replaces the numbers of nodes by their names.
-    fn with_names(&self, mut sentence: String) -> String {
-        for (name, number) in &self.nodes {
-            sentence = sentence
-                .replace(&format!("participant {} ", number + COORDINATOR), &format!("the coordinator {name} "));
-            sentence = sentence.replace(&format!("participant {number} "), &format!("{name} "));
+    /// The name of a shard or a coordinator, by its number in the entries.
+    fn name_of(&self, who: u32) -> String {
+        let named = |wanted: u32| self.nodes.iter().find(|(_, number)| **number == wanted).map(|(name, _)| name);
+        match who.checked_sub(COORDINATOR).and_then(named) {
+            Some(coordinator) => format!("the coordinator {coordinator}"),
+            None => named(who).map_or_else(|| "a shard".to_owned(), String::clone),
         }
-        sentence
+    }
+
+    /// A shard that has been in doubt for too long, if there is one.
+    fn blocked(&self) -> Option<(u32, &Doubt)> {
+        let mut doubts = self.open.values().flat_map(|transaction| transaction.in_doubt.iter());
+        doubts.find(|(_, doubt)| self.now.saturating_sub(doubt.since) > FOR_EVER).map(|(node, doubt)| (*node, doubt))
     }
 }
 
@@ -178,7 +185,7 @@ impl Invariant for AtomicCommitment {
                 let transaction = self.open.entry(id).or_default();
                 let vote = seen.text("vote");
                 if vote == Some("yes") {
-                    transaction.in_doubt.insert(node, Doubt { since: at, before: 0 });
+                    transaction.in_doubt.insert(node, Doubt { since: at, position: seen.position(), before: 0 });
                 }
                 let event = CommitmentEvent::Voted { transaction: id, participant: node, yes: vote != Some("no") };
                 transaction.entries.push(Entry { at, event });
@@ -186,7 +193,7 @@ impl Invariant for AtomicCommitment {
             "recovered-prepared" => {
                 let before = self.before_restart.remove(&(id, node)).unwrap_or(0);
                 let transaction = self.open.entry(id).or_default();
-                transaction.in_doubt.insert(node, Doubt { since: at, before });
+                transaction.in_doubt.insert(node, Doubt { since: at, position: seen.position(), before });
                 let event = CommitmentEvent::Voted { transaction: id, participant: node, yes: true };
                 transaction.entries.push(Entry { at, event });
             }
@@ -213,18 +220,15 @@ impl Invariant for AtomicCommitment {
 
     /// AC5: if all failures are repaired and no new ones occur for long enough, every process decides.
     fn finish(&mut self) -> Result<(), Violation> {
-        let now = self.now;
-        for (id, transaction) in &self.open {
-            let has_waited = |doubt: &Doubt| now.saturating_sub(doubt.since) > FOR_EVER;
-            if let Some((node, doubt)) = transaction.in_doubt.iter().find(|(_, doubt)| has_waited(doubt)) {
-                let name = self.nodes.iter().find(|(_, number)| *number == node).map_or("a shard", |(name, _)| name);
-                let waited = (now - doubt.since) as f64 / 1e9;
-                return Err(Violation(format!(
-                    "AC5: transaction {id}: {name} voted yes and still has no decision after {waited:.1} s, although all faults have ended"
-                )));
-            }
-        }
-        Ok(())
+        let Some((node, doubt)) = self.blocked() else { return Ok(()) };
+        let (name, waited) = (self.name_of(node), (self.now - doubt.since) as f64 / 1e9);
+        Err(Violation(format!(
+            "{name} voted yes and still has no decision after {waited:.1} s, although all faults have ended (AC5)"
+        )))
+    }
+
+    fn trigger(&self) -> Option<usize> {
+        self.blocked().map(|(_, doubt)| doubt.position)
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {
@@ -258,9 +262,9 @@ impl Invariant for LocksKept {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        match numbers_of(seen, "lock-broken", ["key", "prepared"]) {
-            Some([key, prepared]) => Err(Violation(format!(
-                "{} granted the lock of key {key}, which prepared transaction {prepared} still has to write",
+        match numbers_of(seen, "lock-broken", ["key"]) {
+            Some([key]) => Err(Violation(format!(
+                "{} granted the lock of key {key}, which a prepared transaction still has to write",
                 seen.node()
             ))),
             None => Ok(()),

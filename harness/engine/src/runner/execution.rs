@@ -8,7 +8,7 @@ use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History};
 use shakedown_results::explanation::Explanation;
 use shakedown_results::{FaultRecord, Messages, Phases, TraceLine};
-use shakedown_system::Invariant;
+use shakedown_system::{Glossary, Invariant};
 
 use super::observers::Observers;
 use super::trace_file::TraceFile;
@@ -47,6 +47,9 @@ pub struct Execution {
     pub reach: BTreeMap<&'static str, u64>,
     /// A digest of everything that happened, in order.
     pub hash: u64,
+    /// The position of the event at which each invariant broke, by the name of the invariant.
+    pub(super) triggers: Vec<(&'static str, usize)>,
+    pub(crate) glossary: Glossary,
     pub(crate) explanation: Option<Box<Explanation>>,
 }
 
@@ -64,6 +67,12 @@ impl Execution {
         let mut lines = self.trace_file.as_deref().map_or(Ok(Vec::new()), TraceFile::lines)?;
         lines.extend(self.trace.iter().map(|event| TraceLine::from(Line { event, nodes })));
         Ok(lines)
+    }
+
+    /// The event at which an invariant broke, if it is known.
+    pub(crate) fn trigger(&self, invariant: &str, nodes: &[String]) -> Option<TraceLine> {
+        let (_, position) = self.triggers.iter().find(|(name, _)| *name == invariant)?;
+        self.lines(nodes).ok()?.into_iter().nth(*position)
     }
 
     /// The events in which a node got another version.
@@ -86,6 +95,7 @@ impl Execution {
             observers.finish(self.phases.ended, &mut self.findings);
         }
         (self.judged_inside, self.figures) = (observers.judged(), observers.figures());
+        self.triggers = observers.triggers;
     }
 
     /// True if all nodes were healed and the run reached its end.

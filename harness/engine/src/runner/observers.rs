@@ -13,12 +13,22 @@ pub(super) struct Observers {
     nodes: Vec<String>,
     /// Invariants compare times with the system's timeouts, so their time passes as slowly as the system's.
     timeout_factor: u64,
+    /// The number of events so far.
+    position: usize,
+    /// The position of the event at which each invariant broke.
+    pub triggers: Vec<(&'static str, usize)>,
 }
 
 impl Observers {
     pub fn new(invariants: Vec<Box<dyn Invariant>>, plan: &Plan) -> Observers {
         let invariants = invariants.into_iter().map(|invariant| (invariant, false)).collect();
-        Observers { invariants, nodes: plan.nodes.clone(), timeout_factor: plan.deployment().timeout_factor.into() }
+        Observers {
+            invariants,
+            nodes: plan.nodes.clone(),
+            timeout_factor: plan.deployment().timeout_factor.into(),
+            position: 0,
+            triggers: Vec::new(),
+        }
     }
 
     pub fn know(&self, name: &str) -> bool {
@@ -27,14 +37,17 @@ impl Observers {
 
     /// Adds a finding for each invariant that the event breaks.
     pub fn observe(&mut self, event: &TraceEvent, findings: &mut Vec<Finding>) {
-        let observed = Observed { event, nodes: &self.nodes, timeout_factor: self.timeout_factor };
+        let observed =
+            Observed { event, position: self.position, nodes: &self.nodes, timeout_factor: self.timeout_factor };
         for (invariant, broken) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
             if let Err(violation) = invariant.observe(&observed) {
                 *broken = true;
                 let (name, claim) = (invariant.name(), invariant.claim());
                 findings.push(Finding { name, claim, sentence: violation.0, at: event.time });
+                self.triggers.push((name, self.position));
             }
         }
+        self.position += 1;
     }
 
     /// Adds a finding for each invariant that is still unmet at the end, after all nodes were healed and have answered.
@@ -43,6 +56,7 @@ impl Observers {
             if let Err(violation) = invariant.finish() {
                 let (name, claim) = (invariant.name(), invariant.claim());
                 findings.push(Finding { name, claim, sentence: violation.0, at });
+                self.triggers.extend(invariant.trigger().map(|position| (name, position)));
             }
         }
     }
@@ -63,6 +77,7 @@ impl Observers {
 
 struct Observed<'a> {
     event: &'a TraceEvent,
+    position: usize,
     nodes: &'a [String],
     timeout_factor: u64,
 }
@@ -86,5 +101,9 @@ impl Observation for Observed<'_> {
 
     fn text(&self, field: &str) -> Option<&str> {
         self.event.text(field)
+    }
+
+    fn position(&self) -> usize {
+        self.position
     }
 }

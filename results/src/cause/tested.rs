@@ -1,0 +1,88 @@
+//! The results of experiments in words. A fault is named only if the failure went away without it.
+
+use crate::explanation::{Change, Experiment, Trial};
+use crate::page::text::{clipped, counted, effects, listed, seconds};
+use crate::record::{FaultRecord, RunRecord};
+
+/// Returns a sentence for each conclusion from the experiments. Without experiments, nothing is said about faults.
+pub fn sentences(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
+    if record.applied_faults.iter().all(|fault| fault.began.is_none()) {
+        return vec!["No fault is needed".to_owned()];
+    }
+    let without = |result: Trial| -> Vec<&FaultRecord> {
+        let alike = experiments.iter().filter(|experiment| experiment.result == result);
+        let left_out = alike.filter_map(|experiment| match experiment.change {
+            Change::Without { fault } => fault_of(record, fault),
+            _ => None,
+        });
+        left_out.collect()
+    };
+    let (passed, changed) = (without(Trial::Passed), without(Trial::FailedOtherwise));
+    let mut sentences = Vec::new();
+    sentences.extend(any_of(&passed).map(|faults| format!("The run passes without {faults}")));
+    sentences.extend(any_of(&changed).map(|faults| format!("The run fails in another way without {faults}")));
+    for experiment in experiments {
+        let Change::Milder { fault, kind } = &experiment.change else { continue };
+        let Some(fault) = passed.iter().chain(&changed).find(|needed| needed.id == *fault) else { continue };
+        sentences.extend(milder(fault, kind, experiment.result, passed.len() + changed.len() == 1));
+    }
+    let unneeded = without(Trial::Failed).len() as u64;
+    if unneeded > 0 {
+        let other = if sentences.is_empty() { "fault" } else { "other fault" };
+        let any = if unneeded > 1 { "any one of " } else { "" };
+        sentences.push(format!("It still fails without {any}{}", counted(unneeded, other)));
+    }
+    sentences
+}
+
+/// Says whether the difference between a fault and its milder kind matters.
+fn milder(fault: &FaultRecord, kind: &str, result: Trial, is_only: bool) -> Option<String> {
+    let place = match is_only {
+        true => "in its place".to_owned(),
+        false => format!("in place of the {} at {} s", fault.kind, seconds(fault.began?)),
+    };
+    match result {
+        Trial::Passed => {
+            let lost = fault.effects.get_key_value("bytes lost").filter(|(_, bytes)| **bytes > 0);
+            let detail = lost.map(|lost| format!(", so the {} before a sync matter", effects([lost])));
+            Some(format!("With a {kind} {place}, it passes too{}", detail.unwrap_or_default()))
+        }
+        Trial::Failed => Some(format!("With a {kind} {place}, it fails alike")),
+        Trial::FailedOtherwise | Trial::Undecided => None,
+    }
+}
+
+/// Describes a change of the plan: `without the kill (n2, 0.300..0.310 s)`.
+pub fn change(record: &RunRecord, change: &Change) -> String {
+    let named = |id: &u32| fault_of(record, *id).map_or_else(|| format!("fault {id}"), named);
+    match change {
+        Change::Without { fault } => format!("without {}", named(fault)),
+        Change::Milder { fault, kind } => format!("with a {kind} in place of {}", named(fault)),
+        Change::Shorter { fault, lasts_ms } => format!("with {} ending after {lasts_ms} ms", named(fault)),
+        Change::Retimed { .. } => "with other latencies".to_owned(),
+        Change::WithoutOperation { operation } => format!("without operation #{operation}"),
+    }
+}
+
+fn fault_of(record: &RunRecord, id: u32) -> Option<&FaultRecord> {
+    record.applied_faults.iter().find(|fault| fault.id == id)
+}
+
+fn any_of(faults: &[&FaultRecord]) -> Option<String> {
+    let names: Vec<String> = faults.iter().copied().map(named).collect();
+    match &names[..] {
+        [] => None,
+        [only] => Some(only.clone()),
+        _ => Some(format!("any one of {}", listed(&names))),
+    }
+}
+
+/// Example: `the kill (n2, 0.300..0.310 s)`.
+fn named(fault: &FaultRecord) -> String {
+    let time = match (fault.began.unwrap_or_default(), fault.ended) {
+        (began, Some(ended)) if ended > began => format!("{}..{} s", seconds(began), seconds(ended)),
+        (began, Some(_)) => format!("at {} s", seconds(began)),
+        (began, None) => format!("from {} s on", seconds(began)),
+    };
+    format!("the {} ({}, {time})", clipped(&fault.kind, 40), clipped(&fault.description, 60))
+}

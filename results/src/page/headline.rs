@@ -1,0 +1,66 @@
+//! The text at the top of a page: the verdict, and why the run failed.
+
+use super::analysis::Analysis;
+use super::text::visible;
+use super::{sentences, verdict};
+use crate::cause::{capitalised, seen_by_clients};
+
+/// The number of operations linked behind the harm that clients saw.
+const LINKS: usize = 4;
+
+pub struct Headline {
+    pub word: &'static str,
+    /// The CSS class of the verdict.
+    pub class: &'static str,
+    pub line: String,
+    /// The broken promise in words.
+    pub promise: Option<String>,
+    /// True if the failure was expected, because the run has a planted defect.
+    pub is_planted: bool,
+    /// The mistake that was planted, and its source.
+    pub planted_bug: Option<(String, String)>,
+    /// The title and the symptom of a failed run.
+    pub cause: Option<String>,
+    /// The sentences behind `Why:`.
+    pub why: Vec<String>,
+    /// The harm that clients saw, if the failure itself was found inside the system, with its operations in this run.
+    pub harm: Option<(String, Vec<u64>)>,
+    /// The possible harm, if clients saw none.
+    pub risk: Option<String>,
+    /// The sentence below the verdict, if there is no cause.
+    pub sentence: String,
+    /// The sentence of the checker, if the headline has a shorter one.
+    pub exact: Option<String>,
+    /// The longest time for which a transaction was blocked, if the run passed.
+    pub blocked: Option<String>,
+}
+
+impl Headline {
+    pub fn of(analysis: &Analysis<'_>) -> Headline {
+        let (record, failing, explanation) = (analysis.page.record, analysis.failing, analysis.explanation);
+        let cause = explanation.map(|explanation| &explanation.cause);
+        let (word, line) = verdict::line(record);
+        let sentence = sentences::sentence(record, failing);
+        let is_shortened =
+            cause.zip(failing).is_some_and(|(cause, failing)| !cause.symptom.ends_with(&failing.sentence));
+        let harm = explanation.and_then(|explanation| explanation.harm(record));
+        let seen = seen_by_clients(record).iter().flat_map(|seen| &seen.operations).copied().take(LINKS).collect();
+        let rule = cause.and_then(|cause| cause.rule.as_deref()).map(|rule| visible(&capitalised(rule)));
+        Headline {
+            word,
+            class: record.verdict.as_str(),
+            line,
+            promise: rule.or_else(|| sentences::promise(record, failing?)),
+            is_planted: record.defect.is_some() && failing.is_some(),
+            planted_bug: (record.planted_bug.as_ref().filter(|_| failing.is_some()))
+                .map(|bug| (visible(&bug.wrong), visible(&bug.source))),
+            cause: cause.map(|cause| cause.headline()),
+            why: explanation.map(|explanation| explanation.why(record)).unwrap_or_default(),
+            risk: cause.and_then(|cause| cause.risk.as_deref()).filter(|_| harm.is_none()).map(visible),
+            harm: harm.map(|harm| (harm, seen)),
+            exact: is_shortened.then(|| sentence.clone()),
+            sentence: if cause.is_some() { String::new() } else { sentence },
+            blocked: analysis.blocked().map(|blocked| blocked.sentence()),
+        }
+    }
+}

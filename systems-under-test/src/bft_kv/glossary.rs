@@ -1,0 +1,23 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::parts::glossary::{DISK, LOG};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("prepared", "agreed to batch {sequence}"),
+    ("executed", "applied batch {sequence}[ of view {view}]"),
+    ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
+    ("view-change", "began view {view}[, with batches up to {end}]"),
+    ("view-entered", "entered view {view}[, with batches up to {end}]"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ"),
+    Meaning::new("commits-kept", "Lost writes", "writes that the nodes had agreed on are lost"),
+    Meaning::new("validity", "Invented request", "the data contains something that nobody asked for"),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS)
+}

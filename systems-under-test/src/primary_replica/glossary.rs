@@ -1,0 +1,41 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::parts::glossary::{DISK, LOG};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("promoted", "won the election of term {term}"),
+    ("deposed", "stepped down in term {term}"),
+    ("write-acknowledged", "acknowledged the write in entry {index}[ to the client, as primary of term {term}]"),
+    ("epoch-began", "began term {term}"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    Meaning::new(
+        "one-primary",
+        "Two primaries",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new(
+        "loss-bounded",
+        "Lost writes",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new(
+        "copied-writes-kept",
+        "Lost writes",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new(
+        "shown-writes-kept",
+        "Lost writes",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new("writes-kept", "Lost writes", "clients had been told that the lost writes had succeeded"),
+    Meaning::new("prefix-reads", "Read of a wrong state", "the client saw a state that never existed"),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS)
+}
