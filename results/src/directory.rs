@@ -95,6 +95,7 @@ pub fn prepare(root: &Path) -> Result<Root, WriteError> {
 
 const MESSAGES: &str = "messages.jsonl.gz";
 const EXPLANATION: &str = "explanation.json";
+const PASSING: &str = "passing.json";
 const SPANS: &str = "spans.jsonl.gz";
 const VERDICT: &str = "verdict.json";
 /// The end of the name of a file with the trace of a run that has not ended.
@@ -143,6 +144,9 @@ pub fn write_explained(
     file(VERDICT, &|out| out.write_all(json_text(run.record).as_bytes()))?;
     if let Some(explanation) = explanation {
         file(EXPLANATION, &|out| out.write_all(json_text(explanation).as_bytes()))?;
+        if let Some(plan) = explanation.nearest.as_ref().and_then(|nearest| nearest.plan.as_ref()) {
+            file(PASSING, &|out| out.write_all(plan.as_bytes()))?;
+        }
     }
     let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;

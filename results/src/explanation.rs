@@ -90,6 +90,9 @@ pub struct NearestPass {
     pub change: Change,
     /// The points at which the runs part, earliest first.
     pub differences: Vec<Difference>,
+    /// The text of the passing plan, which is stored as `passing.json`.
+    #[serde(skip)]
+    pub plan: Option<String>,
 }
 
 /// The first point at which a node or a client acts differently in the two runs.

@@ -55,6 +55,8 @@ mod transactions;
 mod versions;
 
 #[doc(hidden)]
+pub use page::happened::event_words;
+#[doc(hidden)]
 pub use page::text::plural;
 pub use page::text::visible;
 pub use page::witness::letter;

@@ -48,14 +48,14 @@ pub fn quick_turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: 
 }
 
 fn search(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize, effort: Effort) -> Option<TurningPoint> {
-    let failure = Failure::of(&failing.record)?;
-    let to = failure.shown_by(&failing.record)?.at? / MILLISECOND;
+    let failure = Failure::of(failing)?;
+    let to = failure.shown_by(failing)?.at? / MILLISECOND;
     let times = invocations(failing);
     let seeds: Vec<u64> = (1..=effort.variants as u64).collect();
     let fork = |at_ms: u64| {
         let fails = |seed: &u64| {
             let plan = variant(failing, &times, Branch { at_ms, seed: *seed });
-            pairing.run(plan).is_ok_and(|judged| failure.is_in(&judged.record))
+            pairing.run(plan).is_ok_and(|judged| failure.is_in(&judged))
         };
         let failed = parallel::map_until(threads, &seeds, fails, |_| false).into_iter().filter(|fails| *fails).count();
         Fork { at: at_ms * MILLISECOND, failed }

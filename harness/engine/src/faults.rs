@@ -128,6 +128,11 @@ trait FaultFamily: Clone + PartialEq + std::fmt::Debug {
 
     /// A short description, such as `n1 n2 | n3 n4 n5`.
     fn describe(&self, cluster: &Cluster) -> String;
+
+    /// The same fault without one detail. If a failure disappears with it, that detail is a cause.
+    fn milder(&self) -> Option<FaultKind> {
+        None
+    }
 }
 
 /// Checks an integer parameter of a plan.
@@ -242,6 +247,11 @@ macro_rules! families {
             /// A short description, such as `n1 n2 | n3 n4 n5`.
             pub fn describe(&self, cluster: &Cluster) -> String {
                 match self { $(FaultKind::$family(fault) => fault.describe(cluster),)* }
+            }
+
+            /// The same fault without one detail, such as `kill` for `power-loss`.
+            pub(crate) fn milder(&self) -> Option<FaultKind> {
+                match self { $(FaultKind::$family(fault) => fault.milder(),)* }
             }
         }
     };

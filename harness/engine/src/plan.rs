@@ -149,6 +149,15 @@ pub struct Fault {
     pub fault: FaultKind,
 }
 
+impl Fault {
+    /// The same fault with a milder kind, if there is one.
+    pub(crate) fn milder(&self) -> Option<Fault> {
+        let fault = self.fault.milder()?;
+        let lasts_ms = if FaultKind::is_instant(fault.name()) { 0 } else { self.lasts_ms };
+        Some(Fault { fault, lasts_ms, ..self.clone() })
+    }
+}
+
 /// The duration of a fault on nodes that are never healed: longer than any run.
 pub const LASTING_MS: u64 = 3_600_000;
 
@@ -270,6 +279,13 @@ impl Plan {
     /// True if the plan was changed after it was drawn.
     pub fn is_edited(&self) -> bool {
         self.hash != self.content_hash()
+    }
+
+    /// True if a folder holds the recorded run of this plan. A folder may hold other plans too, such as `passing.json`.
+    #[doc(hidden)]
+    pub fn is_recorded_in(&self, folder: &Path) -> bool {
+        let is_other = || Plan::read(&folder.join("plan.json")).is_ok_and(|recorded| recorded.hash != self.hash);
+        !self.is_edited() && folder.join("history.jsonl").is_file() && !is_other()
     }
 
     /// The name of the run and the hash of the plan. An edited plan gets a name of its own, so that its run never

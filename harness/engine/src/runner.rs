@@ -31,7 +31,7 @@ use crate::simulation::engine::{self, Engine, SharedHost, StepError, Turmoil};
 use crate::simulation::fabric::Fabric;
 pub use crate::simulation::fabric::Passage;
 use crate::simulation::files::mount::{Mounted, mount};
-use crate::simulation::host::{Exit, Host};
+use crate::simulation::host::{Exit, Host, without_numbers};
 pub use crate::simulation::host_context::TraceEvent;
 use crate::simulation::host_context::{self, FieldValue, Recording};
 use crate::simulation::machine;
@@ -155,6 +155,7 @@ fn execute(
         trace_file: None,
         traces: options.traces.map(|directory| (directory.to_owned(), plan.name.clone())),
         findings: Vec::new(),
+        exit_reasons: Vec::new(),
         reach: FxHashMap::default(),
         digest: Digest::default(),
         broken: false,
@@ -194,6 +195,7 @@ struct Run {
     /// The directory for `trace_file` and the name of the run. `None` if the trace stays in memory.
     traces: Option<(PathBuf, String)>,
     findings: Vec<Finding>,
+    exit_reasons: Vec<(String, String)>,
     reach: FxHashMap<&'static str, u64>,
     digest: Digest,
     /// True if the simulation itself failed, which ends the run.
@@ -270,7 +272,9 @@ impl Run {
     /// Ends a run whose simulation failed.
     fn fails(&mut self, error: &str) {
         self.broken = true;
-        self.find("panic", format!("the simulation failed: {error}"));
+        let sentence = format!("the simulation failed: {error}");
+        self.exit_reasons.push((sentence.clone(), without_numbers(error)));
+        self.find("panic", sentence);
     }
 
     fn perform(&mut self, actions: Vec<Action>) {
@@ -370,6 +374,7 @@ impl Run {
             let is_excused =
                 may_be_excused && exit.host < self.nodes.len() && self.nemesis.gave_up(exit.host, is_disk_error);
             if !is_excused {
+                self.exit_reasons.push((sentence.clone(), exit.reason()));
                 self.findings.push(Finding { name: exit.how.name(), claim: None, sentence, at: exit.time });
             }
             if exit.host < self.nodes.len() {
@@ -414,6 +419,7 @@ impl Run {
             trace: self.trace,
             trace_file: self.trace_file.map(Arc::new),
             findings: self.findings,
+            exit_reasons: self.exit_reasons,
             judged_inside: self.observers.judged(),
             figures: self.observers.figures(),
             faults: self.nemesis.records(),

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //!   failing run ──► cut what follows the detection ──► keep the operations of the proof ──► cut what happened long before
-//!     ──► faults ──► clients ──► keys ──► operations ──► nodes ──► shorter faults ──► repeat until nothing changes
+//!     ──► faults ──► if many remain: more latencies, merged faults ──► clients ──► keys ──► milder faults ──► operations
+//!     ──► nodes ──► shorter faults ──► repeat until nothing changes
 //!     ──► the same again with the final reads, and with other message latencies
 //! ```
 //!
@@ -12,16 +13,24 @@
 //! threads. The method follows Zeller & Hildebrandt, "Simplifying and isolating failure-inducing input" (2002).
 
 mod cuts;
+mod failure;
+mod simpler;
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use shakedown_checkers::parallel;
-use shakedown_results::{AnomalyRecord, FaultRecord, RunRecord, ShrunkRecord};
+use shakedown_results::explanation::Change;
+use shakedown_results::{FaultRecord, ShrunkRecord};
 
 use crate::catalogue::{JudgedRun, Pairing};
+use crate::experiments;
 use crate::plan::{Branch, Plan};
 use crate::runner::MILLISECOND;
+
+pub(crate) use cuts::without_operation;
+pub use failure::Failure;
+pub(crate) use simpler::milder;
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug)]
@@ -47,51 +56,39 @@ pub fn shrink_and_report(
     effort: Effort,
     report: &dyn Fn(usize),
 ) -> Option<JudgedRun> {
-    let failure = Failure::of(&failing.record)?;
+    let failure = Failure::with_harm(&failing)?;
     let (name, size) = (failing.record.run.clone(), Size::of(&failing.plan));
     let faults = failing.record.applied_faults.clone();
     let quiet_ms = failing.plan.quiet_ms;
-    let (spent, simulated_ms, tried) = (0, 0, HashSet::new());
-    let mut search = Search { pairing, effort, report, failure, timings: 1, spent, simulated_ms, tried, best: failing };
-    search.cut_after_failure();
-    search.fix_fault_times();
-    search.keep_proof();
-    search.cut_keys();
-    for timings in [1, TIMINGS] {
-        search.timings = timings;
-        search.cut_early_events();
-        if timings == TIMINGS {
-            // Restores the final reads, since some parts of the plan may affect only those reads.
-            search.best.plan.quiet_ms = quiet_ms;
-        }
-        loop {
-            let before = search.best.plan.content_hash();
-            search.cut_faults();
-            search.cut_clients();
-            search.cut_keys();
-            search.cut_operations();
-            search.cut_nodes();
-            search.shorten_faults();
-            if search.best.plan.content_hash() == before {
-                break;
-            }
-        }
+    let inside = failure.without_harm();
+    // A third of the runs is kept for a second attempt.
+    let budget = Budget::of(if inside.is_some() { effort.runs - effort.runs / 3 } else { effort.runs });
+    let tried = HashSet::new();
+    let mut search = Search { pairing, effort, report, failure, timings: 1, spent: 0, budget, tried, best: failing };
+    search.reduce(quiet_ms);
+    // A small plan that only breaks the invariant explains more than a large one in which clients notice it.
+    if let Some(inside) = inside.filter(|_| Size::of(&search.best.plan).is_large()) {
+        (search.failure, search.budget, search.tried) = (inside, Budget::of(effort.runs), HashSet::new());
+        search.reduce(quiet_ms);
     }
-    let is_minimal = !search.is_spent();
+    let is_finished = !search.is_spent();
     let Search { best, spent, failure, .. } = search;
     let left = Size::of(&best.plan);
     let is_left = |fault: &FaultRecord| best.plan.faults.iter().any(|left| left.id == fault.id);
     let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
     let plan = Plan { name: format!("{name}-shrunk"), quiet_ms, ..best.plan }.sealed();
     // A system that is not deterministic may pass this time.
-    let mut shrunk = pairing.run(plan).ok().filter(|shrunk| failure.is_in(&shrunk.record))?;
+    let mut shrunk = pairing.run(plan).ok().filter(|shrunk| failure.is_in(shrunk))?;
+    // The last round tried to remove every single part. But the report may now lead with another anomaly.
+    let reported = Failure::with_harm(&shrunk)?;
+    let is_minimal =
+        is_finished && (reported.includes(&failure) || needs_every_part(pairing, &shrunk, &reported, effort.threads));
     shrunk.record.shrunk = Some(ShrunkRecord {
         from: name,
         operations: [size.operations, left.operations],
         faults: [size.faults, left.faults],
         nodes: [size.nodes, left.nodes],
         runs: spent,
-        // The last round tried to remove every single part.
         is_minimal,
         left_out,
     });
@@ -99,47 +96,16 @@ pub fn shrink_and_report(
     Some(shrunk)
 }
 
-/// The failure that a smaller plan must reproduce.
-pub struct Failure {
-    breaks: String,
-    /// The name of a failure inside the system. `None` for violations that clients observed, whose anomaly may change.
-    name: Option<String>,
-    /// The reason for a panic or an exit. The name alone does not tell two of them apart.
-    reason: Option<String>,
-}
-
-/// The part of a panic or an exit that stays the same in smaller plans: the source location, or else the message
-/// without its numbers, which may be node numbers or values.
-fn reason(anomaly: &AnomalyRecord) -> Option<String> {
-    if !matches!(anomaly.name.as_str(), "panic" | "failure") {
-        return None;
-    }
-    let (_, message) = anomaly.sentence.split_once(": ")?;
-    let place = message.rsplit_once(" (").map(|(_, place)| place).filter(|place| place.contains(".rs:"));
-    let text = place.unwrap_or(message).to_owned();
-    Some(if place.is_some() { text } else { text.replace(|c: char| c.is_ascii_digit(), "") })
-}
-
-impl Failure {
-    pub fn of(record: &RunRecord) -> Option<Failure> {
-        let first = record.anomalies.iter().find(|anomaly| anomaly.claimed)?;
-        let name = first.operations.is_empty().then(|| first.name.clone());
-        Some(Failure { breaks: first.breaks.clone(), name, reason: reason(first) })
-    }
-
-    pub fn is_in(&self, record: &RunRecord) -> bool {
-        self.shown_by(record).is_some()
-    }
-
-    pub fn shown_by<'r>(&self, record: &'r RunRecord) -> Option<&'r AnomalyRecord> {
-        let is_it = |anomaly: &&AnomalyRecord| {
-            anomaly.claimed
-                && anomaly.breaks == self.breaks
-                && self.name.as_ref().is_none_or(|name| *name == anomaly.name)
-                && (self.reason.is_none() || self.reason == reason(anomaly))
-        };
-        record.anomalies.iter().find(is_it)
-    }
+/// True if removing any single fault or operation makes the failure disappear.
+fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, threads: usize) -> bool {
+    let faults = run.plan.faults.iter().map(|fault| Change::Without { fault: fault.id });
+    let operations = invocations(run).into_iter().flatten();
+    let operations = operations.map(|invoked| Change::WithoutOperation { operation: invoked.index });
+    let changes: Vec<Change> = faults.chain(operations).collect();
+    let fails = |change: &Change| {
+        experiments::apply(run, change).and_then(|plan| pairing.run(plan).ok()).is_some_and(|run| failure.is_in(&run))
+    };
+    !parallel::map_until(threads, &changes, fails, |fails| *fails).contains(&true)
 }
 
 struct Size {
@@ -152,6 +118,26 @@ impl Size {
     fn of(plan: &Plan) -> Size {
         Size { operations: plan.operations(), faults: plan.faults.len(), nodes: plan.nodes.len() }
     }
+
+    fn is_large(&self) -> bool {
+        self.faults > FEW_FAULTS || self.operations > FEW_OPERATIONS
+    }
+}
+
+/// The limits of one attempt.
+struct Budget {
+    /// The limit of [`Search::spent`].
+    runs: usize,
+    /// The simulated time that is left, in milliseconds.
+    simulated_ms: u64,
+    /// True if the time was raised because many faults remained.
+    is_raised: bool,
+}
+
+impl Budget {
+    fn of(runs: usize) -> Budget {
+        Budget { runs, simulated_ms: runs as u64 * USUAL_MS, is_raised: false }
+    }
 }
 
 struct Search<'a> {
@@ -163,17 +149,46 @@ struct Search<'a> {
     timings: usize,
     /// Number of plans tried. Counts only those that a single thread would have tried.
     spent: usize,
-    /// The simulated time of these runs, in milliseconds.
-    simulated_ms: u64,
+    budget: Budget,
     /// The hashes of plans that did not fail in the same way.
     tried: HashSet<String>,
     best: JudgedRun,
 }
 
 impl Search<'_> {
+    /// Applies all steps until none changes the plan. `quiet_ms` is that of the original plan.
+    fn reduce(&mut self, quiet_ms: u64) {
+        self.cut_after_failure();
+        self.fix_fault_times();
+        self.keep_proof();
+        self.cut_keys();
+        for timings in [1, TIMINGS] {
+            self.timings = timings;
+            self.cut_early_events();
+            if timings == TIMINGS {
+                // Restores the final reads, since some parts of the plan may affect only those reads.
+                self.best.plan.quiet_ms = quiet_ms;
+            }
+            loop {
+                let before = self.best.plan.content_hash();
+                self.cut_faults();
+                self.cut_many_faults();
+                self.cut_clients();
+                self.cut_keys();
+                self.weaken_faults();
+                self.cut_operations();
+                self.cut_nodes();
+                self.shorten_faults();
+                if self.best.plan.content_hash() == before {
+                    break;
+                }
+            }
+        }
+    }
+
     fn is_spent(&self) -> bool {
-        self.spent >= self.effort.runs
-            || self.simulated_ms >= self.effort.runs as u64 * USUAL_MS
+        self.spent >= self.budget.runs
+            || self.budget.simulated_ms == 0
             || self.effort.interrupted.is_some_and(|interrupted| interrupted.load(Ordering::Relaxed))
     }
 
@@ -184,7 +199,7 @@ impl Search<'_> {
         let mut seen = HashSet::new();
         let is_fresh = |at: &usize| !self.tried.contains(&hashes[*at]) && seen.insert(&hashes[*at]);
         let fresh: Vec<usize> = (0..candidates.len()).filter(is_fresh).collect();
-        let fresh = &fresh[..fresh.len().min(self.effort.runs.saturating_sub(self.spent))];
+        let fresh = &fresh[..fresh.len().min(self.budget.runs.saturating_sub(self.spent))];
         if self.is_spent() {
             return None;
         }
@@ -193,11 +208,12 @@ impl Search<'_> {
             // Slowed clocks lengthen a run, but add no work.
             let factor = u64::from(candidates[*at].deployment().timeout_factor);
             let took_ms = judged.as_ref().map_or(0, |judged| judged.record.phases.ended / MILLISECOND / factor);
-            (took_ms, judged.filter(|judged| self.failure.is_in(&judged.record)))
+            (took_ms, judged.filter(|judged| self.failure.is_in(judged)))
         };
         let mut results = parallel::map_until(self.effort.threads, fresh, run, |(_, failing)| failing.is_some());
         self.spent += results.len();
-        self.simulated_ms += results.iter().map(|(took_ms, _)| took_ms).sum::<u64>();
+        let took_ms = results.iter().map(|(took_ms, _)| took_ms).sum();
+        self.budget.simulated_ms = self.budget.simulated_ms.saturating_sub(took_ms);
         let taken = results.pop_if(|(_, failing)| failing.is_some());
         let passed = results.len();
         self.tried.extend(fresh[..passed].iter().map(|at| hashes[*at].clone()));
@@ -259,6 +275,10 @@ impl Search<'_> {
     }
 }
 
+/// A reader can follow a plan with at most this many faults and operations.
+const FEW_FAULTS: usize = 5;
+const FEW_OPERATIONS: usize = 30;
+
 /// Number of candidates to create at a time.
 const AT_ONCE: usize = 8;
 
@@ -295,33 +315,4 @@ pub fn invocations(judged: &JudgedRun) -> Vec<Vec<Invoked>> {
         times[operation.process() as usize % clients].push(Invoked { index: operation.index(), at_ms, until_ms });
     }
     times
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use shakedown_results::ExplanationRecord;
-
-    fn failing(name: &str, sentence: &str) -> AnomalyRecord {
-        AnomalyRecord {
-            name: name.to_owned(),
-            breaks: name.to_owned(),
-            claimed: true,
-            operations: Vec::new(),
-            sources: Vec::new(),
-            sentence: sentence.to_owned(),
-            why: Vec::new(),
-            at: None,
-            explanation: ExplanationRecord::default(),
-        }
-    }
-
-    #[test]
-    fn an_exit_for_another_reason_is_another_failure() {
-        let same = |name, one, other| reason(&failing(name, one)) == reason(&failing(name, other));
-        assert!(same("failure", "n1 exited: no entry 12", "n3 exited: no entry 7"));
-        assert!(!same("failure", "n1 exited: no entry 12", "n3 exited: a cluster needs two nodes"));
-        assert!(same("panic", "n1 panicked: left 1, right 2 (log.rs:7)", "n2 panicked: left x, right y (log.rs:7)"));
-        assert!(!same("panic", "n1 panicked: left 1 (log.rs:7)", "n1 panicked: left 1 (log.rs:9)"));
-    }
 }

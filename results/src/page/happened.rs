@@ -168,6 +168,11 @@ pub fn words(line: &TraceLine, transactions: &[Transaction<'_>]) -> String {
     })
 }
 
+/// Like `words`, with transactions by their numbers, which are the same in two runs.
+pub fn event_words(line: &TraceLine) -> String {
+    words(line, &[])
+}
+
 /// Returns a field as text. Transactions have short names: `transaction T1`.
 fn field_words(line: &TraceLine, name: &str, transactions: &[Transaction<'_>]) -> Option<String> {
     if matches!(name, "transaction" | "prepared") {

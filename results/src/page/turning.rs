@@ -39,12 +39,7 @@ impl Turning {
         };
         let rows = moments.iter().map(row).collect();
         let Some((before, after)) = turning.between() else {
-            let least = moments.iter().map(|fork| fork.failed).min().unwrap_or(0);
-            let sentence = match 2 * least > *futures {
-                true => "Most runs fail in the same way, whatever the timing.",
-                false => "No single moment was decisive: the probability of the failure grew gradually.",
-            };
-            return Turning { sentence: sentence.to_owned(), stretch: None, rows, between: Vec::new() };
+            return Turning { sentence: without_turn(turning), stretch: None, rows, between: Vec::new() };
         };
         let sentence = format!(
             "At {} s, the outcome was still open: of {} with different timing of messages, clients and faults from then on, {} failed in the same way. With different timing from {} s on, {} did.",
@@ -57,5 +52,36 @@ impl Turning {
         let mut between = log::between(trace, before.at, after.at, BETWEEN);
         log::name_transactions(&mut between, transactions);
         Turning { sentence, stretch: Some(format!("{}..{}", seconds(before.at), seconds(after.at))), rows, between }
+    }
+}
+
+/// Describes continuations among which no moment stands out.
+fn without_turn(TurningPoint { futures, moments }: &TurningPoint) -> String {
+    let failed = || moments.iter().map(|fork| fork.failed);
+    let (least, most) = (failed().min().unwrap_or(0), failed().max().unwrap_or(0));
+    let runs = counted(*futures as u64, "run");
+    let count = match (least, most) {
+        (_, 0) => "none".to_owned(),
+        _ if least == *futures => "all".to_owned(),
+        _ if least == most => least.to_string(),
+        _ => format!("between {least} and {most}"),
+    };
+    format!("From each of these moments on, {runs} had different timing, and {count} of them failed in the same way.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::record::Fork;
+
+    #[test]
+    fn without_a_turn_the_sentence_gives_the_figures() {
+        let sentence = |failed: &[usize]| {
+            let moments = failed.iter().map(|&failed| Fork { at: 0, failed }).collect();
+            Turning::of(&TurningPoint { futures: 12, moments }, &[], &[]).sentence
+        };
+        assert!(sentence(&[0, 0, 0]).contains("12 runs had different timing, and none of them failed"));
+        assert!(sentence(&[12, 12]).contains("all of them failed"));
+        assert!(sentence(&[7, 2, 5]).contains("between 2 and 7 of them failed"));
     }
 }

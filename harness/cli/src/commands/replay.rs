@@ -28,7 +28,7 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     let (file, plan, pairing) = find(&arguments.run, &arguments.out)?;
     let is_edited = plan.is_edited();
     // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
-    let is_recorded = |folder: &PathBuf| !is_edited && folder.join("history.jsonl").is_file();
+    let is_recorded = |folder: &PathBuf| plan.is_recorded_in(folder);
     let own = file.parent().map(Path::to_owned).filter(is_recorded);
     let own = own.or_else(|| run_of(&plan, &arguments.out).filter(is_recorded));
     let own = own.as_deref();

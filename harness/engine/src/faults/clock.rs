@@ -142,6 +142,11 @@ impl FaultFamily for ClockStrobe {
     fn describe(&self, cluster: &Cluster) -> String {
         format!("{}, {} ms every {} ms", cluster.list(&self.nodes), self.by_ms, self.each_ms)
     }
+
+    /// Only the first jump.
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::ClockJump(ClockJump { nodes: self.nodes.clone(), by_ms: self.by_ms }))
+    }
 }
 
 /// Clocks stop.

@@ -48,4 +48,9 @@ impl FaultFamily for Flapping {
     fn describe(&self, cluster: &Cluster) -> String {
         format!("{} | the others, every {} ms", cluster.list(&self.nodes), self.each_ms)
     }
+
+    /// The same cut, without the reconnections.
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::Partition(Partition { sides: vec![self.nodes.clone()] }))
+    }
 }

@@ -36,7 +36,7 @@ pub struct Wipe {
 
 /// These families differ in the downtime and in the data that the disk loses.
 macro_rules! stops {
-    ($family:ident, $group:ident, $name:literal, $summary:literal, instant: $instant:literal, loss: $loss:ident, beyond: $beyond:literal, of: $victims:ident) => {
+    ($family:ident, $group:ident, $name:literal, $summary:literal, instant: $instant:literal, loss: $loss:ident, beyond: $beyond:literal, of: $victims:ident $(, milder: $milder:ident)?) => {
         impl FaultFamily for $family {
             const NAME: &'static str = $name;
             const SUMMARY: &'static str = $summary;
@@ -63,6 +63,10 @@ macro_rules! stops {
             fn describe(&self, cluster: &Cluster) -> String {
                 cluster.list(&self.nodes)
             }
+
+            $(fn milder(&self) -> Option<FaultKind> {
+                Some(FaultKind::$milder($milder { nodes: self.nodes.clone() }))
+            })?
         }
     };
 }
@@ -77,11 +81,11 @@ stops! {
 }
 stops! {
     PowerLoss, Disk, "power-loss", "machines lose power: unsynced writes are lost, and the last write may be torn",
-    instant: false, loss: Unsynced, beyond: false, of: victims
+    instant: false, loss: Unsynced, beyond: false, of: victims, milder: Kill
 }
 stops! {
     Wipe, Disk, "wipe", "machines are replaced by empty ones with the same names",
-    instant: false, loss: Everything, beyond: true, of: damageable_node
+    instant: false, loss: Everything, beyond: true, of: damageable_node, milder: PowerLoss
 }
 
 /// Processes restart one after the other.
@@ -162,5 +166,10 @@ impl FaultFamily for CrashLoop {
 
     fn describe(&self, cluster: &Cluster) -> String {
         format!("{} every {} ms", cluster.list(&self.nodes), self.every_ms)
+    }
+
+    /// Only the first crash.
+    fn milder(&self) -> Option<FaultKind> {
+        Some(FaultKind::Crash(Crash { nodes: self.nodes.clone() }))
     }
 }

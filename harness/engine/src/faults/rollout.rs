@@ -46,6 +46,11 @@ macro_rules! installs {
             fn describe(&self, cluster: &Cluster) -> String {
                 cluster.list(&self.nodes)
             }
+
+            /// The same restart, with the same version.
+            fn milder(&self) -> Option<FaultKind> {
+                Some(FaultKind::Kill(Kill { nodes: self.nodes.clone() }))
+            }
         }
     )*};
 }

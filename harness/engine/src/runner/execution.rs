@@ -7,7 +7,7 @@ use std::sync::Arc;
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History};
 use shakedown_results::explanation::Explanation;
-use shakedown_results::{FaultRecord, Messages, Phases, TraceLine};
+use shakedown_results::{AnomalyRecord, FaultRecord, Messages, Phases, TraceLine};
 use shakedown_system::Invariant;
 
 use super::observers::Observers;
@@ -27,6 +27,8 @@ pub struct Execution {
     pub(super) trace_file: Option<Arc<TraceFile>>,
     /// Failures inside the system: panics, exits, broken invariants, no recovery.
     pub findings: Vec<Finding>,
+    /// The sentence of each panic or exit among the findings, with its reason.
+    pub(super) exit_reasons: Vec<(String, String)>,
     /// The state and the effects of each fault.
     pub faults: Vec<FaultRecord>,
     /// The claims that the system's own invariants checked.
@@ -64,6 +66,11 @@ impl Execution {
         let mut lines = self.trace_file.as_deref().map_or(Ok(Vec::new()), TraceFile::lines)?;
         lines.extend(self.trace.iter().map(|event| TraceLine::from(Line { event, nodes })));
         Ok(lines)
+    }
+
+    /// For a panic or an exit, the part that stays the same in smaller plans.
+    pub(crate) fn exit_reason(&self, anomaly: &AnomalyRecord) -> Option<&str> {
+        self.exit_reasons.iter().find(|(sentence, _)| *sentence == anomaly.sentence).map(|(_, reason)| reason.as_str())
     }
 
     /// The events in which a node got another version.

@@ -18,7 +18,7 @@ impl Search<'_> {
     /// Removes everything after the time of the failure, which cannot have caused it. Also skips the final reads until
     /// the last rounds.
     pub fn cut_after_failure(&mut self) {
-        let Some(at) = self.failure.shown_by(&self.best.record).and_then(|anomaly| anomaly.at) else { return };
+        let Some(at) = self.failure.complete_at(&self.best) else { return };
         if at >= self.best.record.phases.healed {
             return;
         }
@@ -67,10 +67,7 @@ impl Search<'_> {
     /// Tries to keep only the operations that prove the failure, or only those on the same keys. Also keeps the very
     /// last operation for now, because the faults end when that operation does.
     pub fn keep_proof(&mut self) {
-        let Some(anomaly) = self.failure.shown_by(&self.best.record) else { return };
-        if anomaly.operations.is_empty() {
-            return;
-        }
+        let Some(anomaly) = self.failure.harm_in(&self.best) else { return };
         let (plan, times) = (&self.best.plan, invocations(&self.best));
         let all = || (0..times.len()).flat_map(|client| (0..times[client].len()).map(move |nth| (client, nth)));
         let last = all().max_by_key(|(client, nth)| times[*client][*nth].at_ms);
@@ -255,6 +252,14 @@ impl Search<'_> {
             }
         }
     }
+}
+
+/// The plan of a run without the planned operation that has this index in the history.
+pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<Plan> {
+    let (mut plan, times) = (run.plan.clone(), invocations(run));
+    let is_it = |client: usize, nth: usize| times[client].get(nth).is_some_and(|invoked| invoked.index == index);
+    keep_operations(&mut plan, &times, begun_ms(run), |client, nth| !is_it(client, nth));
+    (plan.operations() < run.plan.operations()).then_some(plan)
 }
 
 /// The clients that have operations, each with the lowest free number of its region.

@@ -373,7 +373,13 @@ where
             Ok(()) => "its process ended".to_owned(),
             Err(error) => error.to_string(),
         };
-        host_context::exited(ProcessExit { time: host_context::now(), host, how: Exit::Failure, message: how });
+        host_context::exited(ProcessExit {
+            time: host_context::now(),
+            host,
+            how: Exit::Failure,
+            message: how,
+            place: None,
+        });
         std::future::pending::<()>().await;
     }))
 }

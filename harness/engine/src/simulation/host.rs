@@ -73,6 +73,20 @@ pub struct ProcessExit {
     pub how: Exit,
     /// The message of the panic or error, with its location.
     pub message: String,
+    /// The file and line of a panic.
+    pub place: Option<String>,
+}
+
+impl ProcessExit {
+    /// The part that stays the same in smaller plans: the place, or else the message without its numbers, which may be
+    /// node numbers or values.
+    pub fn reason(&self) -> String {
+        self.place.clone().unwrap_or_else(|| without_numbers(&self.message))
+    }
+}
+
+pub fn without_numbers(message: &str) -> String {
+    message.replace(|c: char| c.is_ascii_digit(), "")
 }
 
 /// The message of the errors that the blocking tasks of a killed process get.

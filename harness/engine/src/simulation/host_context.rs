@@ -47,7 +47,7 @@ thread_local! {
     static ACTIVITY: Cell<u32> = const { Cell::new(0) };
     /// For each host, the waker of its process.
     static PROCESSES: RefCell<BTreeMap<Host, Waker>> = const { RefCell::new(BTreeMap::new()) };
-    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+    static PANIC: RefCell<Option<(String, Option<String>)>> = const { RefCell::new(None) };
     static LISTENER: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
 }
 
@@ -226,8 +226,8 @@ impl<F: Future> Future for OnHost<F> {
         CURRENT.set(before);
         polled.unwrap_or_else(|panicked| {
             self.dead = true;
-            let message = message_of(panicked.as_ref());
-            exited(ProcessExit { time: now(), host: self.host, how: Exit::Panic, message });
+            let (message, place) = message_and_place(panicked.as_ref());
+            exited(ProcessExit { time: now(), host: self.host, how: Exit::Panic, message, place });
             Poll::Pending
         })
     }
@@ -246,9 +246,13 @@ fn is_suspended(host: Host, context: &Context<'_>) -> bool {
 
 /// The message and location of a caught panic.
 pub fn message_of(panicked: &(dyn Any + Send)) -> String {
-    PANIC.take().unwrap_or_else(|| match panicked.downcast_ref::<&str>() {
-        Some(message) => (*message).to_owned(),
-        None => panicked.downcast_ref::<String>().cloned().unwrap_or_else(|| "a panic without a message".to_owned()),
+    message_and_place(panicked).0
+}
+
+fn message_and_place(panicked: &(dyn Any + Send)) -> (String, Option<String>) {
+    PANIC.take().unwrap_or_else(|| {
+        let text = panicked.downcast_ref::<&str>().copied().or(panicked.downcast_ref::<String>().map(String::as_str));
+        (text.unwrap_or("a panic without a message").to_owned(), None)
     })
 }
 
@@ -265,7 +269,7 @@ fn catch_panics() {
                 }
                 return;
             }
-            let place = panicked.location().map(|place| format!(" ({}:{})", file_name(place.file()), place.line()));
+            let place = panicked.location().map(|place| format!("{}:{}", file_name(place.file()), place.line()));
             let message = panicked.payload_as_str().unwrap_or("a panic without a message");
             // tokio's own message proposes a change of the runtime, which belongs to the simulation.
             let message = match message.contains("but IO is disabled") {
@@ -273,11 +277,12 @@ fn catch_panics() {
                 true => NO_NETWORK,
                 false => message,
             };
-            let message = format!("{message}{}", place.unwrap_or_default());
+            let message = place.as_ref().map_or_else(|| message.to_owned(), |place| format!("{message} ({place})"));
             // tokio catches panics of directly spawned tasks itself, and then ends the whole process.
             if CURRENT.get().0 == NOBODY && STEPPED.get() != NOBODY {
                 let host = STEPPED.get();
-                let exit = ProcessExit { time: now(), host, how: Exit::Panic, message: message.clone() };
+                let exit =
+                    ProcessExit { time: now(), host, how: Exit::Panic, message: message.clone(), place: place.clone() };
                 record(|recorder| {
                     if recorder.exits.iter().all(|known| known.host != host) {
                         recorder.exits.push(exit);
@@ -285,7 +290,7 @@ fn catch_panics() {
                     }
                 });
             }
-            PANIC.set(Some(message));
+            PANIC.set(Some((message, place)));
         }));
     });
 }

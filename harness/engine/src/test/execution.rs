@@ -132,12 +132,11 @@ impl ErasedTest<'_> {
             // The parent process wants this run only, not the remaining tests.
             std::process::exit(0);
         }
-        let is_edited = plan.is_edited();
         let mut judged = self.pairing.run(plan.clone()).map_err(test_failure)?;
         let folder = file.parent().unwrap_or(Path::new("."));
         let mut differs = None;
         let mut note = "there is no recorded run to compare with\n".to_owned();
-        if is_edited || !folder.join("history.jsonl").is_file() {
+        if !plan.is_recorded_in(folder) {
             let _root = directory::prepare(&self.out).map_err(test_failure)?;
             self.keep(&mut judged, &self.out)?;
         } else {

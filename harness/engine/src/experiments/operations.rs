@@ -1,0 +1,78 @@
+//! Finds the operations of a failing run in another run, and describes their results.
+
+use shakedown_checkers::sorting::SharedSort;
+use shakedown_checkers::{Operation, Outcome, Value};
+
+use crate::catalogue::JudgedRun;
+use crate::shrink::Failure;
+
+/// The operations that prove the failure, in the order of completion. The last one is the wrong one.
+pub fn proof<'a>(failure: &Failure, failing: &'a JudgedRun) -> Vec<Operation<'a>> {
+    let Some(anomaly) = failure.harm_in(failing) else { return Vec::new() };
+    let operations = failing.execution.history.operations();
+    let mut proof: Vec<_> = operations.filter(|operation| anomaly.operations.contains(&operation.index())).collect();
+    // An operation without a known outcome cannot be wrong.
+    proof.shared_sort_by_key(|operation| (operation.outcome() != Outcome::Info, operation.completed()));
+    proof
+}
+
+/// The same request of the same client in the same phase of another run.
+pub fn counterpart<'a>(operation: Operation<'_>, own: &JudgedRun, other: &'a JudgedRun) -> Option<Operation<'a>> {
+    let wanted = Request::of(operation, own);
+    let (here, there) = (operations_for(&wanted, own), operations_for(&wanted, other));
+    if here.len() == there.len() {
+        return here.iter().position(|known| known.index() == operation.index()).map(|nth| there[nth]);
+    }
+    let invoked = operation.invoked_at().unwrap_or(0);
+    there.into_iter().min_by_key(|other| other.invoked_at().unwrap_or(0).abs_diff(invoked))
+}
+
+fn operations_for<'a>(request: &Request<'_>, run: &'a JudgedRun) -> Vec<Operation<'a>> {
+    run.execution.history.operations().filter(|operation| Request::of(*operation, run) == *request).collect()
+}
+
+/// The parts of an operation that do not depend on timing.
+#[derive(PartialEq)]
+struct Request<'a> {
+    client: usize,
+    is_after_faults: bool,
+    is_final: bool,
+    function: &'a str,
+    key: Option<&'a Value>,
+    argument: &'a Value,
+}
+
+impl<'a> Request<'a> {
+    fn of(operation: Operation<'a>, run: &JudgedRun) -> Request<'a> {
+        Request {
+            client: operation.process() as usize % run.plan.clients.len().max(1),
+            is_after_faults: operation.invoked_at() >= Some(run.record.phases.healed),
+            is_final: run.execution.quiet.is_some_and(|quiet| operation.invoked() >= quiet),
+            function: operation.function(),
+            key: operation.key(),
+            argument: operation.argument(),
+        }
+    }
+}
+
+/// Examples: `read key 1: nil`, `write key 1 = 5: ok`, `add 7: failed`.
+pub fn words(operation: Operation<'_>) -> String {
+    let (function, argument, result) = (operation.function(), operation.argument(), operation.result());
+    let key = operation.key().map(|key| format!(" key {key}")).unwrap_or_default();
+    let is_ok = operation.outcome() == Outcome::Ok;
+    let asked = match (argument, result) {
+        (Value::Nil, _) => String::new(),
+        // The result of a transaction repeats its steps.
+        (Value::List(asked), Value::List(got)) if is_ok && asked.len() == got.len() && asked != got => String::new(),
+        _ if key.is_empty() => format!(" {argument}"),
+        _ => format!(" = {argument}"),
+    };
+    let is_news = function == "read" || (result != argument && *result != Value::Nil);
+    let result = match operation.outcome() {
+        Outcome::Ok if is_news => result.to_string(),
+        Outcome::Ok => "ok".to_owned(),
+        Outcome::Fail => "failed".to_owned(),
+        Outcome::Info => "outcome unknown".to_owned(),
+    };
+    format!("{function}{key}{asked}: {result}")
+}

@@ -1,0 +1,85 @@
+//! Decides whether two runs fail in the same way.
+
+use shakedown_results::AnomalyRecord;
+
+use crate::catalogue::JudgedRun;
+
+/// The failure that another plan must reproduce.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Failure {
+    first: Symptom,
+    /// A violation that clients observed, if `first` is a failure inside the system.
+    harm: Option<Symptom>,
+}
+
+/// The parts of an anomaly that stay the same in smaller plans.
+#[derive(Clone, Debug, PartialEq)]
+struct Symptom {
+    breaks: String,
+    /// The name of a failure inside the system. `None` for violations that clients observed, whose anomaly may change.
+    name: Option<String>,
+    /// The reason for a panic or an exit. The name alone does not tell two of them apart.
+    reason: Option<String>,
+}
+
+impl Symptom {
+    fn of(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
+        let name = anomaly.operations.is_empty().then(|| anomaly.name.clone());
+        Symptom { breaks: anomaly.breaks.clone(), name, reason: run.execution.exit_reason(anomaly).map(str::to_owned) }
+    }
+
+    /// An invariant may break the same claim as a history, so clients' operations must prove a violation that they saw.
+    fn shown_by<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {
+        claimed(run).find(|anomaly| Symptom::of(anomaly, run) == *self)
+    }
+}
+
+fn claimed(run: &JudgedRun) -> impl Iterator<Item = &AnomalyRecord> {
+    run.record.anomalies.iter().filter(|anomaly| anomaly.claimed)
+}
+
+impl Failure {
+    /// The most significant anomaly of a run.
+    pub fn of(run: &JudgedRun) -> Option<Failure> {
+        Some(Failure { first: Symptom::of(claimed(run).next()?, run), harm: None })
+    }
+
+    /// Like [`Failure::of`], together with the first violation that clients observed.
+    pub fn with_harm(run: &JudgedRun) -> Option<Failure> {
+        let Failure { first, .. } = Failure::of(run)?;
+        let harm = claimed(run).find(|anomaly| !anomaly.operations.is_empty()).map(|harm| Symptom::of(harm, run));
+        Some(Failure { harm: harm.filter(|harm| *harm != first), first })
+    }
+
+    /// The failure inside the system alone, if clients observed another one.
+    pub(super) fn without_harm(&self) -> Option<Failure> {
+        self.harm.as_ref().map(|_| Failure { harm: None, ..self.clone() })
+    }
+
+    /// True if each run with this failure has the other one too.
+    pub(super) fn includes(&self, other: &Failure) -> bool {
+        other.symptoms().all(|symptom| self.symptoms().any(|own| own == symptom))
+    }
+
+    fn symptoms(&self) -> impl Iterator<Item = &Symptom> {
+        [&self.first].into_iter().chain(&self.harm)
+    }
+
+    pub fn is_in(&self, run: &JudgedRun) -> bool {
+        self.symptoms().all(|symptom| symptom.shown_by(run).is_some())
+    }
+
+    pub fn shown_by<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {
+        self.first.shown_by(run)
+    }
+
+    /// The part of the failure that operations prove.
+    pub(crate) fn harm_in<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {
+        self.symptoms().find(|symptom| symptom.name.is_none())?.shown_by(run)
+    }
+
+    /// The time by which all parts of the failure have occurred.
+    pub(crate) fn complete_at(&self, run: &JudgedRun) -> Option<u64> {
+        self.symptoms().try_fold(0, |latest, symptom| Some(symptom.shown_by(run)?.at?.max(latest)))
+    }
+}

@@ -1,0 +1,119 @@
+//! The steps that make faults milder, or merge them.
+
+use crate::catalogue::Pairing;
+use crate::plan::{Fault, FaultKind, LASTING_MS, Moment, Plan};
+
+use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
+
+/// Number of message latencies for each smaller plan, if many faults remain with fewer.
+const MANY_TIMINGS: usize = 8;
+
+/// The milder form of a fault, unless the plan's mode guarantees nothing under that kind.
+pub(crate) fn milder(pairing: &dyn Pairing, plan: &Plan, fault: &Fault) -> Option<Fault> {
+    let excluded = &pairing.system().mode(&plan.mode)?.excludes;
+    fault.milder().filter(|milder| !excluded.contains(&milder.fault.name()))
+}
+
+impl Search<'_> {
+    /// Tries harder to remove faults if many remain.
+    ///
+    /// A failure that needs a precise moment also needs every earlier fault, but only for the timing. Other latencies
+    /// can bring that moment back. This step comes before the operations are cut, which makes such moments rarer.
+    pub fn cut_many_faults(&mut self) {
+        let usual = self.timings;
+        for timings in [TIMINGS, MANY_TIMINGS] {
+            self.timings = timings;
+            while self.best.plan.faults.len() > FEW_FAULTS {
+                if !std::mem::replace(&mut self.budget.is_raised, true) {
+                    // Plans with many faults are long, so the usual time allows few of them.
+                    self.budget.simulated_ms += 2 * self.budget.runs as u64 * USUAL_MS;
+                }
+                let before = self.best.plan.faults.len();
+                self.cut_early_events();
+                self.cut_faults();
+                if self.best.plan.faults.len() == before {
+                    self.weaken_faults();
+                    self.merge_faults();
+                }
+                if self.best.plan.faults.len() == before {
+                    break;
+                }
+            }
+        }
+        self.timings = usual;
+    }
+
+    /// Replaces a fault and the next one of its kind by a single fault, as long as many remain.
+    fn merge_faults(&mut self) {
+        while self.best.plan.faults.len() > FEW_FAULTS {
+            let plan = &self.best.plan;
+            let with_next = |one: usize| {
+                let mut later = (one + 1..plan.faults.len()).map(|at| (at, &plan.faults[at]));
+                let (other, both) = later.find_map(|(at, other)| Some((at, merged(&plan.faults[one], other)?)))?;
+                let mut plan = plan.clone();
+                plan.faults[one] = both;
+                plan.faults.remove(other);
+                Some((one, plan))
+            };
+            let smaller: Vec<(usize, Plan)> = (0..plan.faults.len()).filter_map(with_next).collect();
+            if self.take_smaller(smaller.into_iter()).is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail.
+    pub fn weaken_faults(&mut self) {
+        for at in 0..self.best.plan.faults.len() {
+            while let Some(milder) = milder(self.pairing, &self.best.plan, &self.best.plan.faults[at]) {
+                let mut plan = self.best.plan.clone();
+                plan.faults[at] = milder;
+                if self.take_smaller([(0, plan)].into_iter()).is_none() {
+                    break;
+                }
+            }
+        }
+    }
+}
+
+/// A fault that covers the time and the nodes of two faults of one kind.
+fn merged(one: &Fault, other: &Fault) -> Option<Fault> {
+    let (Moment::At { at_ms: first }, Moment::At { at_ms: second }) = (&one.begins, &other.begins) else { return None };
+    let mut fault = one.fault.clone();
+    if fault != other.fault {
+        let (nodes, more) = match (&mut fault, &other.fault) {
+            (FaultKind::Crash(one), FaultKind::Crash(other)) => (&mut one.nodes, &other.nodes),
+            (FaultKind::Kill(one), FaultKind::Kill(other)) => (&mut one.nodes, &other.nodes),
+            (FaultKind::PowerLoss(one), FaultKind::PowerLoss(other)) => (&mut one.nodes, &other.nodes),
+            (FaultKind::Pause(one), FaultKind::Pause(other)) => (&mut one.nodes, &other.nodes),
+            _ => return None,
+        };
+        nodes.retain(|node| !more.contains(node));
+        nodes.extend_from_slice(more);
+    }
+    let (at_ms, ends) = (*first.min(second), (first + one.lasts_ms).max(second + other.lasts_ms));
+    let lasts_ms = if FaultKind::is_instant(fault.name()) { 0 } else { ends - at_ms };
+    // A fault that is never healed must not spread to nodes that are.
+    (lasts_ms < LASTING_MS).then_some(Fault { begins: Moment::At { at_ms }, lasts_ms, fault, ..*one })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::{Kill, Pause};
+
+    fn kill(at_ms: u64, lasts_ms: u64, nodes: &[&str]) -> Fault {
+        let fault = FaultKind::Kill(Kill { nodes: nodes.iter().map(|node| (*node).to_owned()).collect() });
+        Fault { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+    }
+
+    #[test]
+    fn only_faults_of_one_kind_that_end_are_merged() {
+        let first = kill(10, 5, &["n1"]);
+        assert_eq!(merged(&first, &kill(30, 5, &["n1"])), Some(kill(10, 25, &["n1"])));
+        assert_eq!(merged(&first, &kill(8, 3, &["n1", "n2"])), Some(kill(8, 7, &["n1", "n2"])));
+        assert_eq!(merged(&first, &kill(30, LASTING_MS, &["n2"])), None);
+        let pause = Fault { fault: FaultKind::Pause(Pause { nodes: vec!["n1".to_owned()] }), ..first.clone() };
+        assert_eq!(merged(&first, &pause), None);
+    }
+}
