@@ -1,6 +1,9 @@
-//! The failure rates that runs without a failure exclude, with 95 % confidence.
+//! The limits of a pass: the bugs that a number of runs without a failure can have missed.
 
-use crate::page::text::grouped;
+use crate::page::text::{counted, grouped};
+
+/// With fewer runs, the bound is above one run in ten, and says little.
+const SMOKE_TEST: usize = 30;
 
 /// Returns the smallest excluded share of failing runs: a failure with this rate would have shown itself with 95 %
 /// confidence. For many runs, it is close to three divided by their number (Hanley & Lippman-Hand 1983).
@@ -8,15 +11,17 @@ fn excluded(runs: usize) -> f64 {
     1.0 - 0.05_f64.powf(1.0 / runs as f64)
 }
 
-/// Returns the excluded rate in percent, rounded up.
-pub fn percent(runs: usize) -> String {
-    format!("{:.0} %", (100.0 * excluded(runs)).ceil())
-}
-
-/// Describes the excluded rate: `53 % of the runs` or `1 run in 34`.
-pub fn rate(runs: usize) -> String {
-    let often = (1.0 / excluded(runs)) as u64;
-    if often < 10 { format!("{} of the runs", percent(runs)) } else { format!("1 run in {}", grouped(often)) }
+/// Describes the strength of a pass with at least this many runs for each mode and workload.
+pub fn sentence(runs: usize) -> String {
+    let tested = format!("With {} for a mode and workload", counted(runs as u64, "seed"));
+    if runs < SMOKE_TEST {
+        let missed = 100.0 * 0.9_f64.powf(runs as f64);
+        return format!(
+            "{tested}, this is a smoke test: a bug that fails 1 run in 10 is missed with a probability of {missed:.0} %."
+        );
+    }
+    let often = grouped((1.0 / excluded(runs)) as u64);
+    format!("{tested}, a bug that fails 1 run in {often} is found with a probability of 95 %. Rarer ones are possible.")
 }
 
 #[cfg(test)]
@@ -25,7 +30,8 @@ mod tests {
 
     #[test]
     fn more_runs_exclude_rarer_failures() {
-        assert_eq!([1, 4, 30].map(rate), ["95 % of the runs", "53 % of the runs", "1 run in 10"]);
-        assert_eq!(rate(100_000), "1 run in 33,381");
+        assert!(sentence(4).ends_with("1 run in 10 is missed with a probability of 66 %."));
+        assert!(sentence(30).contains("1 run in 10 is found"));
+        assert!(sentence(100_000).contains("1 run in 33,381 is found"));
     }
 }

@@ -27,10 +27,13 @@ use crate::trace::{MessageLine, TraceLine};
 
 #[cfg(feature = "exports")]
 mod drawing;
+mod links;
 mod places;
 
 #[cfg(feature = "exports")]
 pub use drawing::{Drawing, draw, trace_of};
+#[doc(hidden)]
+pub use links::{link_campaign, link_comparison, link_reduction, reduction_of};
 pub use places::{copy, copy_as, find, place};
 
 /// A file that couldn't be written.
@@ -95,6 +98,7 @@ pub fn prepare(root: &Path) -> Result<Root, WriteError> {
 
 const MESSAGES: &str = "messages.jsonl.gz";
 const EXPLANATION: &str = "explanation.json";
+const REPORT: &str = "report.html";
 const SPANS: &str = "spans.jsonl.gz";
 const VERDICT: &str = "verdict.json";
 /// The end of the name of a file with the trace of a run that has not ended.

@@ -1,24 +1,30 @@
 //! The overview page of a campaign, `index.html`, which lies beside the directories of its runs.
 //!
-//! Failed runs and states that no run reached come first. The same records produce the same bytes.
+//! It opens with the verdict, the failures and a row for each system; the rest unfolds. The same records produce the same
+//! bytes.
 
-mod modes;
-
-use std::collections::BTreeMap;
-use std::path::Path;
+mod causes;
+mod headline;
+mod systems;
 
 use askama::Template;
 use shakedown_checkers::sorting::SharedSort;
 
-use crate::bound;
+use crate::failures::folder_of;
 use crate::page::policy;
-use crate::page::sentences::split;
 use crate::page::text::{anomaly_words, clipped, counted, grouped, shortened, visible};
 use crate::page::verdict::{failing, subject};
 use crate::record::{RunRecord, VerdictWord};
-use crate::tally::{Group, Reached, Tally, Totals};
-use crate::terminal::{still_overloaded, what_failed};
-use modes::ModeRow;
+use crate::tally::{Reached, Tally, Totals};
+use crate::terminal::what_failed;
+use causes::CauseRow;
+#[doc(hidden)]
+pub use headline::Gaps;
+use headline::Headline;
+use systems::SystemRow;
+
+/// A longer table of runs is folded.
+const UNFOLDED_RUNS: usize = 20;
 
 #[derive(Template)]
 #[template(path = "index.html")]
@@ -26,13 +32,13 @@ struct Index {
     policy: String,
     style: &'static str,
     script: &'static str,
-    headline: String,
-    bound: Option<String>,
-    class: &'static str,
-    counts: Vec<Count>,
-    failures: Vec<Failure>,
-    modes: Vec<ModeRow>,
+    headline: Headline,
+    /// The amount of testing: a name and a number.
+    counts: Vec<(&'static str, String)>,
+    causes: Vec<CauseRow>,
+    systems: Vec<SystemRow>,
     runs: Vec<Run>,
+    are_runs_unfolded: bool,
     /// Example: `12 later runs`; runs that are counted, but not listed.
     unlisted: Option<String>,
     /// Example: `12 runs`; listed runs of earlier campaigns.
@@ -54,32 +60,11 @@ pub struct Again {
     pub options: String,
 }
 
-struct Count {
-    name: &'static str,
-    value: String,
-    class: &'static str,
-}
-
-/// Runs with the same kind of failure.
-struct Failure {
-    system: String,
-    mode: String,
-    defect: String,
-    breaks: String,
-    anomaly: String,
-    runs: String,
-    first: String,
-    kept: bool,
-    seed: u64,
-    /// The shrunk run with the same failure, and the size of its plan.
-    needs: Option<(String, String)>,
-}
-
 struct Run {
     class: &'static str,
     verdict: &'static str,
-    run: String,
-    kept: bool,
+    /// The directory, if the run was kept.
+    folder: Option<String>,
     subject: String,
     defect: String,
     seed: u64,
@@ -113,32 +98,32 @@ pub fn render_index_after(runs: &[RunRecord], earlier: &[RunRecord], again: &Aga
 
 /// Like [`render_index_after`], for a campaign of any length. The `shrunk` runs are listed, but not counted.
 pub fn render_tally(tally: &Tally, shrunk: &[RunRecord], earlier: &[RunRecord], again: &Again) -> String {
-    let mut ordered: Vec<(&RunRecord, usize)> = tally.weighted().chain(shrunk.iter().map(|run| (run, 0))).collect();
-    ordered.shared_sort_by(|(a, _), (b, _)| order(a).cmp(&order(b)));
-    let mut earlier_ordered: Vec<&RunRecord> = earlier.iter().collect();
-    earlier_ordered.shared_sort_by(|a, b| order(a).cmp(&order(b)));
-    let earlier_rows = earlier_ordered.iter().map(|run| Run { is_earlier: true, ..row(run) });
-    let (reach, modes) = (reach(tally), modes::rows(tally));
-    let (failed, undecided) = (tally.with_verdict(VerdictWord::Invalid), tally.with_verdict(VerdictWord::Unknown));
+    render_campaign(tally, shrunk, earlier, again, &Gaps::default())
+}
+
+/// Like [`render_tally`], for a campaign that may be incomplete.
+#[doc(hidden)]
+pub fn render_campaign(
+    tally: &Tally,
+    shrunk: &[RunRecord],
+    earlier: &[RunRecord],
+    again: &Again,
+    gaps: &Gaps,
+) -> String {
+    let mut runs = rows(tally.listed().iter().chain(shrunk).collect());
+    runs.extend(rows(earlier.iter().collect()).into_iter().map(|run| Run { is_earlier: true, ..run }));
+    let (reach, systems) = (reach(tally), systems::rows(tally));
     let unlisted = tally.totals().runs - tally.listed().len();
-    // As on the terminal, a failure comes first.
-    let overloaded =
-        still_overloaded(tally.listed()).filter(|_| failed == 0).map(|names| names + ". ").unwrap_or_default();
     let index = Index {
         policy: policy::content_security_policy(policy::STYLE, policy::INDEX_SCRIPT),
         style: policy::STYLE,
         script: policy::INDEX_SCRIPT,
-        headline: overloaded + &headline(tally.totals().runs, failed, undecided),
-        bound: excluded(&modes),
-        class: match (failed, undecided) {
-            (0, 0) => "valid",
-            (0, _) => "unknown",
-            _ => "invalid",
-        },
-        counts: counts(tally.totals(), failed, undecided),
-        failures: failures(&ordered),
-        modes,
-        runs: ordered.iter().map(|(run, _)| row(run)).chain(earlier_rows).collect(),
+        headline: Headline::of(tally, gaps),
+        counts: counts(tally.totals(), &systems),
+        causes: causes::rows(tally, shrunk),
+        systems,
+        are_runs_unfolded: runs.len() <= UNFOLDED_RUNS,
+        runs,
         unlisted: (unlisted > 0).then(|| counted(unlisted as u64, "later run")),
         earlier: (!earlier.is_empty())
             .then(|| counted(earlier.iter().filter(|run| run.shrunk.is_none()).count() as u64, "run")),
@@ -152,14 +137,9 @@ pub fn render_tally(tally: &Tally, shrunk: &[RunRecord], earlier: &[RunRecord], 
     index.render().expect("writing to memory does not fail")
 }
 
-/// Describes the failures that the campaign excludes. A failure of one mode would not appear in the runs of another.
-fn excluded(modes: &[ModeRow]) -> Option<String> {
-    let least = modes.iter().map(|mode| mode.clean).min().filter(|runs| *runs > 0)?;
-    let each = if modes.len() > 1 { " of a mode" } else { "" };
-    Some(format!(
-        "With 95 % confidence, a failure in {}{each} or more would have appeared here. Rarer failures are possible.",
-        bound::rate(least)
-    ))
+fn rows(mut runs: Vec<&RunRecord>) -> Vec<Run> {
+    runs.shared_sort_by(|a, b| order(a).cmp(&order(b)));
+    runs.into_iter().map(row).collect()
 }
 
 fn order(run: &RunRecord) -> impl Ord + '_ {
@@ -171,73 +151,16 @@ fn order(run: &RunRecord) -> impl Ord + '_ {
     (worst_first, &run.system, &run.mode, &run.workload, &run.defect, run.seed, &run.run)
 }
 
-fn headline(runs: usize, failed: usize, undecided: usize) -> String {
-    let of = counted(runs as u64, "run");
-    match (runs, failed, undecided) {
-        (0, ..) => "No runs".to_owned(),
-        (_, 0, 0) => format!("{of}, and every claim held"),
-        (_, 0, undecided) => format!("{of}, {} undecided", grouped(undecided as u64)),
-        (_, failed, 0) => format!("{of}, {} failed", grouped(failed as u64)),
-        (_, failed, undecided) => {
-            format!("{of}, {} failed, {} undecided", grouped(failed as u64), grouped(undecided as u64))
-        }
-    }
-}
-
-fn counts(totals: Totals, failed: usize, undecided: usize) -> Vec<Count> {
-    let Totals { runs, operations, faults, simulated_seconds: simulated } = totals;
-    let held = runs - failed - undecided;
-    let count = |name, value: usize, class| Count { name, value: grouped(value as u64), class };
-    vec![
-        count("failed", failed, if failed > 0 { "invalid" } else { "" }),
-        count("undecided", undecided, if undecided > 0 { "unknown" } else { "" }),
-        count("held", held, if held > 0 { "valid" } else { "" }),
-        count("operations", operations, ""),
-        count("faults", faults, ""),
-        Count { name: "simulated seconds", value: grouped(simulated.round() as u64), class: "" },
-    ]
-}
-
-fn failures(ordered: &[(&RunRecord, usize)]) -> Vec<Failure> {
-    let mut alike: BTreeMap<(&str, &str, &str, &str, &str), Group<'_>> = BTreeMap::new();
-    for &(run, runs) in ordered.iter().filter(|(run, _)| run.verdict == VerdictWord::Invalid && run.shrunk.is_none()) {
-        let (breaks, anomaly) = failing(run).map_or(("", ""), |anomaly| (&anomaly.breaks, &anomaly.name));
-        let defect = run.defect.as_deref().unwrap_or_default();
-        alike.entry((&run.system, &run.mode, defect, breaks, anomaly)).or_default().0.push((run, runs));
-    }
-    let mut failures: Vec<(usize, Failure)> = alike
-        .into_iter()
-        .map(|((system, mode, defect, breaks, anomaly), group)| {
-            let first = group.first();
-            let failure = Failure {
-                system: visible(system),
-                mode: visible(mode),
-                defect: visible(defect),
-                breaks: visible(breaks),
-                anomaly: anomaly_words(anomaly),
-                runs: grouped(group.runs() as u64),
-                first: folder(first),
-                kept: first.directory.is_some(),
-                seed: first.seed,
-                needs: ordered.iter().find_map(|(run, _)| {
-                    let shrunk =
-                        run.shrunk.as_ref().filter(|shrunk| group.0.iter().any(|(run, _)| run.run == shrunk.from))?;
-                    let [operations, faults] = [shrunk.operations[1], shrunk.faults[1]].map(|count| count as u64);
-                    let size = format!("{}, {}", counted(operations, "operation"), counted(faults, "fault"));
-                    Some((folder(run), size))
-                }),
-            };
-            (group.runs(), failure)
-        })
-        .collect();
-    failures.shared_sort_by_key(|(runs, _)| std::cmp::Reverse(*runs));
-    failures.into_iter().map(|(_, failure)| failure).collect()
-}
-
-/// The name of a run's directory. It has a number if the run was written beside an earlier one.
-fn folder(run: &RunRecord) -> String {
-    let name = run.directory.as_deref().and_then(|directory| Path::new(directory).file_name()?.to_str());
-    name.filter(|name| name.starts_with(&run.run)).unwrap_or(&run.run).to_owned()
+fn counts(totals: Totals, systems: &[SystemRow]) -> Vec<(&'static str, String)> {
+    let counts = [
+        ("system", "systems", systems.len()),
+        ("mode", "modes", systems.iter().map(|system| system.modes.len()).sum()),
+        ("run", "runs", totals.runs),
+        ("operation", "operations", totals.operations),
+        ("fault", "faults", totals.faults),
+        ("simulated second", "simulated seconds", totals.simulated_seconds.round() as usize),
+    ];
+    counts.map(|(one, many, count)| (if count == 1 { one } else { many }, grouped(count as u64))).into()
 }
 
 fn row(run: &RunRecord) -> Run {
@@ -250,17 +173,13 @@ fn row(run: &RunRecord) -> Run {
             VerdictWord::Unknown => "? unknown",
             VerdictWord::Valid => "✓ valid",
         },
-        run: folder(run),
-        kept: run.directory.is_some(),
+        folder: folder_of(run).map(str::to_owned),
         subject: format!("{}, {}", subject(run), clipped(&run.workload, 40)),
         defect: run.defect.as_deref().map(visible).unwrap_or_default(),
         seed: run.seed,
         names: visible(&names(run)),
         findings: match (failing(run), &run.undecided) {
-            (Some(anomaly), _) => {
-                let headline = run.cause.as_deref().and_then(|cause| split(cause).headline);
-                shortened(headline.as_ref().unwrap_or(&anomaly.sentence), 240)
-            }
+            (Some(anomaly), _) => shortened(&anomaly.sentence, 240),
             (None, Some(reason)) => shortened(reason, 240),
             (None, None) if allowed > 0 => {
                 format!("{} allowed by the mode", counted(allowed as u64, "anomaly").replace("anomalys", "anomalies"))

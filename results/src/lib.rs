@@ -16,6 +16,7 @@
 
 #![cfg_attr(not(feature = "exports"), allow(dead_code, reason = "only exports use some functions"))]
 
+#[cfg(feature = "exports")]
 mod bound;
 pub mod cause;
 #[cfg(feature = "exports")]
@@ -27,6 +28,8 @@ pub mod directory;
 pub mod explanation;
 #[cfg(feature = "exports")]
 pub mod export;
+#[cfg(feature = "exports")]
+mod failures;
 #[cfg(feature = "exports")]
 pub mod index;
 #[cfg(feature = "exports")]

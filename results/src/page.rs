@@ -35,6 +35,7 @@ mod happened;
 mod keys;
 mod knowledge;
 mod lanes;
+pub(crate) mod links;
 mod log;
 mod next_steps;
 mod packed;
@@ -101,8 +102,6 @@ struct Report {
     run: String,
     /// False for a checked history file, which has no plan, faults or trace.
     is_run: bool,
-    /// The page that lists the run: its name and address.
-    campaign: (&'static str, &'static str),
     explanation: Explanation,
     /// How a checked file was understood.
     reading: Vec<String>,
@@ -175,7 +174,6 @@ fn report(page: RunPage<'_>, is_untimed: bool) -> Report {
         version: visible(&record.version),
         run: visible(&record.run),
         is_run: !record.nodes.is_empty(),
-        campaign: sentences::campaign(record),
         next: main.and_then(|main| NextSteps::of(&analysis, main, &explanation)),
         explanation,
         reading: Vec::new(),

@@ -25,6 +25,7 @@ pub struct Tally {
     reach: BTreeMap<Setup, BTreeMap<String, Reached>>,
     states: States,
     totals: Totals,
+    systems: BTreeMap<String, Totals>,
 }
 
 /// The system, the mode, the workload and the defect of a run.
@@ -85,10 +86,8 @@ impl Tally {
     }
 
     fn add_to_totals(&mut self, run: &RunRecord) {
-        self.totals.runs += 1;
-        self.totals.operations += run.operations.ok + run.operations.fail + run.operations.info;
-        self.totals.faults += run.faults;
-        self.totals.simulated_seconds += run.simulated_seconds;
+        self.totals.add(run);
+        self.systems.entry(run.system.clone()).or_default().add(run);
         self.states.add(run);
         let reach = self.reach.entry(setup(run)).or_default();
         for (mark, &times) in &run.reach {
@@ -127,6 +126,11 @@ impl Tally {
         self.totals
     }
 
+    /// The sums over the runs of one system.
+    pub(crate) fn totals_of(&self, system: &str) -> Totals {
+        self.systems.get(system).copied().unwrap_or_default()
+    }
+
     /// The states of all systems, by name.
     pub fn reach(&self) -> BTreeMap<&str, Reached> {
         let mut all: BTreeMap<&str, Reached> = BTreeMap::new();
@@ -150,6 +154,15 @@ impl FromIterator<RunRecord> for Tally {
         let mut tally = Tally::default();
         runs.into_iter().for_each(|run| tally.add(run));
         tally
+    }
+}
+
+impl Totals {
+    fn add(&mut self, run: &RunRecord) {
+        self.runs += 1;
+        self.operations += run.operations.ok + run.operations.fail + run.operations.info;
+        self.faults += run.faults;
+        self.simulated_seconds += run.simulated_seconds;
     }
 }
 

@@ -18,6 +18,7 @@ mod faults;
 mod files;
 mod histories;
 mod input;
+mod links;
 mod lock_service;
 mod multi_primary;
 mod pairings;

@@ -11,6 +11,7 @@ use shakedown_checkers::History;
 use super::{
     MESSAGES, ReadError, SPANS, WriteError, read_events, read_json, read_packed, read_record, unreadable, write_beside,
 };
+use crate::directory::links;
 use crate::owned::Folder;
 use crate::page::{self, RunPage};
 use crate::record::RunRecord;
@@ -62,6 +63,8 @@ pub fn draw(folder: &Path, drawing: Drawing) -> Result<PathBuf, ReadError> {
         }
         Drawing::Jepsen => return write_store(folder, &record, &history),
     };
+    let links = links::read(folder).filter(|_| drawing == Drawing::Page);
+    let text = links.map(|links| links.fill(&text, folder)).unwrap_or(text);
     write_beside(folder, name, &text).map_err(|error| ReadError(error.to_string()))
 }
 

@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use super::JOURNAL;
-use crate::directory::{WriteError, find, write_file};
+use crate::directory::{WriteError, find, reduction_of, write_file};
 use crate::record::RunRecord;
 
 /// The runs of earlier campaigns in the same directory, one line each.
@@ -58,7 +58,7 @@ pub fn earlier(folder: &Path, is_repeated: impl Fn(&str) -> bool) -> Vec<RunReco
         }
         run.directory =
             find(folder, &run.run, |kept| kept.events_hash == run.events_hash).and_then(|kept| kept.directory);
-        let shrunk = run.directory.as_ref().and_then(|_| find(folder, &format!("{}-shrunk", run.run), |_| true));
+        let shrunk = reduction_of(&run);
         runs.push(run);
         runs.extend(shrunk);
     }

@@ -1,4 +1,4 @@
-//! The sentences of the first screen, and the pages to which it links.
+//! The sentences of the first screen.
 
 use super::cycle;
 use super::text::{counted, grouped, shortened, visible, without_rule};
@@ -23,15 +23,6 @@ impl Seen {
             sentence: shortened(without_rule(&seen.sentence), 400),
             indices: seen.operations.iter().copied().take(4).collect(),
         })
-    }
-}
-
-/// Returns the page beside the run's directory. `compare` names its runs so that they differ from those of campaigns.
-pub fn campaign(record: &RunRecord) -> (&'static str, &'static str) {
-    let is_example = record.run.starts_with(&format!("{}-{}-example-", record.system, record.mode));
-    match is_example || record.run.ends_with("-compared") {
-        true => ("Comparison", "../compare.html"),
-        false => ("Campaign", "../index.html"),
     }
 }
 

@@ -39,14 +39,13 @@ impl Overview<'_> {
         let counts = visible(&self.counts());
         let mut notes: Vec<String> = self.notes.iter().map(|note| visible(note)).collect();
         let Some(finding) = self.finding else {
-            let mut lines: Vec<String> = still_overloaded(self.runs.listed()).into_iter().collect();
-            lines.extend([format!("{GOOD}{counts}{GOOD:#}"), String::new()]);
-            let shares = self.shares(LINES.saturating_sub(lines.len() + rows(&notes.join("\n")) + 2));
+            let mut lines: Vec<String> = vec![format!("{GOOD}{counts}{GOOD:#}"), String::new()];
+            notes.splice(0..0, self.weaknesses().into_iter().chain(still_overloaded(self.runs.listed())));
+            let shares = self.shares(LINES.saturating_sub(lines.len() + rows(&notes.join("\n")) + 1));
             if !shares.is_empty() {
                 lines.extend(shares);
                 lines.push(String::new());
             }
-            lines.extend(self.weaknesses());
             lines.append(&mut notes);
             return lines.join("\n");
         };
@@ -80,6 +79,11 @@ impl Overview<'_> {
         lines.push(counts);
         lines.append(&mut notes);
         lines.join("\n")
+    }
+
+    /// Like [`Overview::text`], for a campaign that is complete and has passed.
+    pub fn passed(&self) -> String {
+        format!("{GOOD}PASSED{GOOD:#}  {}", self.text())
     }
 
     /// Example: `160 runs, 40 modes: every claim held`.

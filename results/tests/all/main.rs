@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "what is missing from a page fails its test")]
 
+mod campaigns;
 mod cause;
 mod comparison;
 mod edges;

@@ -316,7 +316,7 @@ fn the_index_lists_failures_first_and_links_stored_runs() {
     let mut records = [fixtures::valid().record, fixtures::unknown().record, fixtures::invalid().record];
     records[2].directory = Some("kept".to_owned());
     let html = render_index(&records, &Again::default());
-    assert!(html.contains("3 runs, 1 failed, 1 undecided"));
+    assert!(html.contains("Failed: 1 of 3 runs, and 1 undecided"));
     let order = ["✗ invalid", "? unknown", "✓ valid"].map(|word| html.find(word).unwrap());
     assert!(order.is_sorted());
     assert!(html.contains("href=\"./raft-kv-leader-local-kv-4711/report.html\""));
@@ -332,7 +332,7 @@ fn the_index_lists_failures_first_and_links_stored_runs() {
 fn the_index_lists_runs_of_earlier_campaigns_without_counting_them() {
     let (now, earlier) = (fixtures::valid().record, fixtures::invalid().record);
     let html = render_index_after(&[now], &[earlier], &Again::default());
-    assert!(html.contains("1 run, and every claim held"));
+    assert!(html.contains("Passed: every claim held in 1 run"));
     assert!(html.contains("The table ends with 1 run of earlier campaigns"));
     assert!(html.contains("(earlier campaign)"));
     assert!(html.contains("shakedown replay raft-kv-leader-local-kv-4711\""), "the filter finds the command");
@@ -371,7 +371,8 @@ fn a_service_that_stays_overloaded_says_so_first() {
     allowed.record.anomalies.truncate(1);
     allowed.record.anomalies[0].claimed = false;
     let campaign = render_index(std::slice::from_ref(&allowed.record), &Again::default());
-    assert!(campaign.contains("<h1 id=\"headline\">Still overloaded after the fault (metastable): "), "{campaign}");
+    assert!(campaign.contains("<title>Passed: "), "{campaign}");
+    assert!(campaign.contains("<p class=\"note\">Still overloaded after the fault (metastable): "), "{campaign}");
     let page = allowed.html();
     let first = first_screen(&page);
     assert!(
@@ -396,7 +397,7 @@ fn an_invariant_that_protects_a_claim_is_no_lost_write() {
         "{first}"
     );
     assert!(first.contains("✗ at risk") && !first.contains("✗ broken"), "{first}");
-    assert!(first.contains("href=\"plan.json\"") && page.contains("<a href=\"../index.html\">Campaign</a>"));
+    assert!(first.contains("href=\"plan.json\""));
     let narrow = first.split("class=\"picture narrow\"").nth(1).unwrap();
     assert!(
         narrow.starts_with(" data-axis=") && narrow.contains("width=\"350.0\""),
@@ -412,12 +413,4 @@ fn only_regions_that_the_user_named_are_listed() {
         Fixture { plan, ..fixtures::valid() }.html().contains(&format!("{} (only clients)", names[0]))
     };
     assert!(is_listed(&["eu", "us"]) && !is_listed(&["all"]) && !is_listed(&["majority", "minority"]));
-}
-
-#[test]
-fn an_example_of_a_comparison_links_to_the_comparison() {
-    let mut fixture = fixtures::valid();
-    assert!(fixture.html().contains("../index.html"));
-    fixture.record.run = format!("{}-{}-example-5fbf69", fixture.record.system, fixture.record.mode);
-    assert!(fixture.html().contains("../compare.html") && !fixture.html().contains("../index.html"));
 }

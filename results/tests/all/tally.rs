@@ -68,7 +68,7 @@ fn a_late_run_of_a_new_kind_is_listed() {
 fn summaries_include_the_runs_that_are_not_listed() {
     let tally: Tally = long_campaign().into_iter().collect();
     let page = render_tally(&tally, &[], &[], &Again::default());
-    assert!(page.contains("6,000 runs, 250 failed") && page.contains("leaves out 990 later runs"));
+    assert!(page.contains("Failed: 250 of 6,000 runs") && page.contains("leaves out 990 later runs"));
     let markdown = export::markdown_of(&tally);
     assert!(markdown.contains("6000 runs, 250 failed") && markdown.contains("\n| 250 | "), "{markdown}");
     let junit = export::junit_of(&tally);

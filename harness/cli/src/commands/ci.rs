@@ -100,7 +100,7 @@ fn check_campaign(run: &[String]) -> Result<(), CliError> {
     }
     let typed = ["shakedown", "run"].into_iter().chain(run.iter().map(String::as_str));
     match Arguments::try_parse_from(typed) {
-        Ok(Arguments { command: Command::Run(run), .. }) if run.keep == Keep::None => {
+        Ok(Arguments { command: Command::Run(run), .. }) if run.keep == Some(Keep::None) => {
             Err(CliError("--keep none leaves nothing to merge".to_owned()))
         }
         Ok(_) => Ok(()),

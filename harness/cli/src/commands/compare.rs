@@ -73,6 +73,10 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
         modes: outcomes.into_iter().map(|outcome| outcome.mode).collect(),
     };
     let page = directory::write_beside(&arguments.out, "compare.html", &study.page())?;
+    let examples = study.modes.iter().flat_map(|mode| &mode.record.guarantees).filter_map(|of| of.example.as_ref());
+    let folders: BTreeSet<&String> = examples.filter_map(|example| example.run.as_ref()).collect();
+    let link = |folder| directory::link_comparison(&arguments.out.join(folder), &page);
+    super::ending::warn_if_unlinked(folders.into_iter().try_for_each(link));
     if json {
         print(serde_json::to_string(&study)?);
     } else {

@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use shakedown_engine::campaign::{self, cause};
-use shakedown_results::index::{self, Again};
+use shakedown_results::directory::WriteError;
+use shakedown_results::export::Reports;
+use shakedown_results::index::{self, Again, Gaps};
 use shakedown_results::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
 use shakedown_results::owned::Folder;
 use shakedown_results::saturation::Saturation;
@@ -45,8 +47,17 @@ impl Ending<'_> {
     pub fn report(&self, json: bool) -> Result<Status, CliError> {
         let summary = Summary::of(self);
         let since = self.against.map(|earlier| earlier.differences(&summary));
-        let unwritten = self.out.and_then(|out| self.write(out, &summary).err());
-        report_to_ci(self.runs, since.as_deref(), json)?;
+        let is_unreached = |mark: &&String| summary.reach.get(mark.as_str()).is_none_or(|times| *times == 0);
+        let unreached = self.marks.iter().filter(is_unreached).cloned().collect();
+        let gaps = Gaps { interrupted: self.interrupted.then_some(self.planned), unreached };
+        let smaller: Vec<RunRecord> = self.smaller.iter().map(with_short_replay).collect();
+        let reports = Reports::new(&smaller, program()).with_findings(self.findings);
+        let unwritten = self.out.and_then(|out| self.write(out, &summary, &reports, &gaps).err());
+        report_to_ci(self.runs, &reports, since.as_deref(), json)?;
+        let mut status = summary.status();
+        if status == Status::Held && !gaps.unreached.is_empty() {
+            status = Status::Undecided;
+        }
         if json {
             print(serde_json::to_string(&summary)?);
         } else {
@@ -54,13 +65,11 @@ impl Ending<'_> {
             let since = since.as_deref().zip(self.against.map(|earlier| earlier.path.as_path()));
             match self.verbose {
                 true => summary.print(self.runs, since, out),
-                false => self.print(&summary, since, out),
+                false => self.print(&summary, status, &reports, since, out),
             }
         }
-        let mut status = summary.status();
-        for mark in self.marks.iter().filter(|mark| summary.reach.get(mark.as_str()).is_none_or(|times| *times == 0)) {
+        for mark in &gaps.unreached {
             warn(format_args!("error: no run reached {mark}, which --require-reach demands"));
-            status = if status == Status::Held { Status::Undecided } else { status };
         }
         if let Some(CliError(error)) = unwritten {
             warn(format_args!("error: {error}"));
@@ -70,9 +79,16 @@ impl Ending<'_> {
     }
 
     /// Prints the first failure, and a short summary of the results.
-    fn print(&self, summary: &Summary<'_>, since: Option<(&[String], &Path)>, out: Option<&Path>) {
+    fn print(
+        &self,
+        summary: &Summary<'_>,
+        status: Status,
+        reports: &Reports<'_>,
+        since: Option<(&[String], &Path)>,
+        out: Option<&Path>,
+    ) {
         let failures = self.failures();
-        let finding = failures.first().map(|first| self.finding(first));
+        let finding = failures.first().map(|first| reports.finding(&with_short_replay(first)));
         let mut notes = Vec::new();
         if let Some((differences, earlier)) = since {
             let earlier = earlier.display();
@@ -92,46 +108,57 @@ impl Ending<'_> {
         let failures: Vec<RunRecord> = failures.iter().map(repeated).collect();
         let failures: Vec<&RunRecord> = failures.iter().collect();
         let overview = Overview { runs: self.runs, failures: &failures, finding: finding.as_deref(), notes: &notes };
-        print(overview.text());
+        let has_passed = status == Status::Held && self.runs.listed().iter().all(|run| run.defect.is_none());
+        print(if has_passed { overview.passed() } else { overview.text() });
     }
 
     /// Returns a run for each cause of failure, the shrunk one if there is one. Undecided runs come last.
     fn failures(&self) -> Vec<RunRecord> {
+        let reduction = |run: &RunRecord| {
+            self.smaller.iter().find(|smaller| smaller.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == run.run))
+        };
         let mut causes = Vec::new();
         let mut failures = Vec::new();
         for verdict in [VerdictWord::Invalid, VerdictWord::Unknown] {
-            for run in self.runs.listed().iter().filter(|run| run.verdict == verdict) {
-                let cause = cause(run);
-                if causes.contains(&cause) {
+            let runs = || self.runs.listed().iter().filter(|run| run.verdict == verdict);
+            for run in runs() {
+                let this = cause(run);
+                if causes.contains(&this) {
                     continue;
                 }
-                causes.push(cause);
-                let is_of = |smaller: &&RunRecord| smaller.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == run.run);
-                failures.push(self.smaller.iter().find(is_of).unwrap_or(run).clone());
+                // After `merge`, the reduced run need not be the first of its cause.
+                let reduced = runs().find_map(|other| reduction(other).filter(|_| cause(other) == this));
+                failures.push(reduced.unwrap_or(run).clone());
+                causes.push(this);
             }
         }
         failures
     }
 
-    /// Describes a failure with its operations, which are in the run's directory.
-    fn finding(&self, run: &RunRecord) -> String {
-        if let Some(finding) = self.findings.get(&run.run) {
-            return finding.clone();
-        }
-        let folder = run.directory.as_ref().map(PathBuf::from);
-        let events = folder.as_deref().and_then(|folder| directory::read_events(folder).ok());
-        let record = RunRecord { replay: replay(run), ..run.clone() };
-        terminal::finding(&record, events.as_ref().map(|(history, trace)| (history, &trace[..])), program())
-    }
-
-    fn write(&self, out: &Path, summary: &Summary<'_>) -> Result<(), CliError> {
+    fn write(&self, out: &Path, summary: &Summary<'_>, reports: &Reports<'_>, gaps: &Gaps) -> Result<(), CliError> {
         let names: HashSet<&str> = self.runs.listed().iter().chain(self.smaller).map(|run| run.run.as_str()).collect();
         let mut earlier = journal::earlier(out, |run| names.contains(run));
         earlier.retain(|run| !self.runs.may_be_unlisted(run));
-        directory::write_file(out, INDEX, &index::render_tally(self.runs, self.smaller, &earlier, &self.again))?;
+        let page = index::render_campaign(self.runs, self.smaller, &earlier, &self.again, gaps);
+        directory::write_file(out, INDEX, &page)?;
         directory::write_file(out, SUMMARY, &serde_json::to_string(summary)?)?;
-        directory::write_file(out, JUNIT, &export::junit_of(self.runs))?;
+        directory::write_file(out, JUNIT, &reports.junit(self.runs))?;
+        link_to_index(out, self.runs.listed().iter().chain(self.smaller));
         Ok(Folder::lock(out)?.remove(EARLIER_SUMMARY)?)
+    }
+}
+
+/// Links the pages of the kept runs to the page of the campaign in `out`, if there is one.
+pub(super) fn link_to_index<'a>(out: &Path, runs: impl Iterator<Item = &'a RunRecord>) {
+    // The user may have removed a directory since its run.
+    let mut folders = runs.filter_map(|run| run.directory.as_deref().map(Path::new)).filter(|folder| folder.is_dir());
+    warn_if_unlinked(folders.try_for_each(|folder| directory::link_campaign(folder, &out.join(INDEX))));
+}
+
+/// A page is complete without its links, so a missing one does not change the exit status.
+pub(super) fn warn_if_unlinked(linked: Result<(), WriteError>) {
+    if let Err(error) = linked {
+        warn(format_args!("warning: a link between pages was not written: {error}"));
     }
 }
 
@@ -268,20 +295,24 @@ impl EarlierCampaign {
 }
 
 /// On GitHub Actions, adds the failures to the job summary and to the annotations.
-fn report_to_ci(runs: &Tally, since: Option<&[String]>, json: bool) -> Result<(), CliError> {
+fn report_to_ci(runs: &Tally, reports: &Reports<'_>, since: Option<&[String]>, json: bool) -> Result<(), CliError> {
     if let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") {
         let place = Path::new(&file).display().to_string();
         let changes: Vec<String> =
             since.into_iter().flatten().map(|line| format!("- {}\n", export::in_markdown(line))).collect();
-        let text = export::markdown_of(runs) + "\n" + &changes.concat();
+        let text = reports.markdown(runs) + "\n" + &changes.concat();
         let opened = std::fs::OpenOptions::new().create(true).append(true).open(&file);
         let written = opened.and_then(|mut file| file.write_all(text.as_bytes()));
         written.map_err(|error| CliError(format!("{place}: {error}")))?;
     }
     if std::env::var_os("GITHUB_ACTIONS").is_some() && !json {
-        export::annotations(runs.listed()).into_iter().for_each(print_command);
+        reports.annotations(runs.listed()).into_iter().for_each(print_command);
     }
     Ok(())
+}
+
+fn with_short_replay(run: &RunRecord) -> RunRecord {
+    RunRecord { replay: replay(run), ..run.clone() }
 }
 
 /// Returns the command that replays a run. A run in the default directory is given by its name alone.

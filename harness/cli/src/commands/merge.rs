@@ -1,16 +1,16 @@
 //! `shakedown merge`: combines the shards of a campaign.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use clap::Args;
-use shakedown_engine::campaign::{KEPT_PER_CAUSE, cause};
+use shakedown_engine::campaign::{self, KEPT_PER_CAUSE, cause};
 use shakedown_results::index::Again;
 use shakedown_results::journal::{Journal, Lock, write_whole};
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
 
-use super::ending::{EarlierCampaign, Ending};
+use super::ending::{EarlierCampaign, Ending, warn_if_unlinked};
 use super::run::{found, take_over};
 use super::{CliError, Status, command};
 
@@ -70,27 +70,37 @@ fn read_part(folder: &Path) -> Result<Journal, CliError> {
     journal.ok_or_else(|| CliError(format!("{name}: there is no runs.jsonl: expected a directory of `shakedown run`")))
 }
 
-/// Copies the directories that a single machine would have kept. Returns the shrunk runs among them.
+/// Copies the directories that a single machine would have kept, and a reduction of each cause if a part has one. Returns
+/// the shrunk runs.
 fn copy_runs(parts: &[Journal], runs: &[RunRecord], out: &Path) -> Result<Vec<RunRecord>, CliError> {
-    let copy = |name: &str, is_wanted: &dyn Fn(&RunRecord) -> bool| {
-        let Some(kept) = parts.iter().find_map(|part| directory::find(&part.folder, name, is_wanted)) else {
-            return Ok(None);
-        };
-        let here = directory::copy_as(Path::new(kept.directory.as_deref().unwrap_or_default()), out, name)?;
-        Ok::<_, CliError>(Some(RunRecord { directory: Some(here.display().to_string()), ..kept }))
+    let copy = |kept: &RunRecord, name: &str| {
+        directory::copy_as(Path::new(kept.directory.as_deref().unwrap_or_default()), out, name)
     };
     let mut causes: BTreeMap<String, usize> = BTreeMap::new();
+    let mut reduced_causes = BTreeSet::new();
     let mut smaller = Vec::new();
     for run in runs {
-        if run.verdict != VerdictWord::Valid {
-            let of_cause = causes.entry(cause(run)).or_default();
-            *of_cause += 1;
-            if *of_cause > KEPT_PER_CAUSE {
-                continue;
-            }
+        let of_cause = causes.entry(cause(run)).or_default();
+        *of_cause += usize::from(run.verdict != VerdictWord::Valid);
+        let is_surplus = run.verdict != VerdictWord::Valid && *of_cause > KEPT_PER_CAUSE;
+        if is_surplus && reduced_causes.contains(&cause(run)) {
+            continue;
         }
-        copy(&run.run, &|kept| kept.events_hash == run.events_hash)?;
-        smaller.extend(copy(&format!("{}-shrunk", run.run), &|_| true)?);
+        let is_same = |kept: &RunRecord| kept.events_hash == run.events_hash;
+        let Some(kept) = parts.iter().find_map(|part| directory::find(&part.folder, &run.run, is_same)) else {
+            continue;
+        };
+        match directory::reduction_of(&kept) {
+            Some(reduced) => {
+                let (original, here) = (copy(&kept, &run.run)?, copy(&reduced, &format!("{}-shrunk", run.run))?);
+                warn_if_unlinked(directory::link_reduction(&original, &here));
+                let (directory, replay) = (Some(here.display().to_string()), campaign::replay(&here));
+                smaller.push(RunRecord { directory, replay, ..reduced });
+                reduced_causes.insert(cause(run));
+            }
+            None if is_surplus => {}
+            None => _ = copy(&kept, &run.run)?,
+        }
     }
     Ok(smaller)
 }

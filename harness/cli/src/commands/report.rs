@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use shakedown_checkers::parallel;
 use shakedown_results::directory::{self, Drawing};
-use shakedown_results::export;
+use shakedown_results::export::Reports;
 use shakedown_results::journal::Journal;
 
 use crate::turning::turning_point;
 
 use super::replay::find;
-use super::run::found;
-use super::{CliError, Status, print, print_line, warn};
+use super::run::{found, stored_reduction};
+use super::{CliError, Status, print, print_line, program, warn};
 
 #[derive(Args)]
 pub(super) struct ReportArguments {
@@ -96,9 +96,11 @@ fn export_failures(folder: &Path, form: Form) -> Result<PathBuf, CliError> {
         )));
     };
     let runs = found(journal.runs, &journal.campaign, folder);
+    let reduced: Vec<_> = runs.iter().filter_map(stored_reduction).collect();
+    let reports = Reports::new(&reduced, program());
     let (name, text) = match form {
-        Form::Gitlab => ("gl-code-quality-report.json", export::code_quality(&runs)),
-        _ => ("shakedown.sarif", export::sarif(&runs)),
+        Form::Gitlab => ("gl-code-quality-report.json", reports.code_quality(&runs)),
+        _ => ("shakedown.sarif", reports.sarif(&runs)),
     };
     Ok(directory::write_beside(folder, name, &text)?)
 }

@@ -29,14 +29,14 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::turning::quick_turning_point;
 
 use super::durations::wall_time;
-use super::ending::{EarlierCampaign, Ending};
+use super::ending::{EarlierCampaign, Ending, link_to_index, warn_if_unlinked};
 use super::interrupts::on_interrupt;
 use super::progress::{Activity, Progress};
 use super::selection::{Selected, wanted};
 use super::{CliError, Status, command, print, program, suite, warn};
 pub(super) use arguments::{Keep, RunArguments};
 use destination::Destination;
-pub(super) use destination::{found, take_over};
+pub(super) use destination::{found, stored_reduction, take_over};
 use reporter::Reporter;
 
 /// Set by Ctrl-C, SIGTERM and the end of a terminal session.
@@ -80,6 +80,9 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         && runs.with_verdict(VerdictWord::Invalid) > 0;
     if arguments.verify_determinism && !json {
         print_determinism(&runs);
+    }
+    if let Some(out) = out.filter(|_| destination.is_closer_look) {
+        link_to_index(out, runs.listed().iter().chain(&smaller));
     }
     let ending = Ending {
         runs: &runs,
@@ -180,7 +183,7 @@ fn run_missing(
     let stop_after = request.stop_after.map(|enough| enough.saturating_sub(failed_before));
     let jobs = match stop_after {
         Some(0) => Vec::new(),
-        _ => missing_jobs(arguments.keep, &request.wanted, request.seeds.clone(), request.shard, &known),
+        _ => missing_jobs(arguments, &request.wanted, request.seeds.clone(), request.shard, &known),
     };
     handle_interrupts();
     let campaign = Campaign {
@@ -252,7 +255,7 @@ fn note_regions(wanted: &[Selected<'_>]) {
 /// The runs of this shard that have not finished yet. All systems take turns for each seed, so that an interrupted
 /// campaign has covered every system.
 fn missing_jobs<'a>(
-    keep: Keep,
+    arguments: &RunArguments,
     wanted: &'a [Selected<'a>],
     seeds: Range<u64>,
     shard: (u64, u64),
@@ -260,11 +263,13 @@ fn missing_jobs<'a>(
 ) -> Vec<Job<'a>> {
     let is_known: HashSet<&str> = known.iter().map(|record| record.run.as_str()).collect();
     let first = seeds.start;
+    let mut systems = HashSet::new();
+    let firsts: Vec<bool> = wanted.iter().map(|(pairing, _)| systems.insert(&pairing.system().name)).collect();
     seeds
         .filter(|seed| seed % shard.1 == shard.0)
         .flat_map(|seed| {
-            wanted.iter().map(move |(pairing, scenario)| {
-                let keep = keep == Keep::All || keep == Keep::Failing && seed == first;
+            wanted.iter().zip(&firsts).map(move |((pairing, scenario), is_first_of_system)| {
+                let keep = arguments.keeps(seed == first, *is_first_of_system);
                 Job { pairing, scenario, seed, keep }
             })
         })
@@ -399,8 +404,7 @@ fn shrink_failures(records: &[RunRecord], out: &Path, threads: usize, arguments:
             continue;
         }
         causes.push(cause);
-        let name = format!("{}-shrunk", record.run);
-        if let Some(known) = arguments.resume.then(|| directory::find(out, &name, |_| true)).flatten() {
+        if let Some(known) = arguments.resume.then(|| stored_reduction(record)).flatten() {
             smaller.push(known);
             continue;
         }
@@ -415,8 +419,9 @@ fn shrink_failures(records: &[RunRecord], out: &Path, threads: usize, arguments:
             shrunk.record.turning_point = quick_turning_point(&*pairing, &shrunk, threads);
         }
         drop(activity);
-        if let Err(error) = shrunk.save(out, &campaign::replay) {
-            warn(format_args!("error: {} was not saved: {error}", shrunk.record.run));
+        match shrunk.save(out, &campaign::replay) {
+            Ok(reduced) => warn_if_unlinked(directory::link_reduction(Path::new(folder), &reduced)),
+            Err(error) => warn(format_args!("error: {} was not saved: {error}", shrunk.record.run)),
         }
         if arguments.verbose {
             print("minimal reproduction:");

@@ -1,16 +1,17 @@
 //! `shakedown shrink`: reduces a failing run to a minimal reproduction.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
 use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
 use shakedown_engine::shrink::{Effort, shrink_and_report};
-use shakedown_results::{VerdictWord, directory};
+use shakedown_results::{RunRecord, VerdictWord, directory};
 
 use crate::turning::quick_turning_point;
 
+use super::ending::warn_if_unlinked;
 use super::progress::Activity;
 use super::replay::find;
 use super::{CliError, Status, print, print_line};
@@ -34,6 +35,12 @@ pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
     let (file, plan, pairing) = find(&arguments.run, &arguments.out)?;
     let judged = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
     let (run, verdict) = (judged.record.run.clone(), judged.record.verdict);
+    // The plan may be a copy, or may have been edited since its run.
+    let is_same = |kept: &RunRecord| kept.run == run && kept.events_hash == judged.record.events_hash;
+    let beside = file.parent().map(|folder| Path::new(".").join(folder));
+    let original = beside
+        .filter(|folder| directory::read_record(folder).is_ok_and(|kept| is_same(&kept)))
+        .or_else(|| directory::find(&arguments.out, &run, is_same)?.directory.map(PathBuf::from));
     let threads = arguments.jobs.map_or_else(parallel::cores, |jobs| jobs as usize);
     let effort = Effort { runs: arguments.runs as usize, threads, interrupted: None };
     let activity = Activity::reducing(&judged.plan);
@@ -50,6 +57,9 @@ pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
     shrunk.record.turning_point = quick_turning_point(&*pairing, &shrunk, threads);
     let _root = directory::prepare(&arguments.out)?;
     let folder = shrunk.save(&arguments.out, &campaign::replay)?;
+    if let Some(original) = original {
+        warn_if_unlinked(directory::link_reduction(&original, &folder));
+    }
     if json {
         print(json!({"schema": "shakedown/shrink/1", "run": serde_json::to_value(&shrunk.record)?}));
     } else {

@@ -117,7 +117,11 @@ impl ErasedTest<'_> {
         let threads = parallel::cores();
         let runs = if self.pairing.has_open_load() { SMALLER_PLANS_UNDER_LOAD } else { SMALLER_PLANS };
         let mut shrunk = shrink(self.pairing, failing, Effort { runs, threads, interrupted: None })?;
-        self.keep(&mut shrunk, &self.out).ok()?;
+        let reduced = shrunk.save(&self.out, &|folder| self.again(folder)).ok()?;
+        if let Some(original) = &record.directory {
+            // The report below names both directories, so it is complete without the links.
+            _ = directory::link_reduction(Path::new(original), &reduced);
+        }
         let whole = record.directory.as_ref().map(|folder| format!("  original {folder}\n")).unwrap_or_default();
         Some(format!("{}{whole}", self.block(&shrunk)))
     }

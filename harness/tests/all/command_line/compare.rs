@@ -247,10 +247,12 @@ fn a_scenario_file_gives_the_result_of_its_flags_and_each_example_has_its_page()
     for name in ["linearizable", "read-your-writes"] {
         let guarantee = of_file.modes[1].guarantees.iter().find(|guarantee| guarantee.name == name).unwrap();
         let run = folder.path().join("results/compare").join(guarantee.example.clone().unwrap().run.unwrap());
-        assert!(!guarantee.claimed && run.join("report.html").exists());
+        let page = fs::read_to_string(run.join("report.html")).unwrap();
+        assert!(!guarantee.claimed && page.contains("<a href=\"../compare.html\">Comparison</a>"));
         let replayed = shakedown(folder.path(), &["replay", run.to_str().unwrap()]);
         assert!(text(&replayed.stdout).contains("byte for byte"), "{}", text(&replayed.stderr));
     }
+    crate::links::assert_no_dead_links(&folder.path().join("results/compare"));
 }
 
 #[test]

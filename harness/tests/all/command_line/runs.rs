@@ -1,6 +1,9 @@
 //! Tests of the commands that run systems, and of `shakedown list`.
 
+use std::collections::BTreeSet;
 use std::fs;
+
+use shakedown_results::{RunRecord, VerdictWord};
 
 use super::{folder, shakedown, text, trouble};
 
@@ -12,7 +15,7 @@ fn a_run_writes_its_directory_and_replays_byte_for_byte() {
     let run = ["run", "raft-kv", "--mode", "log", "--workload", "kv", "--seed", "1"];
     let output = shakedown(folder.path(), &[&run[..], &SHORT[..]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-    assert!(text(&output.stdout).starts_with("1 run of raft-kv/log: every claim held\n"));
+    assert!(text(&output.stdout).starts_with("PASSED  1 run of raft-kv/log: every claim held\n"));
     let directory = folder.path().join("results/runs/raft-kv-log-kv-1-c5-o40-2s");
     for file in ["plan.json", "history.jsonl", "trace.jsonl", "verdict.json", "report.html"] {
         assert!(directory.join(file).metadata().unwrap().len() > 100, "{file}");
@@ -70,11 +73,26 @@ fn options_appear_in_run_names_and_the_index_covers_one_campaign() {
     assert!(runs.join("raft-kv-log-kv-1-c5-o40-2s").exists());
     assert!(runs.join("raft-kv-log-kv-1-n3-c5-o40-2s-no-faults").exists());
     let page = fs::read_to_string(runs.join("index.html")).unwrap();
-    assert!(page.contains("1 run, and every claim held"));
+    assert!(page.contains("Passed: every claim held in 1 run"));
     assert!(page.contains("--seed 1 --operations 40 --clients 5 --time 2s --faults none --nodes 3</code>"));
     assert!(page.contains(
         "--workload WORKLOAD --nodes 3 --clients 5 --operations 40 --time 2000ms --faults none --keep all --seed SEED"
     ));
+}
+
+#[test]
+fn the_default_suite_keeps_one_passing_run_for_each_system() {
+    let folder = folder();
+    let run = "run --seed 0 --time 100ms --operations 3 --clients 2 --faults none --format json";
+    let output = shakedown(folder.path(), &Vec::from_iter(run.split(' ')));
+    let runs: Vec<RunRecord> =
+        text(&output.stdout).lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let systems: BTreeSet<&str> = runs.iter().map(|run| &*run.system).collect();
+    let is_kept = |run: &&RunRecord| run.verdict == VerdictWord::Valid && run.directory.is_some();
+    let mut kept: Vec<&str> = runs.iter().filter(is_kept).map(|run| &*run.system).collect();
+    kept.sort_unstable();
+    assert!(runs.len() > 2 * systems.len(), "{}", text(&output.stderr));
+    assert_eq!(kept, Vec::from_iter(systems));
 }
 
 #[test]

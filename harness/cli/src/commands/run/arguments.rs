@@ -47,9 +47,10 @@ pub(in crate::commands) struct RunArguments {
     /// Directory for the runs
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
     pub(in crate::commands) out: PathBuf,
-    /// The runs to keep: failing runs and the first of each kind, all, or none
-    #[arg(long, value_enum, default_value_t = Keep::Failing)]
-    pub(in crate::commands) keep: Keep,
+    /// The runs to keep: failing runs and the first of each kind, all, or none [default: failing; the default suite keeps
+    /// only one passing run for each system]
+    #[arg(long, value_enum)]
+    pub(in crate::commands) keep: Option<Keep>,
     /// Stop after N failing runs [default: 3 with --defect]
     #[arg(long, value_name = "N")]
     pub(in crate::commands) stop_after: Option<usize>,
@@ -77,8 +78,22 @@ impl RunArguments {
             // More seeds than fit into any time limit.
             (None, None) if self.at_most.is_some() => Ok(0..MOST_SEEDS / runs.max(1) as u64),
             (None, None) if self.what.defect.is_some() => Ok(0..200),
-            (None, None) if self.suite.is_none() && is_default_suite(&self.what) => Ok(0..4),
+            (None, None) if self.is_default_suite() => Ok(0..4),
             (None, None) => Ok(0..12),
+        }
+    }
+
+    fn is_default_suite(&self) -> bool {
+        self.suite.is_none() && is_default_suite(&self.what)
+    }
+
+    /// True if a passing run is kept. `is_first_seed` and `is_first_of_system` give its place in the campaign.
+    pub fn keeps(&self, is_first_seed: bool, is_first_of_system: bool) -> bool {
+        match self.keep {
+            Some(Keep::All) => true,
+            Some(Keep::None) => false,
+            None if self.is_default_suite() => is_first_seed && is_first_of_system,
+            Some(Keep::Failing) | None => is_first_seed,
         }
     }
 

@@ -24,7 +24,7 @@ pub(super) struct Destination<'a> {
 
 impl Destination<'_> {
     pub fn open<'a>(arguments: &'a RunArguments, of: &CampaignRecord) -> Result<Destination<'a>, CliError> {
-        let out = (arguments.keep != Keep::None).then_some(arguments.out.as_path());
+        let out = (arguments.keep != Some(Keep::None)).then_some(arguments.out.as_path());
         if arguments.resume && out.is_none() {
             return Err(CliError("--resume needs the files of earlier runs: expected no --keep none".to_owned()));
         }
@@ -85,4 +85,10 @@ pub(in crate::commands) fn found(mut records: Vec<RunRecord>, of: &CampaignRecor
         }
     }
     records
+}
+
+/// Returns the stored reduction of a run, with the command that replays it where it lies now.
+pub(in crate::commands) fn stored_reduction(original: &RunRecord) -> Option<RunRecord> {
+    let reduced = directory::reduction_of(original)?;
+    Some(RunRecord { replay: campaign::replay(Path::new(reduced.directory.as_ref()?)), ..reduced })
 }

@@ -1,0 +1,75 @@
+//! The verdict on a whole campaign, with which its page opens.
+
+use std::collections::BTreeMap;
+
+use crate::bound;
+use crate::page::text::{counted, grouped, visible};
+use crate::record::VerdictWord;
+use crate::tally::Tally;
+use crate::terminal::still_overloaded;
+
+/// The reasons why a campaign has not passed even if all of its runs held.
+#[derive(Clone, Debug, Default)]
+pub struct Gaps {
+    /// The number of planned runs, if the campaign was interrupted.
+    pub interrupted: Option<usize>,
+    /// Required states that no run reached.
+    pub unreached: Vec<String>,
+}
+
+pub struct Headline {
+    pub class: &'static str,
+    pub word: &'static str,
+    pub line: String,
+    /// Sentences that qualify the verdict.
+    pub notes: Vec<String>,
+}
+
+impl Headline {
+    pub fn of(tally: &Tally, gaps: &Gaps) -> Headline {
+        let runs = counted(tally.totals().runs as u64, "run");
+        let count = |verdict| tally.with_verdict(verdict) as u64;
+        let share = |count| format!("{} of {runs}", grouped(count));
+        let defect = tally.listed().iter().find_map(|run| run.defect.as_deref());
+        let (verdict, word, line) = match (count(VerdictWord::Invalid), count(VerdictWord::Unknown)) {
+            (0, 0) if gaps.interrupted.is_some() => {
+                (VerdictWord::Unknown, "Interrupted", format!("no failure in {runs}"))
+            }
+            (0, 0) if tally.listed().is_empty() => (VerdictWord::Unknown, "No runs", "nothing was tested".to_owned()),
+            (0, 0) if !gaps.unreached.is_empty() => {
+                (VerdictWord::Unknown, "Undecided", format!("a required state was not reached in {runs}"))
+            }
+            (0, 0) => match defect.map(visible) {
+                Some(defect) => (VerdictWord::Unknown, "Not found", format!("the planted bug {defect}, in {runs}")),
+                None => (VerdictWord::Valid, "Passed", format!("every claim held in {runs}")),
+            },
+            (0, undecided) => (VerdictWord::Unknown, "Undecided", share(undecided)),
+            (failed, 0) => (VerdictWord::Invalid, "Failed", share(failed)),
+            (failed, undecided) => {
+                (VerdictWord::Invalid, "Failed", format!("{}, and {} undecided", share(failed), grouped(undecided)))
+            }
+        };
+        let interrupted = |planned: usize| {
+            let planned = counted(planned as u64, "run");
+            format!("The campaign was interrupted before the end of its {planned}. Continue it with --resume.")
+        };
+        let mut notes: Vec<String> = gaps.interrupted.map(interrupted).into_iter().collect();
+        notes.extend(gaps.unreached.iter().map(|state| format!("No run reached {}.", visible(state))));
+        if verdict == VerdictWord::Valid {
+            notes.push(bound::sentence(fewest_runs(tally)));
+        }
+        if verdict != VerdictWord::Invalid {
+            notes.extend(still_overloaded(tally.listed()).map(|modes| format!("{modes}. Allowed by the claims.")));
+        }
+        Headline { class: verdict.as_str(), word, line, notes }
+    }
+}
+
+/// A bug that needs one mode and one workload cannot appear in the runs of the others.
+fn fewest_runs(tally: &Tally) -> usize {
+    let mut counts: BTreeMap<(&str, &str, &str), usize> = BTreeMap::new();
+    for (run, runs) in tally.weighted() {
+        *counts.entry((&run.system, &run.mode, &run.workload)).or_default() += runs;
+    }
+    counts.into_values().min().unwrap_or(0)
+}
