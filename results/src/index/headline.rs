@@ -58,8 +58,10 @@ impl Headline {
         if verdict == VerdictWord::Valid {
             notes.push(bound::sentence(fewest_runs(tally)));
         }
-        if verdict != VerdictWord::Invalid {
-            notes.extend(still_overloaded(tally.listed()).map(|modes| format!("{modes}. Allowed by the claims.")));
+        // Among several systems, an allowed overload is one of many allowed anomalies, and their rows list it.
+        let is_one_system = tally.listed().windows(2).all(|runs| runs[0].system == runs[1].system);
+        if verdict != VerdictWord::Invalid && is_one_system {
+            notes.extend(still_overloaded(tally.listed()).map(|modes| format!("{modes}. The claims allow this.")));
         }
         Headline { class: verdict.as_str(), word, line, notes }
     }
