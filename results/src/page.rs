@@ -37,6 +37,7 @@ mod headline;
 mod keys;
 mod knowledge;
 mod lanes;
+pub(crate) mod links;
 mod log;
 pub(crate) mod nearest;
 mod next_steps;
@@ -107,8 +108,6 @@ struct Report {
     run: String,
     /// False for a checked history file, which has no plan, faults or trace.
     is_run: bool,
-    /// The page that lists the run: its name and address.
-    campaign: (&'static str, &'static str),
     explanation: Headline,
     /// The messages that led to the failure, as HTML.
     diagram: Option<String>,
@@ -194,7 +193,6 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>) -> Report {
         version: visible(&record.version),
         run: visible(&record.run),
         is_run: !record.nodes.is_empty(),
-        campaign: sentences::campaign(record),
         next: main.and_then(|main| NextSteps::of(&analysis, main)),
         explanation: Headline::of(&analysis),
         diagram: explanation.and_then(|explanation| explanation.diagram.as_ref()).map(Diagram::html),

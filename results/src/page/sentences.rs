@@ -1,18 +1,9 @@
-//! The sentences of the first screen, and the pages to which it links.
+//! The sentences of the first screen.
 
 use super::cycle;
 use super::text::{counted, grouped, shortened, visible};
 use super::verdict;
 use crate::record::{AnomalyRecord, ClaimRecord, Outcomes, RunRecord, VerdictWord};
-
-/// Returns the page beside the run's directory. `compare` names its runs so that they differ from those of campaigns.
-pub fn campaign(record: &RunRecord) -> (&'static str, &'static str) {
-    let is_example = record.run.starts_with(&format!("{}-{}-example-", record.system, record.mode));
-    match is_example || record.run.ends_with("-compared") {
-        true => ("Comparison", "../compare.html"),
-        false => ("Campaign", "../index.html"),
-    }
-}
 
 /// Returns the meaning of the promise that a failure broke: `linearizable: each operation takes effect …`.
 pub fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {
