@@ -1,4 +1,25 @@
-//! The message diagram of a failure.
+//! The message diagram of a failure: the messages, syncs, events and faults that led to it, one to a row.
+//!
+//! ```text
+//!   scene ──► past ──► items ──► fold ──► relevance ──► rows ──► Diagram ──► drawing    HTML
+//!                                                                        ──► lines      the terminal
+//! ```
+//!
+//! A [`Diagram`] keeps its rows with their ranks, so each output shows as many of the most relevant ones as fit. It is
+//! read back from `explanation.json`, so the outputs trust none of its content.
+
+mod drawing;
+mod fold;
+mod items;
+mod lines;
+mod past;
+mod relevance;
+mod rows;
+mod scene;
+mod subject;
+mod view;
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::History;
@@ -6,25 +27,147 @@ use shakedown_checkers::History;
 use crate::record::RunRecord;
 use crate::trace::TraceLine;
 use crate::traffic::Traffic;
+use past::Past;
+use scene::Scene;
+use view::View;
+
+/// The number of rows on the first screen of a page.
+const SHORT: usize = 20;
+/// The number of rows that are kept.
+const LONG: usize = 150;
 
 /// The messages, syncs and events that led to a failure.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Diagram {}
+#[serde(default)]
+pub struct Diagram {
+    /// Clients first, then nodes.
+    lanes: Vec<Lane>,
+    /// In order of time.
+    rows: Vec<Row>,
+    /// The size of the failure's past, including the items that have no row.
+    totals: BTreeMap<Kind, u64>,
+}
+
+/// A node or a client.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Lane {
+    name: String,
+    is_client: bool,
+    /// In order of time.
+    states: Vec<LaneState>,
+}
+
+/// The state of a node from a time on.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct LaneState {
+    from: u64,
+    condition: Condition,
+    /// Example: `leader, term 2`. Empty for a running node without a role.
+    words: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Condition {
+    Running,
+    /// In a role that at most one node should have.
+    Leading,
+    /// Stopped or paused.
+    Down,
+}
+
+/// One item, or several that were folded. Times are in simulated nanoseconds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Row {
+    at: u64,
+    /// The most relevant row has rank 0.
+    rank: usize,
+    kind: Kind,
+    /// The lanes of anything but a message.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lanes: Vec<String>,
+    /// All have the same sender. An invocation has its request here, and a completion its response.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    arrows: Vec<Arrow>,
+    /// The letter or number of an operation of the proof, also on its messages.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    letter: String,
+    /// The operation, the kind of message or fault, or the name of the failure.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    title: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    text: String,
+    /// The number of items in the row.
+    count: u64,
+    /// The time of the last repetition, or the end of a fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until: Option<u64>,
+    /// The start of a sync, or the sending of a late message. Their rows are at the end and at the arrival.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<u64>,
+    /// True for the wrong result, and for the failure of a run without one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_wrong: bool,
+}
+
+/// Rows with equal times are in this order: a node reports an event before it sends the messages that follow from it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Kind {
+    Fault,
+    Sync,
+    #[default]
+    Event,
+    Log,
+    Completion,
+    Invocation,
+    Message,
+    Failure,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Arrow {
+    from: String,
+    to: String,
+    delivery: Delivery,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Delivery {
+    Arrived,
+    /// Delayed by a fault.
+    Late,
+    /// Still on its way at the time of the failure.
+    Pending,
+    Lost,
+}
 
 impl Diagram {
-    /// Returns `None` if the run did not fail.
-    pub fn of(record: &RunRecord, history: &History, trace: &[TraceLine], traffic: &Traffic) -> Option<Diagram> {
-        _ = (record, history, trace, traffic);
-        None
+    /// Selects the content. `detected_on` is the node at which a failure without operations was detected; without it,
+    /// the past of all nodes is used. Returns `None` if the run did not fail.
+    pub fn of(
+        record: &RunRecord,
+        history: &History,
+        trace: &[TraceLine],
+        traffic: &Traffic,
+        detected_on: Option<&str>,
+    ) -> Option<Diagram> {
+        let scene = Scene::of(record, history, trace, traffic, detected_on)?;
+        let items = fold::fold(&scene, items::collect(&scene, &Past::of(&scene)));
+        Some(rows::diagram(&scene, &relevance::ranked(&scene, items)))
     }
 
-    /// The diagram as HTML.
+    /// Draws the most relevant rows, with a legend, and the longer version in a `<details>`.
     pub fn html(&self) -> String {
-        String::new()
+        let long = (self.rows.len() > SHORT).then(|| View::of(self, LONG));
+        drawing::html(&View::of(self, SHORT), long.as_ref())
     }
 
-    /// The diagram in at most twelve lines of 80 columns.
+    /// Returns the diagram in at most twelve lines. They have at most 78 columns, so they can be indented by two.
     pub fn lines(&self) -> Vec<String> {
-        Vec::new()
+        lines::lines(self)
     }
 }

@@ -31,7 +31,7 @@ pub(crate) mod cycle;
 mod drawn;
 mod evidence;
 mod explanation;
-mod happened;
+pub(crate) mod happened;
 mod keys;
 mod knowledge;
 mod lanes;

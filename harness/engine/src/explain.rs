@@ -10,7 +10,7 @@ use crate::{capture, experiments};
 pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usize) {
     let Ok((_, traffic)) = capture::run(pairing, failing.plan.clone()) else { return };
     let (experiments, nearest) = experiments::run(pairing, failing, &traffic, threads);
-    let diagram = Diagram::of(&failing.record, &failing.execution.history, &failing.trace(), &traffic);
+    let diagram = Diagram::of(&failing.record, &failing.execution.history, &failing.trace(), &traffic, None);
     let explanation = Explanation { schema: EXPLANATION_SCHEMA.to_owned(), experiments, nearest, diagram };
     failing.execution.explanation = Some(Box::new(explanation));
     failing.explain();

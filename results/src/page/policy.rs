@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-pub const STYLE: &str = include_str!("../../templates/page.css");
+pub const STYLE: &str = concat!(include_str!("../../templates/page.css"), include_str!("../../templates/diagram.css"));
 
 pub const INDEX_SCRIPT: &str =
     concat!(include_str!("../../templates/switches.js"), include_str!("../../templates/index.js"));

@@ -4,6 +4,7 @@
 
 mod cause;
 mod comparison;
+mod diagram;
 mod edges;
 mod exports;
 #[path = "../fixtures/mod.rs"]

@@ -1,0 +1,114 @@
+//! Folds repetitions, such as heartbeats and retries, and broadcasts into one item each.
+
+use std::collections::HashMap;
+
+use super::items::{Item, Place, Source};
+use super::scene::Scene;
+use super::{Delivery, Kind};
+
+/// The number of messages from which a series can count as periodic.
+const PERIODIC: usize = 6;
+
+/// Items of one name at one place, and for messages of one operation.
+type Series<'a> = (Kind, &'a str, Place<'a>, Option<u64>);
+
+/// `items` are in order of time, and so is the result. A folded item keeps the time and the text of its first part.
+pub fn fold<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
+    simultaneous(repetitions(scene, items))
+}
+
+fn series<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Option<Series<'a>> {
+    let operation = match item.source {
+        Source::Message(_) => item.operation,
+        Source::Sync(sync) if sync.ended.is_none() => return None,
+        Source::Sync(_) | Source::Log(_) => item.operation.filter(|_| scene.proof(item.operation).is_some()),
+        // A restart or a change of role gives its meaning to the rows that follow it.
+        Source::Event(line) if matches!(line.event.as_str(), "started" | "stopped" | "role") => return None,
+        Source::Event(_) => item.operation.filter(|_| scene.proof(item.operation).is_some()),
+        _ => return None,
+    };
+    Some((item.kind(), item.name(), *item.places.first()?, operation))
+}
+
+fn has_same_text(one: &Item<'_>, other: &Item<'_>) -> bool {
+    match (one.source, other.source) {
+        (Source::Message(one), Source::Message(other)) => one.label == other.label,
+        (Source::Sync(one), Source::Sync(other)) => one.node == other.node && one.file == other.file,
+        (Source::Event(one), Source::Event(other)) | (Source::Log(one), Source::Log(other)) => {
+            one.event == other.event && one.fields == other.fields
+        }
+        _ => false,
+    }
+}
+
+/// Returns the series of messages whose text changes most of the time, as that of heartbeats with a counter does.
+fn periodic<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> HashMap<Series<'a>, bool> {
+    let mut seen: HashMap<Series<'a>, (&Item<'a>, usize, usize)> = HashMap::new();
+    for item in items.iter().filter(|item| item.kind() == Kind::Message) {
+        let Some(series) = series(scene, item) else { continue };
+        let (last, count, changes) = seen.entry(series).or_insert((item, 0, 0));
+        *count += 1;
+        *changes += usize::from(!has_same_text(last, item));
+        *last = item;
+    }
+    seen.into_iter().map(|(series, (_, count, changes))| (series, count >= PERIODIC && 2 * changes > count)).collect()
+}
+
+fn repetitions<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
+    let periodic = periodic(scene, &items);
+    let mut folded: Vec<Item<'a>> = Vec::new();
+    let mut open: HashMap<Series<'a>, usize> = HashMap::new();
+    // Positions in `folded`. No series continues across a fault, and a changing one not across an operation of the proof.
+    let (mut last_fault, mut last_operation) = (0, 0);
+    for item in items {
+        let Some(series) = series(scene, &item) else {
+            match item.kind() {
+                Kind::Fault => last_fault = folded.len(),
+                Kind::Invocation | Kind::Completion => last_operation = folded.len(),
+                _ => {}
+            }
+            folded.push(item);
+            continue;
+        };
+        let continues = |&position: &usize| {
+            let is_similar = position >= last_operation && periodic.get(&series) == Some(&true);
+            position >= last_fault
+                && (is_similar || item.has(Delivery::Lost) || has_same_text(&folded[position], &item))
+        };
+        if let Some(position) = open.get(&series).copied().filter(continues) {
+            folded[position].count += 1;
+            folded[position].until = item.at;
+        } else {
+            open.insert(series, folded.len());
+            folded.push(item);
+        }
+    }
+    folded
+}
+
+/// Joins the messages of a broadcast, and equal events of several nodes at one time.
+fn simultaneous(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
+    let mut joined: Vec<Item<'_>> = Vec::new();
+    let mut open: HashMap<_, usize> = HashMap::new();
+    for item in items {
+        let sending = match item.source {
+            Source::Message(message) => {
+                Some((item.places[0].actor, message.sent, message.operation, &message.label.detail))
+            }
+            _ => None,
+        };
+        let key = (item.at, item.kind(), item.name(), sending);
+        match open.get(&key).map(|&position| &mut joined[position]) {
+            Some(first) if has_same_text(first, &item) && !first.places.contains(&item.places[0]) => {
+                first.count += item.count;
+                first.until = first.until.max(item.until);
+                first.places.extend(item.places);
+            }
+            _ => {
+                open.insert(key, joined.len());
+                joined.push(item);
+            }
+        }
+    }
+    joined
+}

@@ -1,0 +1,192 @@
+//! Collects the candidates for the rows of a diagram.
+
+use std::collections::HashMap;
+
+use shakedown_checkers::Outcome;
+
+use super::past::Past;
+use super::scene::{Actor, CLIENTS, Scene};
+use super::{Delivery, Kind};
+use crate::page::witness::Proof;
+use crate::record::FaultRecord;
+use crate::trace::TraceLine;
+use crate::traffic::{DiskSync, Message};
+
+/// A message shares the row of an invocation or completion if they are at most this many nanoseconds apart.
+const PROMPT: u64 = 20_000_000;
+
+/// Events that get no row. The completion names the node that answered, and a planted defect must not give itself away.
+pub const HIDDEN: [&str; 2] = ["answered", "defect-bit"];
+
+#[derive(Clone, Copy)]
+pub enum Source<'a> {
+    Message(&'a Message),
+    Sync(&'a DiskSync),
+    Event(&'a TraceLine),
+    Log(&'a TraceLine),
+    Fault(&'a FaultRecord),
+    /// With the first request.
+    Invocation(&'a Proof, Option<&'a Message>),
+    /// With the last response.
+    Completion(&'a Proof, Option<&'a Message>),
+    Failure,
+}
+
+/// The lane of an item, or the two ends of a message.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Place<'a> {
+    pub actor: Actor<'a>,
+    pub receiver: Option<(Actor<'a>, Delivery)>,
+}
+
+/// A candidate for a row. It only borrows its text, because a long run has hundreds of thousands.
+pub struct Item<'a> {
+    pub source: Source<'a>,
+    pub at: u64,
+    /// The time of the last repetition.
+    pub until: u64,
+    pub count: u64,
+    pub places: Vec<Place<'a>>,
+    /// The operation that it served. For events and syncs, that of a message of their node at the same time.
+    pub operation: Option<u64>,
+}
+
+impl<'a> Item<'a> {
+    fn new(source: Source<'a>, at: u64, places: Vec<Place<'a>>, operation: Option<u64>) -> Item<'a> {
+        Item { source, at, until: at, count: 1, places, operation }
+    }
+
+    pub fn kind(&self) -> Kind {
+        match self.source {
+            Source::Message(_) => Kind::Message,
+            Source::Sync(_) => Kind::Sync,
+            Source::Event(_) => Kind::Event,
+            Source::Log(_) => Kind::Log,
+            Source::Fault(_) => Kind::Fault,
+            Source::Invocation(..) => Kind::Invocation,
+            Source::Completion(..) => Kind::Completion,
+            Source::Failure => Kind::Failure,
+        }
+    }
+
+    /// Returns the name that similar items share.
+    pub fn name(&self) -> &'a str {
+        match self.source {
+            Source::Message(message) => &message.label.kind,
+            Source::Event(line) => &line.event,
+            Source::Log(line) => line.text("source").unwrap_or_default(),
+            Source::Fault(fault) => &fault.kind,
+            _ => "",
+        }
+    }
+
+    pub fn has(&self, delivery: Delivery) -> bool {
+        self.places.iter().any(|place| place.receiver.is_some_and(|(_, own)| own == delivery))
+    }
+}
+
+/// Returns the items of the past, in order of time.
+pub fn collect<'a>(scene: &'a Scene<'a>, past: &Past<'a>) -> Vec<Item<'a>> {
+    let messages: Vec<&Message> =
+        scene.traffic.messages.iter().filter(|message| past.includes(scene, message)).collect();
+    let mut items = local(scene, past, &served(scene, &messages));
+    items.extend(exchanges(scene, &messages));
+    for fault in &scene.record.applied_faults {
+        let Some(began) = fault.began.filter(|began| *began <= scene.end) else { continue };
+        let nodes = fault.targets.iter().filter(|target| scene.record.nodes.contains(target));
+        items.push(Item::new(Source::Fault(fault), began, nodes.map(|node| on(Actor::Machine(node))).collect(), None));
+    }
+    if scene.wrong.is_none() {
+        let places = scene.detected_on.map(|node| on(Actor::Machine(node)));
+        items.push(Item::new(Source::Failure, scene.end, places.into_iter().collect(), None));
+    }
+    items.sort_by_key(|item| (item.at, item.kind()));
+    items
+}
+
+fn on(actor: Actor<'_>) -> Place<'_> {
+    Place { actor, receiver: None }
+}
+
+fn link<'a>(scene: &Scene<'a>, message: &'a Message) -> Place<'a> {
+    let (from, to) = scene.ends(message);
+    Place { actor: from, receiver: Some((to, scene.delivery(message))) }
+}
+
+/// Returns the operation that a node worked on at each time, judging by its messages. Those of the proof take precedence.
+fn served<'a>(scene: &Scene<'a>, messages: &[&'a Message]) -> HashMap<(&'a str, u64), u64> {
+    let mut served = HashMap::new();
+    for message in messages {
+        let Some(operation) = message.operation else { continue };
+        let arrival = message.arrived.map(|arrived| (message.to.as_str(), arrived));
+        for moment in arrival.into_iter().chain([(message.from.as_str(), message.sent)]) {
+            let known = served.entry(moment).or_insert(operation);
+            if scene.proof(message.operation).is_some() {
+                *known = operation;
+            }
+        }
+    }
+    served
+}
+
+/// Returns the events, log lines and syncs.
+fn local<'a>(scene: &Scene<'a>, past: &Past<'a>, served: &HashMap<(&'a str, u64), u64>) -> Vec<Item<'a>> {
+    let served = |node: &'a str, time: u64| served.get(&(node, time)).copied();
+    let events = scene.trace.iter().filter(|line| !HIDDEN.contains(&line.event.as_str()));
+    let events = events.map(|line| (line, Source::Event(line)));
+    let mut items = Vec::new();
+    for (line, source) in events.chain(scene.traffic.logs.iter().map(|line| (line, Source::Log(line)))) {
+        let operation = line.number("operation").or_else(|| served(&line.node, line.time));
+        let actor = scene.actor(&line.node, operation);
+        // These events matter most if the others have not heard of them. An invariant compares the events of all nodes.
+        let is_compared = scene.wrong.is_none() && scene.subject.is_named_by(line);
+        let is_telling = is_compared || is_takeover(scene, line) || scene.proof(operation).is_some();
+        if past.contains(actor, line.time) || (is_telling && line.time <= scene.end && !actor.is_client()) {
+            items.push(Item::new(source, line.time, vec![on(actor)], operation));
+        }
+    }
+    for sync in scene.traffic.syncs.iter().filter(|sync| past.contains(Actor::Machine(&sync.node), sync.began)) {
+        let at = sync.ended.filter(|ended| *ended <= scene.end).unwrap_or(sync.began);
+        let operation = served(&sync.node, sync.began).or_else(|| served(&sync.node, at));
+        items.push(Item::new(Source::Sync(sync), at, vec![on(Actor::Machine(&sync.node))], operation));
+    }
+    items
+}
+
+/// Returns true if a node took a role that at most one node should have.
+pub fn is_takeover(scene: &Scene<'_>, line: &TraceLine) -> bool {
+    line.event == "role" && scene.record.roles.iter().any(|role| Some(role.as_str()) == line.text("role"))
+}
+
+/// Returns the messages, and the invocations and completions of the proof.
+fn exchanges<'a>(scene: &'a Scene<'a>, messages: &[&'a Message]) -> Vec<Item<'a>> {
+    let (mut requests, mut responses) = (HashMap::new(), HashMap::new());
+    for (position, message) in messages.iter().enumerate() {
+        let Some(proof) = scene.proof(message.operation) else { continue };
+        let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
+        if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= PROMPT {
+            requests.entry(proof.index).or_insert(position);
+        } else if message.to == CLIENTS && !message.is_late && delay == Some(0) && proof.outcome != Outcome::Info {
+            responses.insert(proof.index, position);
+        }
+    }
+    let mut remaining: Vec<Option<&Message>> = messages.iter().copied().map(Some).collect();
+    let mut items = Vec::new();
+    for proof in &scene.proofs {
+        let mut take = |positions: &HashMap<u64, usize>| remaining[*positions.get(&proof.index)?].take();
+        let (request, response) = (take(&requests), take(&responses));
+        let item = |source, at, message: Option<&'a Message>| {
+            let place = message.map_or(on(Actor::Client(proof.process)), |message| link(scene, message));
+            Item::new(source, at, vec![place], Some(proof.index))
+        };
+        items.push(item(Source::Invocation(proof, request), proof.from, request));
+        items.extend(proof.to.map(|to| item(Source::Completion(proof, response), to, response)));
+    }
+    items.extend(remaining.into_iter().flatten().map(|message| {
+        // A late message has its effect when it arrives.
+        let arrival = message.arrived.filter(|_| scene.delivery(message) == Delivery::Late);
+        let at = arrival.unwrap_or(message.sent);
+        Item::new(Source::Message(message), at, vec![link(scene, message)], message.operation)
+    }));
+    items
+}

@@ -1,0 +1,178 @@
+//! Ranks the items of a diagram, by rules that know no protocol.
+//!
+//! An item earns points for its kind, for the operation that it served, for being rare in the run, and for being close
+//! to the failure. Each further item of the same name earns less, so that a short diagram shows many different steps.
+
+use std::collections::{HashMap, HashSet};
+
+use super::items::{Item, Source, is_takeover};
+use super::scene::{Actor, Scene};
+use super::{Delivery, Kind};
+use crate::trace::TraceLine;
+use crate::traffic::DiskSync;
+
+/// The points of the failure itself, which no other item reaches.
+const FAILURE: i64 = 1_000;
+
+/// Returns the items in their order, each with its rank.
+pub fn ranked<'a>(scene: &'a Scene<'a>, items: Vec<Item<'a>>) -> Vec<(usize, Item<'a>)> {
+    let judge = Judge::of(scene, &items);
+    let mut points: Vec<i64> = items.iter().map(|item| judge.points(item)).collect();
+    let mut repeats: HashMap<_, i64> = HashMap::new();
+    let mut steps: HashMap<(Actor<'a>, u64), i64> = HashMap::new();
+    for position in best_first(&points) {
+        let item = &items[position];
+        let operation = scene.proof(item.operation).map(|proof| proof.index).filter(|_| item.kind() == Kind::Message);
+        let earlier = repeats.entry((item.kind(), item.name(), item.has(Delivery::Lost), operation)).or_default();
+        let step = if matches!(item.kind(), Kind::Fault | Kind::Completion | Kind::Log) { 6 } else { 12 };
+        points[position] -= step * (*earlier).min(8) + (*earlier).min(40);
+        *earlier += 1;
+        if item.kind() == Kind::Event {
+            // Events of one node at one time tend to describe the same step.
+            let earlier = steps.entry((item.places[0].actor, item.at)).or_default();
+            points[position] -= 15 * *earlier;
+            *earlier += 1;
+        }
+    }
+    let mut ranks = vec![0; items.len()];
+    for (rank, position) in best_first(&points).into_iter().enumerate() {
+        ranks[position] = rank;
+    }
+    ranks.into_iter().zip(items).collect()
+}
+
+/// Returns positions. Among equals, the later item comes first.
+fn best_first(points: &[i64]) -> Vec<usize> {
+    let mut positions: Vec<usize> = (0..points.len()).collect();
+    positions.sort_unstable_by_key(|&position| std::cmp::Reverse((points[position], position)));
+    positions
+}
+
+struct Judge<'a> {
+    scene: &'a Scene<'a>,
+    /// The number of messages and events of each name in the whole run.
+    frequencies: HashMap<(Kind, &'a str), u64>,
+    /// The times of all items, in order.
+    times: Vec<u64>,
+    /// The time to which items should be close.
+    focus: u64,
+    /// The start of the first fault or operation of the proof. Earlier items mostly belong to the start of the cluster.
+    onset: u64,
+    /// The starts of the faults, in order.
+    faults: Vec<u64>,
+    /// The times at which each node sent a message for an operation of the proof, in order.
+    answers: HashMap<&'a str, Vec<u64>>,
+    /// The machines that answered the wrong operation, or at which the failure was detected.
+    suspects: HashSet<Actor<'a>>,
+}
+
+impl<'a> Judge<'a> {
+    fn of(scene: &'a Scene<'a>, items: &[Item<'a>]) -> Judge<'a> {
+        let mut frequencies = HashMap::new();
+        let messages = scene.traffic.messages.iter().map(|message| (Kind::Message, message.label.kind.as_str()));
+        for name in messages.chain(scene.trace.iter().map(|line| (Kind::Event, line.event.as_str()))) {
+            *frequencies.entry(name).or_default() += 1;
+        }
+        let mut answers: HashMap<&str, Vec<u64>> = HashMap::new();
+        let mut suspects: HashSet<Actor<'a>> = scene.detected_on.map(Actor::Machine).into_iter().collect();
+        for message in scene.traffic.messages.iter().filter(|message| scene.proof(message.operation).is_some()) {
+            answers.entry(&message.from).or_default().push(message.sent);
+            let (from, to) = scene.ends(message);
+            if message.operation == scene.wrong && to.is_client() {
+                suspects.insert(from);
+            }
+        }
+        let phases = scene.record.phases;
+        // A rule that is checked at the end of the run was broken long before.
+        let is_final = scene.wrong.is_none() && scene.end >= phases.ended && scene.record.recovered;
+        let starts = items.iter().filter(|item| matches!(item.kind(), Kind::Fault | Kind::Invocation));
+        Judge {
+            scene,
+            frequencies,
+            times: items.iter().map(|item| item.at).collect(),
+            focus: if is_final { phases.healed } else { scene.end },
+            onset: starts.map(|item| item.at).min().unwrap_or_default(),
+            faults: items.iter().filter(|item| item.kind() == Kind::Fault).map(|item| item.at).collect(),
+            answers,
+            suspects,
+        }
+    }
+
+    fn points(&self, item: &Item<'a>) -> i64 {
+        let is_wrong = item.operation == self.scene.wrong;
+        let is_source = item.operation.is_some_and(|index| self.scene.anomaly.sources.contains(&index));
+        let own = match item.source {
+            Source::Failure => return FAILURE,
+            Source::Completion(..) if is_wrong => return FAILURE,
+            Source::Invocation(..) if is_wrong => return 140,
+            Source::Completion(..) => return if is_source { 125 } else { 170 },
+            Source::Invocation(proof, _) if proof.to.is_none() => return 150,
+            Source::Invocation(..) => return if is_source { 70 } else { 105 },
+            Source::Fault(_) => return 130 + self.closeness(item) / 4,
+            Source::Message(_) if item.has(Delivery::Lost) || item.has(Delivery::Late) => 45,
+            Source::Message(message) if message.is_late => 45,
+            Source::Message(_) => 20,
+            Source::Sync(sync) => self.sync(sync),
+            Source::Event(line) => self.event(line),
+            Source::Log(line) => 40 + self.shared_subject(line),
+        };
+        let is_at_suspect = item.places.iter().any(|place| {
+            self.suspects.contains(&place.actor) || place.receiver.is_some_and(|(to, _)| self.suspects.contains(&to))
+        });
+        let early = if item.until < self.onset { 15 } else { 0 };
+        own + self.involvement(item) + self.rarity(item) + self.closeness(item) + 8 * i64::from(is_at_suspect) - early
+    }
+
+    fn involvement(&self, item: &Item<'a>) -> i64 {
+        let scene = self.scene;
+        let Some(operation) = item.operation.and_then(|index| scene.operations.get(&index)) else { return 0 };
+        match scene.proof(item.operation) {
+            Some(proof) if scene.anomaly.sources.contains(&proof.index) => 25,
+            Some(_) => 40,
+            // Reduction has removed the planned operations that the failure doesn't need.
+            None if scene.record.is_reduced() && operation.invoked_at() < Some(scene.record.phases.healed) => 20,
+            None => 0,
+        }
+    }
+
+    /// Returns 30 points for a name that occurs once, and 5 less for each doubling.
+    fn rarity(&self, item: &Item<'a>) -> i64 {
+        let frequency = self.frequencies.get(&(item.kind(), item.name()));
+        frequency.map_or(10, |frequency| (30 - 5 * i64::from(frequency.ilog2())).max(0))
+    }
+
+    /// Returns 40 points at the focus or 28 at the start of a fault, and 6 less for each doubling of the distance in items.
+    fn closeness(&self, item: &Item<'a>) -> i64 {
+        let position = |time: u64| self.times.partition_point(|&other| other <= time);
+        let points = |most: i64, time: u64| {
+            let between = position(time.clamp(item.at, item.until)).abs_diff(position(time));
+            (most - 6 * i64::from((between / 2 + 1).ilog2())).max(0)
+        };
+        let next = self.faults.partition_point(|&began| began < item.at);
+        let nearest = self.faults.iter().skip(next.saturating_sub(1)).take(2);
+        nearest.map(|&began| points(28, began)).fold(points(40, self.focus), i64::max)
+    }
+
+    fn sync(&self, sync: &DiskSync) -> i64 {
+        let Some(ended) = sync.ended else { return 75 };
+        let answers = self.answers.get(sync.node.as_str()).map_or(&[][..], Vec::as_slice);
+        let next = answers.get(answers.partition_point(|&sent| sent < sync.began));
+        if next.is_some_and(|&sent| sent < ended) { 15 } else { 0 }
+    }
+
+    fn event(&self, line: &TraceLine) -> i64 {
+        let own = match line.event.as_str() {
+            _ if is_takeover(self.scene, line) => 65,
+            "started" => 35,
+            // The row of the fault and the lane show these already.
+            "stopped" | "paused" if line.fields.is_empty() => 0,
+            _ => 20,
+        };
+        let is_like_detection = self.scene.subject.event == Some(line.event.as_str());
+        own + self.shared_subject(line) + 20 * i64::from(is_like_detection)
+    }
+
+    fn shared_subject(&self, line: &TraceLine) -> i64 {
+        if self.scene.subject.is_named_by(line) { 25 } else { 0 }
+    }
+}

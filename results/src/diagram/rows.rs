@@ -1,0 +1,147 @@
+//! Puts the most relevant items into words.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_checkers::{Operation, Outcome, Value};
+
+use super::items::{Item, Source};
+use super::scene::{Actor, Scene};
+use super::{Arrow, Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Row};
+use crate::page::roles::{self, Band, State};
+use crate::page::witness::Proof;
+use crate::page::{happened, text};
+use crate::trace::TraceLine;
+use crate::traffic::{DiskSync, Message};
+use crate::transactions::{Transaction, transactions};
+
+/// The number of characters that are kept of a text.
+const LONGEST: usize = 300;
+
+pub fn diagram(scene: &Scene<'_>, items: &[(usize, Item<'_>)]) -> Diagram {
+    let mut totals = BTreeMap::new();
+    for (_, item) in items {
+        *totals.entry(item.kind()).or_default() += item.count;
+    }
+    let kept = || items.iter().filter(|(rank, _)| *rank < LONG);
+    let transactions = transactions(scene.trace);
+    let rows: Vec<Row> = kept().map(|(rank, item)| Row { rank: *rank, ..row(scene, item, &transactions) }).collect();
+    let places = kept().flat_map(|(_, item)| &item.places);
+    let actors = places.flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten().collect();
+    Diagram { lanes: lanes(scene, actors, &rows), rows, totals }
+}
+
+fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> Row {
+    let mut row = Row { at: item.at, kind: item.kind(), count: item.count, ..Row::default() };
+    row.until = Some(item.until).filter(|until| *until > item.at);
+    for place in &item.places {
+        match place.receiver {
+            Some((to, delivery)) => row.arrows.push(Arrow { from: place.actor.name(), to: to.name(), delivery }),
+            None => row.lanes.push(place.actor.name()),
+        }
+    }
+    if let (Some(proof), Kind::Message | Kind::Invocation | Kind::Completion) = (scene.proof(item.operation), row.kind)
+    {
+        row.letter.clone_from(&proof.letter);
+    }
+    let (title, words) = match item.source {
+        Source::Message(message) => {
+            row.since = item.has(Delivery::Late).then_some(message.sent);
+            (message.label.kind.clone(), message.label.detail.clone())
+        }
+        Source::Sync(sync) => {
+            row.since = Some(sync.began).filter(|began| *began < item.at && item.count == 1);
+            (String::new(), sync_words(sync, scene.end))
+        }
+        Source::Event(line) => (String::new(), happened::words(line, transactions)),
+        Source::Log(line) => (String::new(), log_words(line)),
+        Source::Fault(fault) => {
+            row.until = fault.ended;
+            (fault.kind.clone(), fault.description.clone())
+        }
+        Source::Invocation(proof, request) => {
+            (scene.operations.get(&proof.index).copied().map(invocation_words).unwrap_or_default(), label(request))
+        }
+        Source::Completion(proof, response) => {
+            row.is_wrong = scene.wrong == Some(proof.index);
+            (completion_words(proof), label(response))
+        }
+        Source::Failure => {
+            row.is_wrong = true;
+            (text::anomaly_words(&scene.anomaly.name), scene.anomaly.sentence.clone())
+        }
+    };
+    Row { title: text::clipped(&title, LONGEST), text: text::clipped(&words, LONGEST), ..row }
+}
+
+fn label(message: Option<&Message>) -> String {
+    let words = |message: &Message| format!("{} {}", message.label.kind, message.label.detail).trim_end().to_owned();
+    message.map(words).unwrap_or_default()
+}
+
+fn invocation_words(operation: Operation<'_>) -> String {
+    let function = operation.function();
+    match (operation.key(), operation.argument()) {
+        (Some(key), Value::Nil) if function != "write" => format!("{function} {key}"),
+        (Some(key), argument) => format!("{function} {key}={argument}"),
+        (None, Value::Nil) => function.to_owned(),
+        (None, argument) => format!("{function} {argument}"),
+    }
+}
+
+fn completion_words(proof: &Proof) -> String {
+    let outcome = match proof.outcome {
+        Outcome::Ok => "ok",
+        Outcome::Fail => "failed",
+        Outcome::Info => "unknown",
+    };
+    let error = proof.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
+    format!("{outcome}: {}{error}", proof.words)
+}
+
+fn sync_words(sync: &DiskSync, end: u64) -> String {
+    let file = sync.file.as_deref().unwrap_or("its disk");
+    match sync.ended {
+        None => format!("began to sync {file}, and never finished"),
+        Some(ended) if ended > end => format!("began to sync {file}, and finished at {}", text::seconds(ended)),
+        Some(_) => format!("synced {file}"),
+    }
+}
+
+/// Returns the message of a log line, followed by its fields and its place in the code.
+fn log_words(line: &TraceLine) -> String {
+    let mut fields = line.fields.clone();
+    fields.retain(|name, _| !matches!(name.as_str(), "message" | "level" | "source"));
+    let words = format!("{} {}", line.text("message").unwrap_or_default(), text::fields(&fields));
+    let source = line.text("source").map(|source| format!(" ({source})")).unwrap_or_default();
+    words.trim().to_owned() + &source
+}
+
+fn lanes(scene: &Scene<'_>, actors: BTreeSet<Actor<'_>>, rows: &[Row]) -> Vec<Lane> {
+    let bands = roles::bands(scene.record, scene.trace, scene.end);
+    let position = |actor: &Actor<'_>| bands.iter().position(|(node, _)| Actor::Machine(node) == *actor);
+    let mut actors: Vec<_> = actors.into_iter().map(|actor| (!actor.is_client(), position(&actor), actor)).collect();
+    actors.sort_unstable();
+    let lane = |(is_node, position, actor): (bool, Option<usize>, Actor<'_>)| Lane {
+        name: actor.name(),
+        is_client: !is_node,
+        states: position.map(|position| states(&bands[position].1, rows)).unwrap_or_default(),
+    };
+    actors.into_iter().map(lane).collect()
+}
+
+/// Returns the states that a node has at the times of the rows.
+fn states(bands: &[Band<'_>], rows: &[Row]) -> Vec<LaneState> {
+    let current = |row: &Row| bands[..bands.partition_point(|band| band.from <= row.at)].last();
+    let mut bands: Vec<&Band<'_>> = rows.iter().filter_map(current).collect();
+    bands.dedup();
+    let state = |band: &Band<'_>| LaneState {
+        from: band.from,
+        condition: match band.state {
+            State::Holds(_) => Condition::Leading,
+            State::HoldsStill(_) | State::Still | State::Down => Condition::Down,
+            State::Up | State::Passes(_) | State::Usual(_) => Condition::Running,
+        },
+        words: if band.state == State::Up && band.version.is_none() { String::new() } else { band.words() },
+    };
+    bands.into_iter().map(state).collect()
+}

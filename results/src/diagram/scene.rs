@@ -1,0 +1,120 @@
+//! The failure that a diagram explains, with the data of its run.
+
+use std::collections::HashMap;
+
+use shakedown_checkers::{History, Operation};
+
+use super::Delivery;
+use super::subject::Subject;
+use crate::page::witness::{Proof, Witness};
+use crate::page::{roles, verdict};
+use crate::record::{AnomalyRecord, RunRecord};
+use crate::trace::TraceLine;
+use crate::traffic::{Message, Traffic};
+
+/// The machine that all clients share.
+pub const CLIENTS: &str = "clients";
+
+/// The owner of a lane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Actor<'a> {
+    /// A client, by its process.
+    Client(u32),
+    /// A node, or [`CLIENTS`] if the client is unknown.
+    Machine(&'a str),
+}
+
+impl Actor<'_> {
+    pub fn name(self) -> String {
+        match self {
+            Actor::Client(process) => format!("p{process}"),
+            Actor::Machine(name) => name.to_owned(),
+        }
+    }
+
+    pub fn is_client(self) -> bool {
+        matches!(self, Actor::Client(_) | Actor::Machine(CLIENTS))
+    }
+}
+
+pub struct Scene<'a> {
+    pub record: &'a RunRecord,
+    pub trace: &'a [TraceLine],
+    pub traffic: &'a Traffic,
+    pub anomaly: &'a AnomalyRecord,
+    /// The operations of the anomaly.
+    pub proofs: Vec<Proof>,
+    /// The operation of the proof that completes last, by its index.
+    pub wrong: Option<u64>,
+    pub detected_on: Option<&'a str>,
+    pub subject: Subject<'a>,
+    /// The time of the failure.
+    pub end: u64,
+    /// All operations, by their index.
+    pub operations: HashMap<u64, Operation<'a>>,
+    /// Positions in `proofs`, by the index of the operation.
+    positions: HashMap<u64, usize>,
+}
+
+impl<'a> Scene<'a> {
+    pub fn of(
+        record: &'a RunRecord,
+        history: &'a History,
+        trace: &'a [TraceLine],
+        traffic: &'a Traffic,
+        detected_on: Option<&'a str>,
+    ) -> Option<Scene<'a>> {
+        let anomaly = verdict::failing(record)?;
+        let proofs = Witness::of(anomaly, history, &roles::answers(trace)).map_or_else(Vec::new, |found| found.proofs);
+        let completed = proofs.iter().filter(|proof| proof.to.is_some());
+        let wrong = completed
+            .max_by_key(|proof| (!anomaly.sources.contains(&proof.index), history.operation(proof.id).completed()));
+        let last = proofs.iter().map(|proof| proof.to.unwrap_or(proof.from)).max();
+        let end = last.or(anomaly.at).unwrap_or(record.phases.ended);
+        let subject = match wrong {
+            Some(wrong) => Subject::of_operation(history.operation(wrong.id)),
+            None => Subject::of_detection(trace, detected_on, end),
+        };
+        Some(Scene {
+            record,
+            trace,
+            traffic,
+            anomaly,
+            wrong: wrong.map(|proof| proof.index),
+            detected_on,
+            subject,
+            end,
+            operations: history.operations().map(|operation| (operation.index(), operation)).collect(),
+            positions: proofs.iter().enumerate().map(|(position, proof)| (proof.index, position)).collect(),
+            proofs,
+        })
+    }
+
+    /// Returns an operation if it belongs to the anomaly.
+    pub fn proof(&self, operation: Option<u64>) -> Option<&Proof> {
+        self.proofs.get(*self.positions.get(&operation?)?)
+    }
+
+    /// Returns the client of `operation` for the machine of the clients, and any other machine unchanged.
+    pub fn actor(&self, machine: &'a str, operation: Option<u64>) -> Actor<'a> {
+        if machine != CLIENTS {
+            return Actor::Machine(machine);
+        }
+        let operation = operation.and_then(|index| self.operations.get(&index));
+        operation.map_or(Actor::Machine(CLIENTS), |operation| Actor::Client(operation.process()))
+    }
+
+    /// Returns the sender and the receiver.
+    pub fn ends(&self, message: &'a Message) -> (Actor<'a>, Actor<'a>) {
+        (self.actor(&message.from, message.operation), self.actor(&message.to, message.operation))
+    }
+
+    pub fn delivery(&self, message: &Message) -> Delivery {
+        match message.arrived {
+            None => Delivery::Lost,
+            Some(arrived) if arrived > self.end => Delivery::Pending,
+            Some(_) if message.is_late => Delivery::Late,
+            Some(_) => Delivery::Arrived,
+        }
+    }
+}
