@@ -5,6 +5,7 @@
 mod campaigns;
 mod cause;
 mod comparison;
+mod diagram;
 mod edges;
 mod exports;
 #[path = "../fixtures/mod.rs"]
