@@ -32,6 +32,8 @@ pub mod index;
 #[cfg(feature = "exports")]
 pub mod jepsen;
 pub mod journal;
+#[doc(hidden)]
+pub mod names;
 #[cfg(feature = "exports")]
 pub mod openmetrics;
 #[cfg(feature = "exports")]

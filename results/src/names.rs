@@ -1,0 +1,171 @@
+//! The common names of anomalies, such as "write skew", which reports show beside Adya's.
+//!
+//! ```text
+//!   rw wr          read skew     a transaction saw one write of another and missed a second, of another key
+//!   rw rw          write skew    each of two transactions missed a write of the other, and they wrote different keys
+//!   rw ww          lost update   both edges are on one key
+//!   wr rw wr rw    long fork     two readers saw two writes in opposite orders
+//!   rw realtime    stale read    a transaction missed a write that had completed before it began
+//! ```
+//!
+//! The shapes are those of Berenson et al., "A critique of ANSI SQL isolation levels", 1995, and of Cerone, Bernardi &
+//! Gotsman, CONCUR 2015. Other cycles have no common name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_checkers::{History, Outcome, Value};
+
+use crate::page::text::anomaly_words;
+use crate::record::{AnomalyRecord, EdgeRecord};
+
+/// Returns the common name of an anomaly, if its edges alone prove it.
+///
+/// Edges have no keys, and only keys tell a write skew from a lost update. [`common_name_in`] names these, too.
+pub fn common_name(anomaly: &AnomalyRecord) -> Option<&'static str> {
+    match &*anomaly.name {
+        "G1a" | "G1b" => return Some("dirty read"),
+        "G-cursor" | "lost-update" => return Some("lost update"),
+        "fractured-read" => return Some("fractured read"),
+        "write-skew" => return Some("write skew"),
+        _ => {}
+    }
+    let kinds: Vec<&str> = cycle(anomaly)?.iter().map(|edge| &*edge.kind).collect();
+    match kinds[..] {
+        ["rw", "wr"] => Some("read skew"),
+        ["rw", "realtime"] => Some("stale read"),
+        ["rw", "wr", "rw", "wr"] => Some("long fork"),
+        _ => None,
+    }
+}
+
+/// Returns the common name of an anomaly, from its edges and the keys of its transactions.
+pub fn common_name_in(anomaly: &AnomalyRecord, history: &History) -> Option<&'static str> {
+    let by_edges = common_name(anomaly);
+    let Some([missed, back]) = cycle(anomaly).and_then(|edges| <[_; 2]>::try_from(edges).ok()) else { return by_edges };
+    let (Some(reader), Some(writer)) = (Keys::of(history, missed.from), Keys::of(history, missed.to)) else {
+        return by_edges;
+    };
+    let read: Vec<&Value> = reader.read.keys().copied().filter(|key| writer.written.contains(key)).collect();
+    let written: Vec<&Value> = reader.written.intersection(&writer.written).copied().collect();
+    let is_read_alike = |key: &&Value| reader.read.get(key).is_some_and(|value| writer.read.get(key) == Some(value));
+    match &*back.kind {
+        "wr" if read.len() == 1 => Some("non-repeatable read"),
+        "rw" if written.is_empty() => Some("write skew"),
+        "rw" | "ww" if written.iter().any(is_read_alike) => Some("lost update"),
+        "ww" if read.len() == 1 && read == written => Some("lost update"),
+        _ => by_edges,
+    }
+}
+
+/// Returns both names of an anomaly, `write skew (G2-item)`, or its only one.
+pub fn both_names(anomaly: &AnomalyRecord, history: &History) -> String {
+    let own = anomaly_words(&anomaly.name);
+    match common_name_in(anomaly, history) {
+        Some(common) if common != own => format!("{common} ({own})"),
+        _ => own,
+    }
+}
+
+/// Returns the edges of a cycle of dependencies between transactions, beginning with an `rw` edge.
+fn cycle(anomaly: &AnomalyRecord) -> Option<Vec<&EdgeRecord>> {
+    // Causal checks have edges of the same kinds, but between the elements of a list.
+    let is_of_transactions = anomaly.name.starts_with('G')
+        || matches!(&*anomaly.name, "causality-violation" | "non-prefix-read" | "long-fork" | "fractured-update");
+    let mut edges: Vec<&EdgeRecord> = anomaly.explanation.edges.iter().collect();
+    let first = edges.iter().position(|edge| edge.kind == "rw")?;
+    edges.rotate_left(first);
+    let is_closed = edges.iter().zip(edges.iter().cycle().skip(1)).all(|(edge, next)| edge.to == next.from);
+    (is_of_transactions && is_closed).then_some(edges)
+}
+
+/// The keys of a committed transaction.
+#[derive(Default)]
+struct Keys<'a> {
+    /// The first value that it read from each key.
+    read: BTreeMap<&'a Value, &'a Value>,
+    written: BTreeSet<&'a Value>,
+}
+
+impl<'a> Keys<'a> {
+    fn of(history: &'a History, index: u64) -> Option<Keys<'a>> {
+        let operation = history.operations().find(|operation| operation.index() == index)?;
+        let has_result = operation.outcome() == Outcome::Ok && *operation.result() != Value::Nil;
+        let Value::List(steps) = (if has_result { operation.result() } else { operation.argument() }) else {
+            return None;
+        };
+        let mut keys = Keys::default();
+        for step in steps {
+            let Value::List(parts) = step else { return None };
+            match &parts[..] {
+                [Value::Text(word), key, value] if &**word == "r" => {
+                    if has_result {
+                        keys.read.entry(key).or_insert(value);
+                    }
+                }
+                [_, key, _] => _ = keys.written.insert(key),
+                _ => {}
+            }
+        }
+        Some(keys)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shakedown_checkers::history::read;
+
+    use super::*;
+    use crate::record::ExplanationRecord;
+
+    /// A cycle through the transactions 0, 1, 2 … with these kinds of edges.
+    fn anomaly(name: &str, kinds: &[&str]) -> AnomalyRecord {
+        let count = kinds.len() as u64;
+        let edge = |(kind, from): (&&str, u64)| EdgeRecord {
+            from,
+            to: (from + 1) % count,
+            kind: (*kind).to_owned(),
+            reason: String::new(),
+        };
+        AnomalyRecord {
+            name: name.to_owned(),
+            breaks: "serializable".to_owned(),
+            claimed: true,
+            operations: (0..count).collect(),
+            sources: Vec::new(),
+            sentence: String::new(),
+            why: Vec::new(),
+            at: None,
+            explanation: ExplanationRecord { edges: kinds.iter().zip(0..).map(edge).collect(), ..Default::default() },
+        }
+    }
+
+    fn named(name: &str, kinds: &[&str], transactions: [&str; 2]) -> String {
+        let line = |(steps, process)| format!(r#"{{"process":{process},"type":"ok","f":"txn","value":[{steps}]}}"#);
+        let lines: Vec<String> = transactions.into_iter().zip(0..).map(line).collect();
+        both_names(&anomaly(name, kinds), &read("test", lines.join("\n").as_bytes()).expect("a history"))
+    }
+
+    #[test]
+    fn only_cycles_of_a_known_shape_have_a_name() {
+        assert_eq!(common_name(&anomaly("G-single-item", &["wr", "rw"])), Some("read skew"));
+        assert_eq!(common_name(&anomaly("G-nonadjacent-item", &["wr", "rw", "wr", "rw"])), Some("long fork"));
+        assert_eq!(common_name(&anomaly("G1a", &[])), Some("dirty read"));
+        assert_eq!(common_name(&anomaly("G-single-item", &["rw", "ww", "wr"])), None);
+        assert_eq!(common_name(&anomaly("G2-item", &["rw", "rw", "wr"])), None);
+        assert_eq!(common_name(&anomaly("WriteCORead", &["wr", "rw"])), None);
+    }
+
+    #[test]
+    fn keys_tell_cycles_of_one_shape_apart() {
+        let [x_y, y_x] = [r#"["r","x",0],["w","y",1]"#, r#"["r","y",0],["w","x",1]"#];
+        let [x_x, x_x_again] = [r#"["r","x",0],["w","x",1]"#, r#"["r","x",0],["w","x",2]"#];
+        let both = r#"["w","x",2],["w","y",2]"#;
+        assert_eq!(named("G2-item", &["rw", "rw"], [x_y, y_x]), "write skew (G2-item)");
+        assert_eq!(named("G2-item", &["rw", "rw"], [x_x, x_x_again]), "lost update (G2-item)");
+        assert_eq!(named("G-single-item", &["rw", "ww"], [x_x, both]), "lost update (G-single-item)");
+        assert_eq!(named("G-single-item", &["rw", "ww"], [x_y, both]), "G-single-item");
+        let [skewed, twice] = [r#"["r","x",0],["r","y",2]"#, r#"["r","x",0],["r","x",2]"#];
+        assert_eq!(named("G-single-item", &["rw", "wr"], [skewed, both]), "read skew (G-single-item)");
+        assert_eq!(named("G-single-item", &["rw", "wr"], [twice, both]), "non-repeatable read (G-single-item)");
+    }
+}
