@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_checkers::{History, Operation};
 
 use crate::explanation::Explanation;
+use crate::names::{both_names, common_name_in};
 use crate::page::cycle;
 use crate::page::text::{anomaly_words, shortened, visible};
 use crate::page::verdict::failing;
@@ -64,7 +65,7 @@ impl Cause {
             symptom = format!("in transaction {transaction}, {symptom}");
         }
         Some(Cause {
-            title: title(anomaly),
+            title: title(anomaly, history),
             symptom,
             events: similar.cloned().collect(),
             trigger,
@@ -122,12 +123,13 @@ pub(crate) fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History)
     history.operations().filter(proves).max_by_key(completed)
 }
 
-fn title(anomaly: &AnomalyRecord) -> String {
+fn title(anomaly: &AnomalyRecord, history: &History) -> String {
     let words = anomaly_words(&anomaly.name);
     match &*anomaly.name {
         "panic" | "failure" => "Crash".to_owned(),
         "no-recovery" | "no-setup" => capitalised(&words),
-        _ if cycle::path(anomaly).is_some() => "Impossible order".to_owned(),
+        _ if common_name_in(anomaly, history).is_some() => capitalised(&both_names(anomaly, history)),
+        _ if cycle::path(anomaly).is_some() => format!("Impossible order ({words})"),
         // An invariant is named after what should hold.
         name if name == anomaly.breaks && anomaly.operations.is_empty() => format!("Broken rule “{words}”"),
         _ => capitalised(&words),

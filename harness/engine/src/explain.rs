@@ -24,7 +24,16 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     let repeats = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
     let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(repeats) else { return };
     let (experiments, nearest) = experiments::run(pairing, failing, &traffic, threads);
-    let diagram = Diagram::of(&failing.record, &failing.execution.history, &failing.described_trace(), &traffic);
+    let trigger = explanation.cause.trigger.as_ref();
+    let mut record = failing.record.clone();
+    record.anomalies[0].at = trigger.map(|trigger| trigger.time).or(record.anomalies[0].at);
+    let diagram = Diagram::of(
+        &record,
+        &failing.execution.history,
+        &failing.described_trace(),
+        &traffic,
+        trigger.map(|trigger| &*trigger.node),
+    );
     failing.adopt(Explanation { experiments, nearest, diagram, ..explanation.clone() });
 }
 
@@ -71,8 +80,17 @@ impl JudgedRun {
         let anomaly =
             record.anomalies.iter().find(|anomaly| anomaly.claimed && record.verdict == VerdictWord::Invalid)?;
         let trace = self.trace();
-        let trigger = execution.trigger(&anomaly.name, &record.nodes).filter(|_| anomaly.operations.is_empty());
+        let exit = execution.exit(anomaly);
+        let has_exited = |line: &&TraceLine| {
+            Some(line.time) >= anomaly.at && line.event == "stopped" && line.fields.contains_key("how")
+        };
+        let trigger = match exit {
+            Some(_) => trace.iter().find(has_exited).cloned(),
+            None => execution.trigger(&anomaly.name, &record.nodes).filter(|_| anomaly.operations.is_empty()),
+        };
         let mut cause = Cause::of(record, &execution.history, &trace, trigger)?;
+        cause.place = exit.and_then(|exit| exit.place.clone());
+        happened::describe(cause.trigger.as_mut_slice(), &trace, execution.glossary.descriptions());
         happened::describe(&mut cause.events, &trace, execution.glossary.descriptions());
         if let Some(meaning) = execution.glossary.meaning(&anomaly.name) {
             cause.title = meaning.title.to_owned();

@@ -40,6 +40,7 @@ use crate::simulation::shared;
 use crate::simulation::spans;
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
+use execution::ExitFacts;
 use execution::landmarks;
 use hosts::Machine;
 use observers::Observers;
@@ -155,7 +156,7 @@ fn execute(
         trace_file: None,
         traces: options.traces.map(|directory| (directory.to_owned(), plan.name.clone())),
         findings: Vec::new(),
-        exit_reasons: Vec::new(),
+        exits: Vec::new(),
         reach: FxHashMap::default(),
         digest: Digest::default(),
         broken: false,
@@ -195,7 +196,7 @@ struct Run {
     /// The directory for `trace_file` and the name of the run. `None` if the trace stays in memory.
     traces: Option<(PathBuf, String)>,
     findings: Vec<Finding>,
-    exit_reasons: Vec<(String, String)>,
+    exits: Vec<ExitFacts>,
     reach: FxHashMap<&'static str, u64>,
     digest: Digest,
     /// True if the simulation itself failed, which ends the run.
@@ -273,7 +274,7 @@ impl Run {
     fn fails(&mut self, error: &str) {
         self.broken = true;
         let sentence = format!("the simulation failed: {error}");
-        self.exit_reasons.push((sentence.clone(), without_numbers(error)));
+        self.exits.push(ExitFacts { sentence: sentence.clone(), reason: without_numbers(error), place: None });
         self.find("panic", sentence);
     }
 
@@ -374,7 +375,11 @@ impl Run {
             let is_excused =
                 may_be_excused && exit.host < self.nodes.len() && self.nemesis.gave_up(exit.host, is_disk_error);
             if !is_excused {
-                self.exit_reasons.push((sentence.clone(), exit.reason()));
+                self.exits.push(ExitFacts {
+                    sentence: sentence.clone(),
+                    reason: exit.reason(),
+                    place: exit.place.clone(),
+                });
                 self.findings.push(Finding { name: exit.how.name(), claim: None, sentence, at: exit.time });
             }
             if exit.host < self.nodes.len() {
@@ -419,7 +424,7 @@ impl Run {
             trace: self.trace,
             trace_file: self.trace_file.map(Arc::new),
             findings: self.findings,
-            exit_reasons: self.exit_reasons,
+            exits: self.exits,
             judged_inside: self.observers.judged(),
             figures: self.observers.figures(),
             faults: self.nemesis.records(),

@@ -20,7 +20,7 @@ use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use shakedown_checkers::parallel;
-use shakedown_results::explanation::Change;
+use shakedown_results::explanation::{Change, Original};
 use shakedown_results::{FaultRecord, ShrunkRecord};
 
 use crate::catalogue::{JudgedRun, Pairing};
@@ -59,7 +59,7 @@ pub fn shrink_and_report(
     let failure = Failure::with_harm(&failing)?;
     let (name, size) = (failing.record.run.clone(), Size::of(&failing.plan));
     let faults = failing.record.applied_faults.clone();
-    let quiet_ms = failing.plan.quiet_ms;
+    let (quiet_ms, original) = (failing.plan.quiet_ms, Original::of(&failing.record));
     let inside = failure.without_harm();
     // A third of the runs is kept for a second attempt.
     let budget = Budget::of(if inside.is_some() { effort.runs - effort.runs / 3 } else { effort.runs });
@@ -93,6 +93,7 @@ pub fn shrink_and_report(
         left_out,
     });
     crate::explain::investigate(pairing, &mut shrunk, effort.threads);
+    shrunk.set_original(Some(original));
     Some(shrunk)
 }
 

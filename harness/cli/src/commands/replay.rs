@@ -6,8 +6,10 @@ use clap::Args;
 use serde_json::json;
 use shakedown_built_in::pairings_with;
 use shakedown_checkers::history::write_json_lines;
+use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::explain::investigate;
 use shakedown_engine::plan::{Moment, Plan};
 use shakedown_results::directory::{self, write_lines};
 use shakedown_results::terminal::still_overloaded;
@@ -40,9 +42,8 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     };
     // The plan alone does not say whether the failure needs all of its faults.
     judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
-    if judged.record.verdict == VerdictWord::Invalid {
-        shakedown_engine::explain::investigate(&*pairing, &mut judged, shakedown_checkers::parallel::cores());
-    }
+    investigate(&*pairing, &mut judged, parallel::cores());
+    judged.set_original(own.and_then(|folder| directory::read_explanation(folder).ok()??.original));
     let folder = match own {
         Some(folder) => {
             judged.settle(folder, campaign::replay(folder));

@@ -40,7 +40,7 @@ pub struct Act {
 
 /// The actions of each node up to a time, in order.
 pub fn of(run: &JudgedRun, traffic: &Traffic, until: u64) -> BTreeMap<String, Vec<Act>> {
-    let trace = run.trace();
+    let trace = run.described_trace();
     let operations: HashMap<u64, _> = run.execution.history.operations().map(|one| (one.index(), one)).collect();
     let answer = |line: &TraceLine| {
         let operation = operations.get(&answered(line)?)?;

@@ -27,8 +27,7 @@ pub struct Execution {
     pub(super) trace_file: Option<Arc<TraceFile>>,
     /// Failures inside the system: panics, exits, broken invariants, no recovery.
     pub findings: Vec<Finding>,
-    /// The sentence of each panic or exit among the findings, with its reason.
-    pub(super) exit_reasons: Vec<(String, String)>,
+    pub(super) exits: Vec<ExitFacts>,
     /// The state and the effects of each fault.
     pub faults: Vec<FaultRecord>,
     /// The claims that the system's own invariants checked.
@@ -77,9 +76,9 @@ impl Execution {
         self.lines(nodes).ok()?.into_iter().nth(*position)
     }
 
-    /// For a panic or an exit, the part that stays the same in smaller plans.
-    pub(crate) fn exit_reason(&self, anomaly: &AnomalyRecord) -> Option<&str> {
-        self.exit_reasons.iter().find(|(sentence, _)| *sentence == anomaly.sentence).map(|(_, reason)| reason.as_str())
+    /// The facts behind an anomaly that is a panic or an exit.
+    pub(crate) fn exit(&self, anomaly: &AnomalyRecord) -> Option<&ExitFacts> {
+        self.exits.iter().find(|exit| exit.sentence == anomaly.sentence)
     }
 
     /// The events in which a node got another version.
@@ -122,4 +121,15 @@ pub struct Finding {
     pub sentence: String,
     /// In simulated nanoseconds.
     pub at: u64,
+}
+
+/// The fields of a panic or an exit that a [`Finding`] has only in its sentence.
+#[derive(Clone, Debug)]
+pub(crate) struct ExitFacts {
+    /// The sentence of the finding.
+    pub sentence: String,
+    /// The part that stays the same in smaller plans.
+    pub reason: String,
+    /// The file and line of a panic.
+    pub place: Option<String>,
 }

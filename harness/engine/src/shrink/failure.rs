@@ -25,7 +25,11 @@ struct Symptom {
 impl Symptom {
     fn of(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
         let name = anomaly.operations.is_empty().then(|| anomaly.name.clone());
-        Symptom { breaks: anomaly.breaks.clone(), name, reason: run.execution.exit_reason(anomaly).map(str::to_owned) }
+        Symptom {
+            breaks: anomaly.breaks.clone(),
+            name,
+            reason: run.execution.exit(anomaly).map(|exit| exit.reason.clone()),
+        }
     }
 
     /// An invariant may break the same claim as a history, so clients' operations must prove a violation that they saw.

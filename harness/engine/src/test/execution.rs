@@ -15,6 +15,7 @@ use shakedown_results::{RunRecord, VerdictWord, directory};
 use crate::campaign::{Campaign, Job};
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::determinism::{self, Recorded};
+use crate::explain::investigate;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 use crate::shell::quoted;
@@ -153,7 +154,8 @@ impl ErasedTest<'_> {
             };
         }
         if judged.record.verdict != VerdictWord::Valid {
-            judged.explain();
+            investigate(self.pairing, &mut judged, parallel::cores());
+            judged.set_original(directory::read_explanation(folder).ok().flatten().and_then(|stored| stored.original));
             return Err(TestFailure(format!("\n{}{note}", self.block(&judged))));
         }
         if differs.is_some() {
