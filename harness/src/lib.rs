@@ -111,7 +111,8 @@ pub use shakedown_results::{self as results, RunRecord};
 #[doc(hidden)]
 pub use shakedown_system as door;
 pub use shakedown_system::{
-    self as system, Client, Defect, FaultName, Invariant, Mode, Node, Observation, System, SystemWithModes, Violation,
+    self as system, Client, Defect, FaultName, Glossary, Invariant, Meaning, Mode, Node, Observation, System,
+    SystemWithModes, Violation,
 };
 pub use shakedown_workloads::{
     self as workloads, Append, Bank, Cart, Check, Comments, Counter, FinalRead, Invocation, Invoke, Kv, ListAppend,

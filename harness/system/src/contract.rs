@@ -53,8 +53,8 @@ pub type Failure = Box<dyn Error>;
 /// # Events worth emitting
 ///
 /// Events that nodes and clients emit through `tracing` at level `INFO` with a field `event` form the run's trace.
-/// Events without that field are recorded, as `log`, only if they are warnings or errors. None is required. The
-/// following are recognised; they improve the targeting of faults and the reports:
+/// Events without that field are recorded, as `log`, only if they are warnings or errors; the diagram of a failure has
+/// the others too. None is required. The following are the most useful, and `docs/explanations.md` lists all:
 ///
 /// | event | emitted by | effect |
 /// | --- | --- | --- |

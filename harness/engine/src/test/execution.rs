@@ -139,6 +139,8 @@ impl ErasedTest<'_> {
         }
         let mut judged = self.pairing.run(plan.clone()).map_err(test_failure)?;
         let folder = file.parent().unwrap_or(Path::new("."));
+        investigate(self.pairing, &mut judged, parallel::cores());
+        judged.set_original(directory::read_explanation(folder).ok().flatten().and_then(|stored| stored.original));
         let mut differs = None;
         let mut note = "there is no recorded run to compare with\n".to_owned();
         if !plan.is_recorded_in(folder) {
@@ -154,8 +156,6 @@ impl ErasedTest<'_> {
             };
         }
         if judged.record.verdict != VerdictWord::Valid {
-            investigate(self.pairing, &mut judged, parallel::cores());
-            judged.set_original(directory::read_explanation(folder).ok().flatten().and_then(|stored| stored.original));
             return Err(TestFailure(format!("\n{}{note}", self.block(&judged))));
         }
         if differs.is_some() {
