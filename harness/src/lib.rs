@@ -133,5 +133,5 @@ pub use shakedown_built_in::explore;
 pub use shakedown_cli::{self as cli, compare, turning};
 #[doc(hidden)]
 pub use shakedown_engine::{
-    campaign, chance, clients, determinism, judge, nemesis, runner, shrink, simulation, untyped,
+    campaign, capture, chance, clients, determinism, judge, nemesis, runner, shrink, simulation, untyped,
 };

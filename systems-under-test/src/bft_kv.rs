@@ -35,11 +35,13 @@ use crate::parts::packet;
 use crate::parts::process::{MOST_NODES, NodeId};
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
+use crate::parts::summary;
 use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::EqualAnswers;
@@ -175,6 +177,10 @@ impl System for BftKv {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

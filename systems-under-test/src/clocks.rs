@@ -27,8 +27,10 @@ use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::system::{
-    self, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, System, SystemWithModes,
+    self, ComparedUnder, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties, System,
+    SystemWithModes,
 };
 
 use client::Client;
@@ -139,6 +141,10 @@ impl System for Clocks {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(|packet| (&packet).into())
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -41,10 +41,11 @@ use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::raft::DRIFT_BOUND;
 use crate::system::{
-    Address, Client, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Address, Client, ComparedUnder, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties,
+    Recovery, System, SystemWithModes,
 };
 
 pub use layout::LOCK_SERVER;
@@ -230,6 +231,10 @@ impl System for LockService {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -43,10 +43,12 @@ use crate::parts::cells::client::{CellClient, Options};
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
@@ -182,6 +184,10 @@ impl System for MultiPrimary {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -19,6 +19,7 @@ pub mod read_ages;
 pub mod replicated_log;
 pub mod route;
 pub mod store;
+pub(crate) mod summary;
 pub mod twins;
 
 /// The number of requests that a node works on at a time. It leaves room for 2,000 concurrent clients and a retry of each.

@@ -29,12 +29,14 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
+use crate::parts::summary;
 use crate::parts::twins::OfTrustingNodes;
 use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use invariants::Agreement;
@@ -171,6 +173,10 @@ impl System for PaxosKv {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

@@ -42,14 +42,15 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
+use crate::parts::summary;
 use crate::raft::{DRIFT_BOUND, NodeId};
 use crate::raft_kv::invariants::{
     AppliesInOrder, ElectionSafety, LeaderCompleteness, LogMatching, PREFIX_READS, PrefixReads, StateMachineSafety,
     WRITES_KEPT,
 };
 use crate::system::{
-    Client, ComparedUnder, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Client, ComparedUnder, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};
@@ -209,6 +210,10 @@ impl System for PrimaryReplica {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -29,8 +29,10 @@ use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::SagaClient;
@@ -149,6 +151,10 @@ impl System for Sagas {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -60,9 +60,11 @@ use strum::VariantNames;
 use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::raft;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::TwoPhaseCommitClient;
@@ -154,6 +156,10 @@ impl System for TwoPhaseCommit {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(|packet| packet.kind())
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

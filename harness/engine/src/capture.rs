@@ -1,26 +1,94 @@
-//! Runs a plan while recording the content of its messages.
+//! Runs a plan while recording the content of its messages, and labels each message. Explanations of failures use it.
+//!
+//! ```text
+//!   simulation/tap ──► deliveries   lost, late and duplicated messages
+//!                          │
+//!                      connection   finds the protocol of a connection, and joins its segments
+//!                          │
+//!                      http, http2 (hpack), postgres, redis, plain (json)   ──► label
+//! ```
 
-use shakedown_results::spans::SpanKind;
-use shakedown_results::traffic::{DiskSync, Label, Message, Traffic};
+mod connection;
+mod cursor;
+mod deliveries;
+mod hpack;
+mod http;
+mod http2;
+mod json;
+mod label;
+mod plain;
+mod postgres;
+mod redis;
+#[cfg(test)]
+mod tests;
+
+use std::cell::Cell;
+
+use shakedown_results::traffic::{DiskSync, Traffic};
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::plan::{Plan, PlanError};
+use crate::runner::{MILLISECOND, host_name};
+use crate::simulation::host::Exit;
+use crate::simulation::tap::{Cut, Depth, Tap};
+
+thread_local! {
+    /// The request to record. It is no argument of [`Pairing::run`], so that it passes pairings that wrap others.
+    static REQUESTED: Cell<Option<Depth>> = const { Cell::new(None) };
+}
+
+/// The content that a run should record if this thread starts it.
+pub(crate) fn requested() -> Option<Depth> {
+    REQUESTED.get()
+}
 
 /// Like [`Pairing::run`], with the same events and the same verdict.
+///
+/// # Errors
+/// If the plan is invalid for this system and workload.
 pub fn run(pairing: &dyn Pairing, plan: Plan) -> Result<(JudgedRun, Traffic), PlanError> {
-    let judged = pairing.run(plan)?;
-    let lines = judged.messages().into_iter().zip(&judged.execution.passages);
-    let messages = lines.map(|(line, passage)| Message {
-        label: Label { kind: format!("{} bytes", line.bytes), detail: String::new() },
-        from: line.from,
-        to: line.to,
-        sent: line.sent,
-        arrived: line.arrived,
-        is_late: false,
-        operation: passage.cause.and_then(|cause| cause.root.operation_index()),
-    });
-    let syncs = judged.spans().into_iter().filter(|span| span.kind == SpanKind::Sync);
-    let syncs = syncs.map(|span| DiskSync { node: span.node, began: span.began, ended: span.ended, file: None });
-    let traffic = Traffic { messages: messages.collect(), syncs: syncs.collect(), logs: Vec::new() };
+    let mut judged = record(pairing, plan, Depth::MessagesAndLogs)?;
+    // The arguments of a log line are evaluated only if it is recorded, and they may have side effects or panic.
+    let has_logs = judged.execution.tap.as_ref().is_some_and(|tap| !tap.logs.is_empty());
+    if has_logs || judged.execution.findings.iter().any(|finding| finding.name == Exit::Panic.name()) {
+        let without_logs = record(pairing, judged.plan.clone(), Depth::Messages)?;
+        if without_logs.execution.hash != judged.execution.hash {
+            judged = without_logs;
+        }
+    }
+    let nodes = &judged.record.nodes;
+    let logs = judged.execution.logs(nodes);
+    let tap = judged.execution.tap.take().unwrap_or_default();
+    let messages = deliveries::messages(&tap, &judged.execution.passages, nodes);
+    let traffic = Traffic { messages, syncs: syncs(&tap, nodes), logs };
     Ok((judged, traffic))
+}
+
+fn record(pairing: &dyn Pairing, plan: Plan, depth: Depth) -> Result<JudgedRun, PlanError> {
+    /// Withdraws the request, also after a panic.
+    struct Request;
+    impl Drop for Request {
+        fn drop(&mut self) {
+            REQUESTED.set(None);
+        }
+    }
+    REQUESTED.set(Some(depth));
+    let _request = Request;
+    pairing.run(plan)
+}
+
+fn syncs(tap: &Tap, nodes: &[String]) -> Vec<DiskSync> {
+    let syncs = tap.syncs.iter().map(|(began, node, sync)| {
+        let ended = began + sync.lasts.as_millis() as u64;
+        let mut stops = tap.cuts.iter().filter(|(_, host, cut)| host == node && *cut == Cut::Stop);
+        let is_cut_short = stops.any(|(step, ..)| (began + 1..=ended).contains(step));
+        DiskSync {
+            node: host_name(nodes, *node).to_owned(),
+            began: began * MILLISECOND,
+            ended: (!is_cut_short).then_some(ended * MILLISECOND),
+            is_faulty: sync.is_faulty,
+            file: sync.file.clone(),
+        }
+    });
+    syncs.collect()
 }

@@ -10,11 +10,11 @@ use shakedown_results::{RunRecord, VerdictWord, cause, terminal};
 use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
-use crate::judge;
 use crate::plan::{Plan, PlanError, invalid_at};
 use crate::runner::{self, Execution, Options};
 use crate::scenario::Scenario;
 use crate::simulation::machine::{self, Schedules};
+use crate::{capture, judge};
 use fit::{check_load, check_scenario, mode_of, planted_bug};
 
 mod deployed;
@@ -294,13 +294,13 @@ where
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         let plan_hash = &plan.content_hash();
-        self.run_with(plan, Options { plan_hash, traces: None })
+        self.run_with(plan, Options { plan_hash, traces: None, depth: capture::requested() })
     }
 
     fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
         debug_assert!(!plan.is_edited());
         let plan_hash = &plan.hash.clone();
-        self.run_with(plan, Options { plan_hash, traces })
+        self.run_with(plan, Options { plan_hash, traces, depth: capture::requested() })
     }
 
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {

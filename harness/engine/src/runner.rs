@@ -1,5 +1,6 @@
 //! Executes a plan in the simulated cluster and records what happened. The result is a pure function of the plan.
 
+mod content;
 mod digest;
 mod execution;
 mod hosts;
@@ -38,6 +39,7 @@ use crate::simulation::machine;
 use crate::simulation::mailboxes::Mailboxes;
 use crate::simulation::shared;
 use crate::simulation::spans;
+use crate::simulation::tap::{Cut, Depth};
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
 use execution::landmarks;
@@ -62,7 +64,7 @@ where
     W: Workload,
     S::Client: Invoke<W>,
 {
-    run_with(plan, workload, system, Options { plan_hash: &plan.content_hash(), traces: None })
+    run_with(plan, workload, system, Options { plan_hash: &plan.content_hash(), traces: None, depth: None })
 }
 
 /// The inputs of a run that do not affect what happens in it.
@@ -72,6 +74,8 @@ pub(crate) struct Options<'a> {
     pub plan_hash: &'a str,
     /// The directory to which a long trace is written while it grows. Without one, it stays in memory.
     pub traces: Option<&'a Path>,
+    /// The content to record in addition to the trace.
+    pub depth: Option<Depth>,
 }
 
 /// Like [`run`], with options.
@@ -151,6 +155,7 @@ fn execute(
         clients: plan.clients.len(),
         may_block: cluster.may_block(),
         step: 0,
+        has_stepped: false,
         trace: Vec::new(),
         trace_file: None,
         traces: options.traces.map(|directory| (directory.to_owned(), plan.name.clone())),
@@ -163,13 +168,16 @@ fn execute(
     let expected = (ITEMS_PER_OPERATION * planned).min(trace_file::BATCH);
     run.trace.reserve(expected);
     run.fabric.passages.reserve(expected);
+    if let Some(depth) = options.depth {
+        run.record_content(depth);
+    }
     let timetable = Timetable::of(plan, has_setup);
     let all_phases = async move { (run.through_all_phases(timetable).await, run) };
     let ((phases, quiet), run) = match driver {
         Some(driver) => driver.complete(all_phases),
         None => engine::at_once(all_phases),
     };
-    run.finish(phases, quiet)
+    run.finish(phases, quiet, &**cluster)
 }
 
 struct Run {
@@ -188,6 +196,8 @@ struct Run {
     may_block: bool,
     /// The current step: simulated milliseconds since the start.
     step: u64,
+    /// True once the hosts have run in the current step.
+    has_stepped: bool,
     /// The events that have not been moved to `trace_file`.
     trace: Vec<TraceEvent>,
     trace_file: Option<TraceFile>,
@@ -219,6 +229,7 @@ impl Run {
             }
             Err(StepError::Panicked(panicked)) => self.fails(&host_context::message_of(panicked.as_ref())),
         }
+        self.has_stepped = true;
         self.take_events();
         if self.shared.phase.get() != Phase::Setup && !self.broken {
             let actions = self.nemesis.follow_at_once();
@@ -232,6 +243,7 @@ impl Run {
                 self.nemesis.count_disk_effect(node, fault, effect, times);
             }
         }
+        self.collect_syncs();
         if !self.broken {
             self.engine.carry(&mut self.fabric, &mut self.nemesis, self.step);
             self.mailboxes.carry(&mut self.fabric, &mut self.nemesis, self.step);
@@ -241,6 +253,7 @@ impl Run {
             self.write_trace();
         }
         self.step += 1;
+        self.has_stepped = false;
     }
 
     /// Moves the events in memory to the file. If that fails, the rest of the trace stays in memory.
@@ -328,6 +341,7 @@ impl Run {
                     self.shared.commands.push(FaultCommand { fault, command, ends_fault });
                 }
                 Action::Reset { hosts, fault } => {
+                    hosts.iter().for_each(|host| self.record_cut(*host, Cut::Reset));
                     let connections = self.engine.reset(&hosts);
                     self.nemesis.count_effect(fault, "connections reset", connections);
                 }
@@ -339,6 +353,7 @@ impl Run {
     }
 
     fn stop(&mut self, node: Host, sudden: bool) {
+        self.record_cut(node, Cut::Stop);
         if sudden {
             self.mailboxes.drop_sent(node);
         }
@@ -404,7 +419,8 @@ impl Run {
         }
     }
 
-    fn finish(self, phases: Phases, quiet: Option<EventPosition>) -> Execution {
+    fn finish(mut self, phases: Phases, quiet: Option<EventPosition>, cluster: &dyn Cluster) -> Execution {
+        let tap = self.take_content(cluster);
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
         let history = self.shared.history.take().finish();
@@ -424,6 +440,7 @@ impl Run {
             spans: spans::take(),
             reach: self.reach.into_iter().collect(),
             hash,
+            tap,
             explanation: None,
         }
     }

@@ -19,6 +19,7 @@
 //!   time               the time since the start of the simulation
 //!   host_context       runs a future as part of a host: attributes its events and panics, and suspends it
 //!   spans              which message, disk sync or `tracing` span led to which
+//!   tap                the content of messages, in a run that `capture` repeats
 //!   machine            answers system calls of a host's code: std clocks, randomness, threads
 //!   shared             facts about a run for the threads that nodes start
 //!   real_resources     remembers real files and sockets that a node opens, to name them
@@ -49,6 +50,7 @@ pub mod shared;
 pub mod sockets;
 pub mod spans;
 pub mod streams;
+pub mod tap;
 pub mod time;
 
 // Earlier names of these modules.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Properties, System};
+use shakedown_system::{Client, Command, Failure, Invariant, Local, MessageSummary, Node, Properties, System};
 
 /// A dependency of the service under test. Add it with [`Test::with`](crate::Test::with).
 ///
@@ -76,6 +76,10 @@ impl<S: System> System for Surrounded<S> {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         self.system.message_kind(datagram)
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        self.versions.iter().chain([&self.system]).find_map(|version| version.describe_message(datagram))
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

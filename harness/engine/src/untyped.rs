@@ -5,7 +5,7 @@ use std::any::Any;
 use std::rc::Rc;
 
 use shakedown_checkers::Value;
-use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Recovery, System};
+use shakedown_system::{Client, Command, Failure, Invariant, Local, MessageSummary, Node, Recovery, System};
 use shakedown_workloads::{FinalRead, Invocation, Invoke, Outcome, Workload};
 
 /// A planned operation of any workload.
@@ -29,6 +29,8 @@ pub trait Cluster {
     fn operate(&self, client: Client, command: Command) -> Local<'static, Result<(), Failure>>;
     /// See [`System::message_kind`].
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str>;
+    /// See [`System::describe_message`].
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary>;
     /// See [`System::invariants`].
     fn invariants(&self) -> Vec<Box<dyn Invariant>>;
 }
@@ -64,6 +66,10 @@ impl<S: System> Cluster for S {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         System::message_kind(self, datagram)
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        System::describe_message(self, datagram)
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -5,6 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::MessageSummary;
 use super::{Client, Command, FaultName, Invariant, Node, Properties};
 
 /// The error with which a node's process ended.
@@ -115,6 +116,13 @@ pub trait System: 'static {
 
     /// Returns the kind of a datagram, if it is one of [`Properties::message_kinds`].
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
+        let _ = datagram;
+        None
+    }
+
+    /// Describes a datagram for the message diagram of a failure. Without a description, the diagram shows the main
+    /// fields of JSON, or the first printable bytes.
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
         let _ = datagram;
         None
     }
@@ -258,6 +266,10 @@ impl<S: System> System for Arc<S> {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         S::message_kind(self, datagram)
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        S::describe_message(self, datagram)
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

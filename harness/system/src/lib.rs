@@ -36,7 +36,7 @@ pub use defect::{Defect, DefectInfo};
 pub use disk::{Disk, Files};
 pub use invariant::{Invariant, Observation, Violation};
 pub use mode::{Mode, ModeInfo, SystemInfo, SystemWithModes};
-pub use network::{Address, Datagrams, Socket};
+pub use network::{Address, Datagrams, MessageSummary, Socket};
 pub use node::{Backend, Node};
 pub use operator::Command;
 pub use properties::{ComparedUnder, FaultName, Properties};

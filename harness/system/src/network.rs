@@ -66,3 +66,20 @@ pub trait Datagrams: Send + Sync {
     /// See [`Socket::try_receive`].
     fn try_receive(&self) -> Option<(Address, Vec<u8>)>;
 }
+
+/// The content of a datagram in short. See [`System::describe_message`](crate::System::describe_message).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MessageSummary {
+    /// The type of message, such as `Append`.
+    pub kind: String,
+    /// The main fields, such as `term=2 entries=1`. The diagram shows about 60 characters.
+    pub detail: String,
+}
+
+impl MessageSummary {
+    /// Creates a summary. The detail may be empty.
+    pub fn new(kind: impl Into<String>, detail: impl Into<String>) -> MessageSummary {
+        MessageSummary { kind: kind.into(), detail: detail.into() }
+    }
+}

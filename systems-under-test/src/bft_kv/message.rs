@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::parts::link::{Part, Parted};
 use crate::parts::store::client::StorePacket;
 use crate::parts::store::message::{Reply, Request};
+use crate::parts::summary::FieldNames;
 use crate::pbft;
 
 /// A request with the address of its client, so that every replica can answer.
@@ -34,6 +35,9 @@ pub enum Packet {
     /// A part of a long packet.
     Part(Part),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[("ClientRequest", "_ _"), ("Batch", "_"), ("State", ". _")];
 
 impl Packet {
     /// The kinds of datagrams that come from clients or go to them.

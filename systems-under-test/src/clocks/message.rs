@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 
 use super::store::{Cell, Known};
+use crate::parts::summary::FieldNames;
 
 /// A datagram.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr, VariantNames)]
@@ -16,6 +17,9 @@ pub enum Packet {
     /// The answer to the request with this number, and what the node knows of the key.
     Reply(u64, Answer, Known),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[("Values", "values"), ("Request", "_ key write"), ("Reply", "_")];
 
 /// The answer to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 
 pub use crate::parts::process::{NodeId, Process};
+use crate::parts::summary::FieldNames;
 
 /// A fencing token. A later holder has a greater one.
 pub type Token = u64;
@@ -92,6 +93,17 @@ pub enum Packet {
     /// To a client.
     Reply(u64, Reply),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[
+    ("Accessed", "_"),
+    ("Claim", "_"),
+    ("Vote", "_"),
+    ("Ask", "_"),
+    ("Reply", "_"),
+    ("Refused", "token holder"),
+    ("NotHolder", "holder"),
+];
 
 /// A durable change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

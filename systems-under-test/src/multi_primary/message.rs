@@ -7,6 +7,7 @@ use crate::parts::cells::cell::{Cell, Value};
 use crate::parts::cells::client::CellPacket;
 use crate::parts::cells::message::{Reply, Request};
 use crate::parts::link::{Part, Parted};
+use crate::parts::summary::FieldNames;
 use crate::raft::{self, Index, NodeId};
 
 /// The identifier of a write.
@@ -126,6 +127,9 @@ pub enum Packet {
     /// A part of a packet that exceeds the size of a datagram.
     Part(Part),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[("Writes", "writes"), ("Confirmed", "writes")];
 
 impl Packet {
     /// The kind of the packet, as used by faults that select messages.

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::parts::link::{Part, Parted};
 use crate::parts::store::client::StorePacket;
 use crate::parts::store::message::{Command, Reply, Request};
+use crate::parts::summary::FieldNames;
 use crate::paxos::Message;
 use crate::raft_kv::message::{Ask, Told};
 use crate::raft_kv::operator::OperatorPacket;
@@ -25,6 +26,9 @@ pub enum Packet {
     /// A part of a packet that exceeds the size of a datagram, such as one with a snapshot.
     Part(Part),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[("Ask", "_"), ("Told", "_")];
 
 impl Packet {
     /// The kind of the packet, as used by faults that select messages.

@@ -7,6 +7,7 @@ use strum::{IntoStaticStr, VariantNames};
 
 use crate::parts::store::client::StorePacket;
 use crate::parts::store::message::{Entry, Reply, Request};
+use crate::parts::summary::FieldNames;
 use crate::raft::{Index, SnapshotHead, Term};
 
 pub use crate::parts::process::Process;
@@ -118,6 +119,9 @@ pub enum Packet {
     /// To a client.
     Reply(Reply),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[("Report", "start epoch end _"), ("Ruling", "epoch primary _")];
 
 impl StorePacket for Packet {
     const ROLES: [&'static str; 2] = ["primary", "replica"];

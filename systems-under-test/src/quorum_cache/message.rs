@@ -5,6 +5,7 @@ use strum::{IntoStaticStr, VariantNames};
 
 use crate::parts::cells::client::CellPacket;
 use crate::parts::link::{Part, Parted};
+use crate::parts::summary::FieldNames;
 
 use super::cell::{Cell, Digest};
 use super::epoch::Epochs;
@@ -31,6 +32,20 @@ pub enum Packet {
     /// A part of a packet that exceeds the size of a datagram.
     Part(Part),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[
+    ("Operate", "_"),
+    ("Told", "_"),
+    ("Envelope", "_ _"),
+    ("Confirmed", "_"),
+    ("Forget", "key stamp"),
+    ("Compare", "ranges"),
+    ("Keys", "range keys"),
+    ("Want", "keys"),
+    ("Cells", "cells"),
+    ("Refilled", "range cells"),
+];
 
 impl Packet {
     /// The kind of the packet, as used by faults that select messages.

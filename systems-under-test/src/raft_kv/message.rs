@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::parts::store::client::StorePacket;
+use crate::parts::summary::FieldNames;
 use crate::raft::{self, Life, NodeId};
 
 pub use crate::parts::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation, Value};
@@ -63,6 +64,9 @@ pub enum Packet {
     /// the messages above, version 1 knows this one, so that it can exit.
     RequireAgreement,
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[("Ask", "_"), ("Told", "_"), ("Agrees", "_")];
 
 impl Packet {
     /// The kind of the datagram, as used by faults that select messages.

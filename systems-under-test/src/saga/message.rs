@@ -5,6 +5,7 @@ use shakedown_workloads::saga::{Effect, Step};
 use strum::{IntoStaticStr, VariantNames};
 
 pub use crate::parts::process::NodeId;
+use crate::parts::summary::FieldNames;
 
 /// The unique identifier of a saga. The identifiers of an orchestrator increase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -81,6 +82,17 @@ pub enum Packet {
     /// To a client: the number of its question, and the effects with their logical times.
     Effects(u64, Vec<(u64, Effect)>),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[
+    ("Open", "_"),
+    ("Opened", "_ saga"),
+    ("Place", "saga order refusing"),
+    ("Placed", "saga ."),
+    ("Look", "_ order ."),
+    ("Effects", "_ effects"),
+    ("Message", "saga order . ."),
+];
 
 /// The state of an order, as reported to its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

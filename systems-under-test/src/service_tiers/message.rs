@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 
+use crate::parts::summary::FieldNames;
 pub use shakedown_workloads::requests::Class;
 
 /// A user's request, passed on from tier to tier.
@@ -64,3 +65,15 @@ pub enum Packet {
     /// An operator turns the new features on or off. The answer is [`Packet::Ready`].
     Flag(bool),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[
+    ("Ask", "_"),
+    ("AskPlain", "_"),
+    ("Answer", "_"),
+    ("Request", "request _ object . writes _"),
+    ("Done", "attempts"),
+    ("Balance", "_ object"),
+    ("Booked", "_ charges"),
+    ("Runs", "version"),
+];

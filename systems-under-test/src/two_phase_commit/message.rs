@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_workloads::txn::{Found, Step};
 use strum::{IntoStaticStr, VariantNames};
 
+use crate::parts::summary::FieldNames;
 use crate::raft;
 
 pub use crate::parts::process::NodeId;
@@ -466,6 +467,9 @@ pub enum Packet {
     /// Between nodes, for the replicated log.
     Raft(raft::Message<Decision>),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[("Steps", "steps"), ("Yes", "at"), ("Agreed", "commit")];
 
 impl Packet {
     /// Returns the kind of the message, as used in the names of faults.

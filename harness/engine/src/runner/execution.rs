@@ -16,6 +16,7 @@ use super::trace_line::Line;
 use super::{Passage, TraceEvent};
 use crate::plan::Plan;
 use crate::simulation::spans::Span;
+use crate::simulation::tap::Tap;
 
 /// The recording of a run.
 #[derive(Clone, Debug)]
@@ -47,6 +48,8 @@ pub struct Execution {
     pub reach: BTreeMap<&'static str, u64>,
     /// A digest of everything that happened, in order.
     pub hash: u64,
+    /// The content of the messages, if the run recorded it.
+    pub(crate) tap: Option<Box<Tap>>,
     pub(crate) explanation: Option<Box<Explanation>>,
 }
 
@@ -64,6 +67,11 @@ impl Execution {
         let mut lines = self.trace_file.as_deref().map_or(Ok(Vec::new()), TraceFile::lines)?;
         lines.extend(self.trace.iter().map(|event| TraceLine::from(Line { event, nodes })));
         Ok(lines)
+    }
+
+    /// The log lines that the trace leaves out, if the run recorded them.
+    pub(crate) fn logs(&self, nodes: &[String]) -> Vec<TraceLine> {
+        self.tap.iter().flat_map(|tap| &tap.logs).map(|event| TraceLine::from(Line { event, nodes })).collect()
     }
 
     /// The events in which a node got another version.

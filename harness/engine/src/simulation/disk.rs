@@ -16,6 +16,7 @@ use crate::chance::{Seed, mix};
 
 use super::file_system::{FileSystem, Inode};
 use super::host::KILLED;
+use super::tap::BegunSync;
 use super::{spans, time};
 
 pub use fault::DiskFault;
@@ -48,6 +49,8 @@ struct State {
     is_replacement: bool,
     /// See [`SimulatedDisk::set_stopped`].
     is_stopped: bool,
+    /// The syncs since the last call of `take_syncs`. `None` before the first call.
+    syncs: Option<Vec<BegunSync>>,
 }
 
 struct ActiveFault {
@@ -71,6 +74,7 @@ impl SimulatedDisk {
             effects: Vec::new(),
             is_replacement: false,
             is_stopped: false,
+            syncs: None,
         };
         SimulatedDisk { state: Mutex::new(state), sync_ms }
     }
@@ -90,6 +94,7 @@ impl SimulatedDisk {
             effects: Vec::new(),
             is_replacement: false,
             is_stopped: false,
+            syncs: None,
         };
         SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms }
     }
@@ -205,6 +210,11 @@ impl SimulatedDisk {
         std::mem::take(&mut self.state().effects)
     }
 
+    /// Returns the syncs that began since the last call. The first call starts their recording.
+    pub fn take_syncs(&self) -> Vec<BegunSync> {
+        self.state().syncs.replace(Vec::new()).unwrap_or_default()
+    }
+
     /// Set while the tasks of a stopped process end. Destructors and blocking tasks still run then, but must not change
     /// the files of services that use [`fs`](crate::fs).
     pub fn set_stopped(&self, stopped: bool) {
@@ -226,9 +236,9 @@ impl SimulatedDisk {
     ///
     /// # Errors
     /// If the disk fails.
-    pub async fn sync_file(&self, inode: &Inode) -> io::Result<()> {
+    pub async fn sync_file(&self, inode: &Inode, path: &Path) -> io::Result<()> {
         let until = inode.content().changes();
-        let persisted = self.synchronise().await;
+        let persisted = self.synchronise(Some(path)).await;
         end_sync(inode, until, persisted)
     }
 
@@ -236,9 +246,9 @@ impl SimulatedDisk {
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn sync_file_blocking(&self, inode: &Inode) -> io::Result<()> {
+    pub fn sync_file_blocking(&self, inode: &Inode, path: &Path) -> io::Result<()> {
         let until = inode.content().changes();
-        let persisted = self.synchronise_blocking();
+        let persisted = self.synchronise_blocking(path);
         self.check_process()?;
         end_sync(inode, until, persisted)
     }
@@ -248,7 +258,7 @@ impl SimulatedDisk {
     /// # Errors
     /// If the disk fails.
     pub async fn sync_names(&self, directory: &Path) -> io::Result<()> {
-        if self.synchronise().await? {
+        if self.synchronise(Some(directory)).await? {
             self.with_files(|files| files.sync_directory(directory));
         }
         Ok(())
@@ -259,7 +269,7 @@ impl SimulatedDisk {
     /// # Errors
     /// If the disk fails.
     pub fn sync_names_blocking(&self, directory: &Path) -> io::Result<()> {
-        let persisted = self.synchronise_blocking()?;
+        let persisted = self.synchronise_blocking(directory)?;
         self.check_process()?;
         if persisted {
             self.with_files(|files| files.sync_directory(directory));
@@ -268,14 +278,14 @@ impl SimulatedDisk {
     }
 
     /// Waits for the duration of a sync. Returns false if the sync succeeds without persisting anything.
-    async fn synchronise(&self) -> io::Result<bool> {
-        let (latency, persisted) = self.begin_sync();
+    async fn synchronise(&self, path: Option<&Path>) -> io::Result<bool> {
+        let (latency, persisted) = self.begin_sync(path);
         tokio::time::sleep(latency).await;
         persisted
     }
 
-    fn synchronise_blocking(&self) -> io::Result<bool> {
-        let (latency, persisted) = self.begin_sync();
+    fn synchronise_blocking(&self, path: &Path) -> io::Result<bool> {
+        let (latency, persisted) = self.begin_sync(Some(path));
         // Where the sleep is not simulated, the sync takes no time.
         if shakedown_machine::IS_SUPPORTED {
             std::thread::sleep(latency);
@@ -284,11 +294,11 @@ impl SimulatedDisk {
     }
 
     /// Decides the duration and the result of a sync.
-    fn begin_sync(&self) -> (Duration, io::Result<bool>) {
+    fn begin_sync(&self, path: Option<&Path>) -> (Duration, io::Result<bool>) {
         let (mut latency, mut fails, mut lies) = (self.latency(), false, false);
         {
             let mut state = self.state();
-            let State { faults, effects, .. } = &mut *state;
+            let State { faults, effects, syncs, .. } = &mut *state;
             for ActiveFault { id: fault, what, chance } in faults {
                 match *what {
                     DiskFault::SlowSync(more) => {
@@ -305,6 +315,10 @@ impl SimulatedDisk {
                     }
                     _ => {}
                 }
+            }
+            if let Some(syncs) = syncs {
+                let file = path.map(|path| path.display().to_string());
+                syncs.push(BegunSync { lasts: latency, is_faulty: fails || lies, file });
             }
         }
         spans::record_sync(latency);

@@ -20,6 +20,7 @@ use turmoil::{Builder, Protocol, Segment, SentRef, Sim};
 use super::fabric::{Carriage, Due, Fabric};
 use super::host::{Exit, Host, Instance, LinkRules, ProcessExit};
 use super::mailboxes::Mailboxes;
+use super::tap::Content;
 use super::{host_context, spans, streams, time};
 
 pub use shared_host::{Driver, SharedHost};
@@ -147,6 +148,17 @@ fn simulation(seed: u64) -> Builder {
     settings
 }
 
+fn content_of(message: &SentRef<'_>) -> Content {
+    let ends = message.pair();
+    match message.protocol() {
+        Protocol::Tcp(Segment::Syn(_)) => Content::Connect(ends),
+        Protocol::Tcp(Segment::Data(_, bytes)) => Content::Data(ends, bytes.to_vec()),
+        Protocol::Tcp(Segment::Fin(_)) => Content::Close,
+        Protocol::Tcp(Segment::Rst) => Content::Reset,
+        Protocol::Udp(datagram) => Content::Datagram(datagram.0.to_vec()),
+    }
+}
+
 impl Engine for Turmoil {
     fn addresses(&self) -> Vec<(Arc<str>, IpAddr)> {
         self.names.iter().cloned().zip(self.addresses.iter().copied()).collect()
@@ -182,6 +194,9 @@ impl Engine for Turmoil {
                         };
                         let due = fabric.take(rules, from, to, carriage, step);
                         let number = fabric.describe(bytes, cause);
+                        if let Some(tap) = &mut fabric.tap {
+                            tap.record(content_of(&message));
+                        }
                         messages.push_back(Carried { from, to, carriage, due, number });
                     }
                     match messages[at].due {
@@ -293,6 +308,7 @@ impl Turmoil {
             ends: (SocketAddr, SocketAddr),
             carriage: Carriage,
             rank: u8,
+            content: Option<Content>,
         }
         let Turmoil { sim, links, addresses, .. } = self;
         let mut words: Vec<LastMessage> = Vec::new();
@@ -305,19 +321,26 @@ impl Turmoil {
                         Protocol::Tcp(Segment::Fin(_)) => (Carriage::StreamEnd, FINISHED),
                         Protocol::Udp(_) => (Carriage::Datagram, DATA),
                     };
-                    words.push(LastMessage { link: number, at, ends: message.pair(), carriage, rank });
+                    let content = fabric.tap.is_some().then(|| content_of(&message));
+                    words.push(LastMessage { link: number, at, ends: message.pair(), carriage, rank, content });
                 }
             }
         });
         words.sort_by_key(|word| (word.ends, word.rank, word.at));
         let mut before: Option<(SocketAddr, SocketAddr)> = None;
-        for LastMessage { link, at, ends, carriage, rank } in words {
+        for LastMessage { link, at, ends, carriage, rank, content } in words {
             let Link { one, other, messages } = &mut links[link];
             let (from, to) = if ends.0.ip() == addresses[*one] { (*one, *other) } else { (*other, *one) };
             let due = match carriage {
                 Carriage::StreamEnd if rank == FINISHED && before == Some(ends) => Due::Never,
                 Carriage::Stream | Carriage::Datagram if sudden == Some(from) => Due::Never,
-                _ => fabric.take(rules, from, to, carriage, step),
+                _ => {
+                    let due = fabric.take(rules, from, to, carriage, step);
+                    if let (Some(tap), Some(content)) = (&mut fabric.tap, content) {
+                        tap.record(content);
+                    }
+                    due
+                }
             };
             before = (rank == RESET).then_some(ends);
             if messages.len() <= at {

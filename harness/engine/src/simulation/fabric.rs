@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 use crate::chance::mix;
 
 use super::host::{CLIENTS, Delivery, Extra, HALVES, Host, LinkRules};
+use super::tap::{Tap, Tapped};
 
 /// The kind of transport of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +71,8 @@ pub struct Fabric {
     pub passages: Vec<Passage>,
     /// A digest of all delivery times, in order.
     pub digest: Xxh3,
+    /// Only in a run that records the content of messages.
+    pub tap: Option<Box<Tap>>,
 }
 
 impl Fabric {
@@ -89,6 +92,7 @@ impl Fabric {
             counts: Messages::default(),
             passages: Vec::new(),
             digest: Xxh3::new(),
+            tap: None,
             hosts,
         }
     }
@@ -124,7 +128,8 @@ impl Fabric {
         let [least, most] = self.latency_ms;
         let seed = self.then.filter(|(from, _)| step >= *from).map_or(self.seed, |(_, seed)| seed);
         let latency = self.least_ms[direction] + mix(&[seed, number]) % (most - least + 1);
-        let due = match (carriage, rules.delivery(from, to, number)) {
+        let delivery = rules.delivery(from, to, number);
+        let due = match (carriage, delivery) {
             (Carriage::Stream | Carriage::StreamEnd, _) if rules.holds(from, to) => Due::Held,
             (Carriage::Stream | Carriage::StreamEnd, Delivery::Lost(_)) => {
                 self.in_order(direction, step + latency + RETRANSMISSION_MS, carriage)
@@ -138,6 +143,10 @@ impl Fabric {
             }
             (Carriage::Datagram, Delivery::Late(more)) => Due::At(step + latency + more),
         };
+        if let Some(tap) = &mut self.tap {
+            let met_fault = due == Due::Held || delivery != Delivery::Late(0);
+            tap.messages.push(Tapped::new(step + latency, due, met_fault));
+        }
         let code = match due {
             Due::At(at) => at,
             Due::Held => u64::MAX - 1,
@@ -181,6 +190,9 @@ impl Fabric {
             code.extend(Some(extra.late_by).filter(|late| *late > 0));
             self.digest.update(&mix(&code).to_le_bytes());
         }
+        if let Some(tap) = &mut self.tap {
+            tap.record_datagram(datagram, &extra);
+        }
         (due, extra)
     }
 
@@ -210,7 +222,11 @@ impl Fabric {
     /// Records that a message is delivered. It arrives in the next step, unless the receiver is down.
     pub fn deliver(&mut self, rules: &dyn LinkRules, message: usize, step: u64) {
         let passage = &mut self.passages[message];
-        if rules.is_down(passage.to) {
+        let is_down = rules.is_down(passage.to);
+        if let Some(tap) = self.tap.as_mut().filter(|_| !is_down) {
+            tap.messages[message].arrivals.push(step + 1);
+        }
+        if is_down {
             self.counts.lost += 1;
         } else {
             self.counts.delivered += 1;

@@ -32,9 +32,13 @@ pub use super::event::{FieldValue, TraceEvent};
 #[derive(Default)]
 struct Recorder {
     events: Vec<TraceEvent>,
+    /// The events that the trace leaves out, if [`Recording::keep_logs`] was called.
+    logs: Vec<TraceEvent>,
     exits: Vec<ProcessExit>,
     /// The number of events at the time when a spawned task panicked.
     panicked_at: Option<usize>,
+    /// The number of log lines at that time.
+    logs_at_panic: Option<usize>,
     /// The names of all hosts.
     hosts: Vec<Arc<str>>,
 }
@@ -47,6 +51,7 @@ thread_local! {
     static ACTIVITY: Cell<u32> = const { Cell::new(0) };
     /// For each host, the waker of its process.
     static PROCESSES: RefCell<BTreeMap<Host, Waker>> = const { RefCell::new(BTreeMap::new()) };
+    static KEEPS_LOGS: Cell<bool> = const { Cell::new(false) };
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
     static LISTENER: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
 }
@@ -72,6 +77,16 @@ impl Recording {
         Recording(())
     }
 
+    /// Also records the log lines that the trace leaves out.
+    pub fn keep_logs(&self) {
+        KEEPS_LOGS.set(true);
+    }
+
+    /// Returns these log lines.
+    pub fn take_logs(&self) -> Vec<TraceEvent> {
+        record(|recorder| std::mem::take(&mut recorder.logs)).unwrap_or_default()
+    }
+
     /// Sets the time of the following events, in simulated nanoseconds.
     pub fn set_time(&self, time: u64) {
         ACTIVITY.set(0);
@@ -93,6 +108,8 @@ impl Recording {
         record(|recorder| {
             let from = recorder.panicked_at.take().unwrap_or(recorder.events.len()).min(recorder.events.len());
             recorder.events[from..].shared_sort_by_key(TraceEvent::order);
+            let from = recorder.logs_at_panic.take().unwrap_or(recorder.logs.len());
+            recorder.logs[from..].shared_sort_by_key(TraceEvent::order);
         });
     }
 
@@ -104,6 +121,7 @@ impl Recording {
 
 impl Drop for Recording {
     fn drop(&mut self) {
+        KEEPS_LOGS.set(false);
         SUSPENDED.take();
         PROCESSES.take();
         RECORDER.set(None);
@@ -147,13 +165,14 @@ pub fn exited(exit: ProcessExit) {
 
 /// Drops the tasks of a host. Sorts the events that they emit, because their order is not deterministic.
 pub fn drop_on<R>(host: Host, act: impl FnOnce() -> R) -> R {
-    let already = record(|recorder| recorder.events.len()).unwrap_or(0);
+    let (events, logs) = record(|recorder| (recorder.events.len(), recorder.logs.len())).unwrap_or_default();
     let before = CURRENT.replace((host, None));
     let done = shakedown_machine::close_in_order(|| drop_tasks(act));
     shakedown_machine::end_threads(host);
     CURRENT.set(before);
     record(|recorder| {
-        recorder.events[already..].shared_sort_by_key(TraceEvent::order);
+        recorder.events[events..].shared_sort_by_key(TraceEvent::order);
+        recorder.logs[logs..].shared_sort_by_key(TraceEvent::order);
     });
     done
 }
@@ -282,6 +301,7 @@ fn catch_panics() {
                     if recorder.exits.iter().all(|known| known.host != host) {
                         recorder.exits.push(exit);
                         recorder.panicked_at = Some(recorder.events.len());
+                        recorder.logs_at_panic = Some(recorder.logs.len());
                     }
                 });
             }

@@ -3,6 +3,7 @@
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;
+use std::path::Path;
 
 use shakedown_system::{Files, Sent};
 
@@ -73,7 +74,7 @@ impl Files for SimulatedDisk {
     fn sync<'a>(&'a self, name: &'a str) -> Sent<'a, io::Result<()>> {
         Box::pin(async move {
             let written = self.state().files.get(name).ok_or_else(|| missing(name))?.content.len();
-            let synced = self.synchronise().await;
+            let synced = self.synchronise(Some(Path::new(name))).await;
             let mut state = self.state();
             let file = state.files.get_mut(name).ok_or_else(|| missing(name))?;
             match synced {
@@ -92,7 +93,7 @@ impl Files for SimulatedDisk {
 
     fn sync_directory(&self) -> Sent<'_, io::Result<()>> {
         Box::pin(async move {
-            if !self.synchronise().await? {
+            if !self.synchronise(None).await? {
                 return Ok(());
             }
             let mut state = self.state();

@@ -111,7 +111,7 @@ impl Handle {
     pub async fn sync(&self) -> io::Result<()> {
         self.disk.check_process()?;
         match &self.entry {
-            Entry::File(inode) => self.disk.sync_file(inode).await,
+            Entry::File(inode) => self.disk.sync_file(inode, &self.path).await,
             Entry::Directory => self.disk.sync_names(&self.path).await,
         }
     }
@@ -119,7 +119,7 @@ impl Handle {
     pub fn sync_blocking(&self) -> io::Result<()> {
         self.disk.check_process()?;
         match &self.entry {
-            Entry::File(inode) => self.disk.sync_file_blocking(inode),
+            Entry::File(inode) => self.disk.sync_file_blocking(inode, &self.path),
             Entry::Directory => self.disk.sync_names_blocking(&self.path),
         }
     }

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use tracing::field::{Field, Visit};
@@ -11,13 +12,13 @@ use tracing::subscriber::Interest;
 use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_core::span::Current;
 
-use super::{CURRENT, FieldValue, STEPPED, TraceEvent, count_activity, current, now, record};
+use super::{CURRENT, FieldValue, KEEPS_LOGS, STEPPED, TraceEvent, count_activity, current, file_name, now, record};
 use crate::simulation::host::{Host, NOBODY};
 use crate::simulation::spans::{self, Parent};
 
 /// A subscriber for events with a field `event` and for spans, both at level `INFO` and above. Of other events, which
 /// libraries may emit in large numbers, it records warnings and errors only. It also follows the spans in which turmoil
-/// runs its hosts.
+/// runs its hosts. On request, it keeps the service's other log lines apart from the trace.
 pub(super) struct Listener;
 
 /// The id of spans that are not recorded.
@@ -32,25 +33,72 @@ fn recorded(span: &Id) -> Option<usize> {
     span.into_u64().checked_sub(FIRST_RECORDED).map(|number| number as usize)
 }
 
+/// The maximum number of log lines that a run keeps.
+const MAX_LOGS: usize = 200_000;
+/// The maximum number of bytes in a field of a log line.
+const MAX_LOG_FIELD: usize = 400;
+
+/// True for the events and spans that every run records.
+fn is_traced(metadata: &Metadata<'_>) -> bool {
+    match metadata.target().starts_with("turmoil") {
+        true => metadata.is_span() && metadata.name() == "node",
+        false if metadata.is_span() || metadata.fields().field("event").is_some() => *metadata.level() <= Level::INFO,
+        false => *metadata.level() <= Level::WARN,
+    }
+}
+
+/// True for events at `INFO`, and for those at `DEBUG` unless a library emits them. Cargo compiles the files of the
+/// workspace with relative paths, and those of dependencies with absolute ones.
+fn is_log(metadata: &Metadata<'_>) -> bool {
+    let is_own = metadata.file().is_some_and(|file| Path::new(file).is_relative());
+    let most_verbose = if is_own { Level::DEBUG } else { Level::INFO };
+    metadata.is_event() && *metadata.level() <= most_verbose && !metadata.target().starts_with("turmoil")
+}
+
+/// Records a log line. Unlike an event of the trace, it does not count as activity, which could change the run.
+fn keep_log(event: &Event<'_>, host: Host, operation: Option<u64>) {
+    let mut fields = Fields::default();
+    event.record(&mut fields);
+    let Fields { event: name, mut fields } = fields;
+    if let Some(name) = name.filter(|_| fields.iter().all(|(field, _)| *field != "message")) {
+        fields.insert(0, ("message", FieldValue::Text(name.to_owned())));
+    }
+    for (_, value) in &mut fields {
+        if let FieldValue::Text(text) = value
+            && text.len() > MAX_LOG_FIELD
+        {
+            *text = format!("{}…", &text[..text.floor_char_boundary(MAX_LOG_FIELD)]);
+        }
+    }
+    fields.extend(operation.map(|operation| ("operation", FieldValue::Number(operation))));
+    if let (Some(file), Some(line)) = (event.metadata().file(), event.metadata().line()) {
+        fields.iter_mut().filter(|(field, _)| *field == "source").for_each(|(field, _)| *field = "source_");
+        fields.push(("source", FieldValue::Text(format!("{}:{line}", file_name(file)))));
+    }
+    record(|recorder| {
+        if host != NOBODY && recorder.logs.len() < MAX_LOGS {
+            recorder.logs.push(TraceEvent { time: now(), host, event: "log", fields });
+        }
+    });
+}
+
 impl Subscriber for Listener {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if self.enabled(metadata) { Interest::always() } else { Interest::never() }
+        match is_traced(metadata) {
+            true => Interest::always(),
+            false if is_log(metadata) => Interest::sometimes(),
+            false => Interest::never(),
+        }
     }
 
     /// May be called while another thread registers the callsite. It must give the same answer as the registration, or
     /// the first events of a run would depend on other threads.
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        match metadata.target().starts_with("turmoil") {
-            true => metadata.is_span() && metadata.name() == "node",
-            false if metadata.is_span() || metadata.fields().field("event").is_some() => {
-                *metadata.level() <= Level::INFO
-            }
-            false => *metadata.level() <= Level::WARN,
-        }
+        is_traced(metadata) || KEEPS_LOGS.get() && is_log(metadata)
     }
 
     fn max_level_hint(&self) -> Option<tracing::level_filters::LevelFilter> {
-        Some(tracing::level_filters::LevelFilter::INFO)
+        Some(tracing::level_filters::LevelFilter::DEBUG)
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -58,6 +106,9 @@ impl Subscriber for Listener {
             (NOBODY, operation) => (STEPPED.get(), operation),
             current => current,
         };
+        if KEEPS_LOGS.get() && !is_traced(event.metadata()) {
+            return keep_log(event, host, operation);
+        }
         record(|recorder| {
             // One of the fields is usually the name of the event, which is stored apart.
             let count = event.metadata().fields().len().saturating_sub(1) + usize::from(operation.is_some());

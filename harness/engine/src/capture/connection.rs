@@ -1,0 +1,99 @@
+//! Finds the protocol of a connection, and joins its segments so that each request or response is one message.
+
+use std::ops::Range;
+
+use shakedown_results::traffic::Label;
+
+use super::{http, http2, plain, postgres, redis};
+
+/// The sender of a segment. The client opened the connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    Client,
+    Server,
+}
+
+/// The data of one write.
+pub struct Segment<'a> {
+    /// The position among all passages of the run.
+    pub number: usize,
+    pub side: Side,
+    /// The step of sending.
+    pub step: u64,
+    pub bytes: &'a [u8],
+}
+
+/// A request or response, with the numbers of its first and its last segment.
+#[derive(Debug)]
+pub struct Joined {
+    pub first: usize,
+    pub last: usize,
+    pub label: Label,
+    pub is_overhead: bool,
+}
+
+/// All data that one side has sent.
+#[derive(Default)]
+pub struct Stream {
+    pub bytes: Vec<u8>,
+    writes: Vec<Write>,
+}
+
+struct Write {
+    /// The offset after its last byte.
+    end: usize,
+    number: usize,
+    step: u64,
+}
+
+impl Stream {
+    fn write_at(&self, offset: usize) -> Option<&Write> {
+        self.writes.get(self.writes.partition_point(|write| write.end <= offset))
+    }
+
+    /// The offset after the last byte that was sent in the same step as the byte at this offset.
+    pub fn end_of_burst(&self, offset: usize) -> usize {
+        let Some(Write { step, .. }) = self.write_at(offset) else { return self.bytes.len() };
+        self.writes[self.writes.partition_point(|write| write.step <= *step) - 1].end
+    }
+}
+
+/// A request or response within a stream.
+pub struct Frame {
+    pub range: Range<usize>,
+    pub label: Label,
+    pub is_overhead: bool,
+}
+
+impl Frame {
+    pub fn new(range: Range<usize>, label: Label) -> Frame {
+        Frame { range, label, is_overhead: false }
+    }
+}
+
+/// Returns the frames of the client and of the server, or `None` if the client speaks another protocol. A protocol may
+/// stop at data that it does not understand.
+type Protocol = fn(&Stream, &Stream) -> Option<[Vec<Frame>; 2]>;
+
+const PROTOCOLS: [Protocol; 4] = [http2::frames, http::frames, postgres::frames, redis::frames];
+
+/// The messages of a connection: first those of the client, then those of the server.
+pub fn messages(segments: &[Segment<'_>]) -> Vec<Joined> {
+    let mut streams: [Stream; 2] = Default::default();
+    for Segment { number, side, step, bytes } in segments {
+        let stream = &mut streams[*side as usize];
+        stream.bytes.extend_from_slice(bytes);
+        stream.writes.push(Write { end: stream.bytes.len(), number: *number, step: *step });
+    }
+    let frames = PROTOCOLS.iter().find_map(|frames| frames(&streams[0], &streams[1])).unwrap_or_default();
+    let mut messages = Vec::new();
+    for (stream, mut frames) in streams.iter().zip(frames) {
+        let understood = frames.iter().map(|frame| frame.range.end).max().unwrap_or(0);
+        frames.extend(plain::frames(stream, understood));
+        messages.extend(frames.into_iter().filter_map(|Frame { range, label, is_overhead }| {
+            let (first, last) = (stream.write_at(range.start)?, stream.write_at(range.end.checked_sub(1)?)?);
+            Some(Joined { first: first.number, last: last.number, label, is_overhead })
+        }));
+    }
+    messages
+}

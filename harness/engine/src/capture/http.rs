@@ -1,0 +1,88 @@
+//! Labels HTTP/1: a request with its method and target, a response with its status, both with the start of the body.
+
+use super::connection::{Frame, Stream};
+use super::cursor::Cursor;
+use super::{label, plain};
+
+/// The headers that decide whether a write takes effect. Others are not shown, as they may hold credentials.
+const SHOWN_HEADERS: [&str; 5] = ["if-match", "if-none-match", "etag", "idempotency-key", "location"];
+/// The number of characters that are shown of a header.
+const HEADER_LENGTH: usize = 12;
+/// The number of characters of a detail, which has both a target and a body.
+const DETAIL_LENGTH: usize = 80;
+
+pub fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
+    let mut cursor = Cursor::new(&client.bytes);
+    let requests: Vec<Frame> = std::iter::from_fn(|| request(&mut cursor)).collect();
+    let (mut cursor, mut responses, mut answered) = (Cursor::new(&server.bytes), Vec::new(), 0);
+    let is_head = |number: usize| requests.get(number).is_some_and(|request| request.label.kind == "HEAD");
+    while let Some(response) = response(&mut cursor, is_head(answered)) {
+        answered += usize::from(!response.is_overhead);
+        responses.push(response);
+    }
+    (!requests.is_empty()).then_some([requests, responses])
+}
+
+fn request(cursor: &mut Cursor<'_>) -> Option<Frame> {
+    let start = cursor.offset;
+    let head = Head::read(cursor)?;
+    let (method, target) = head.line.strip_suffix(['0', '1'])?.strip_suffix(" HTTP/1.")?.split_once(' ')?;
+    let detail = format!("{target} {}", head.detail(&head.body(cursor).unwrap_or_default()));
+    Some(Frame::new(start..cursor.offset, label::with_room(method, &detail, DETAIL_LENGTH)))
+}
+
+fn response(cursor: &mut Cursor<'_>, answers_head: bool) -> Option<Frame> {
+    let start = cursor.offset;
+    let head = Head::read(cursor)?;
+    let (_, status) = head.line.strip_prefix("HTTP/1.")?.split_once(' ')?;
+    let is_interim = status.starts_with('1');
+    let body = match answers_head || is_interim || status.starts_with("204") || status.starts_with("304") {
+        true => Vec::new(),
+        // A body without a length ends with the connection.
+        false => head.body(cursor).unwrap_or_else(|| cursor.take_at_most(usize::MAX).to_vec()),
+    };
+    Some(Frame { range: start..cursor.offset, label: label::new(status, &head.detail(&body)), is_overhead: is_interim })
+}
+
+/// The first line and the headers.
+struct Head<'a> {
+    line: &'a str,
+    headers: &'a str,
+}
+
+impl<'a> Head<'a> {
+    fn read(cursor: &mut Cursor<'a>) -> Option<Head<'a>> {
+        let head = cursor.text_until(b"\r\n\r\n")?;
+        let (line, headers) = head.split_once("\r\n").unwrap_or((head, ""));
+        Some(Head { line, headers })
+    }
+
+    fn header(&self, name: &str) -> Option<&'a str> {
+        let mut headers = self.headers.lines().filter_map(|line| line.split_once(':'));
+        headers.find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+    }
+
+    /// As much of the body as was sent. `None` if the headers give no length.
+    fn body(&self, cursor: &mut Cursor<'_>) -> Option<Vec<u8>> {
+        if self.header("transfer-encoding").is_none() {
+            return Some(cursor.take_at_most(self.header("content-length")?.parse().ok()?).to_vec());
+        }
+        let mut body = Vec::new();
+        let size = |line: &str| usize::from_str_radix(line.split(';').next()?.trim(), 16).ok();
+        while let Some(size @ 1..) = cursor.text_until(b"\r\n").and_then(size) {
+            body.extend(cursor.take_at_most(size));
+            cursor.take_at_most(2);
+        }
+        // An empty line ends the trailers.
+        while cursor.until(b"\r\n").is_some_and(|trailer| !trailer.is_empty()) {}
+        Some(body)
+    }
+
+    fn detail(&self, body: &[u8]) -> String {
+        let header = |name: &&str| {
+            let value = label::shortened(self.header(name)?.trim_matches('"'), HEADER_LENGTH);
+            Some(format!("{name}={value} "))
+        };
+        SHOWN_HEADERS.iter().filter_map(header).chain([plain::excerpt(body)]).collect()
+    }
+}

@@ -1,0 +1,84 @@
+//! Labels a JSON message with its type and its scalar fields.
+
+use serde_json::Value;
+use shakedown_results::traffic::Label;
+
+use super::label;
+
+/// The fields that commonly hold the type of a message.
+const TYPE_FIELDS: [&str; 8] = ["type", "kind", "method", "op", "cmd", "command", "action", "f"];
+/// The number of fields that are shown at most.
+const FIELDS: usize = 12;
+/// The number of characters that are shown of a value.
+const VALUE_LENGTH: usize = 24;
+
+/// `None` unless the bytes are a JSON object, array or string.
+pub fn label(bytes: &[u8]) -> Option<Label> {
+    let (kind, detail) = summary(bytes)?;
+    Some(label::new(kind.as_deref().unwrap_or("JSON"), &detail))
+}
+
+/// Like [`label()`], as one text.
+pub fn excerpt(bytes: &[u8]) -> Option<String> {
+    summary(bytes).map(|(kind, detail)| format!("{} {detail}", kind.unwrap_or_default()).trim().to_owned())
+}
+
+fn summary(bytes: &[u8]) -> Option<(Option<String>, String)> {
+    bytes.trim_ascii_start().first().filter(|first| b"{[\"".contains(first))?;
+    let mut summary = Summary::default();
+    match serde_json::from_slice(bytes).ok()? {
+        // serde writes a variant without fields as a string.
+        Value::String(name) if is_variant(&name) => summary.kind = Some(name),
+        value => summary.add("", &value),
+    }
+    Some((summary.kind, summary.words.join(" ")))
+}
+
+/// True for the name of an enum's variant as serde writes it by default.
+fn is_variant(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_uppercase()) && name.chars().all(|c| c.is_ascii_alphanumeric())
+}
+
+#[derive(Default)]
+struct Summary {
+    kind: Option<String>,
+    words: Vec<String>,
+}
+
+impl Summary {
+    /// The recursion is bounded, because the parser limits the depth.
+    fn add(&mut self, name: &str, value: &Value) {
+        match value {
+            _ if self.words.len() >= FIELDS => {}
+            Value::Object(fields) if !fields.is_empty() => {
+                for (field, value) in fields {
+                    let is_outermost = name.is_empty() && self.kind.is_none() && self.words.is_empty();
+                    let is_tag = fields.len() == 1 && (is_variant(field) || is_outermost && value.is_object());
+                    match value {
+                        Value::String(kind) if TYPE_FIELDS.contains(&&**field) => self.add_kind(kind),
+                        _ if is_tag => {
+                            self.add_kind(field);
+                            self.add("", value);
+                        }
+                        _ => self.add(field, value),
+                    }
+                }
+            }
+            Value::Array(elements) if !name.is_empty() && elements.iter().any(Value::is_object) => {
+                self.words.push(format!("{name}={}", elements.len()));
+            }
+            _ => {
+                let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+                let named = || format!("{name}={}", label::shortened(&text, VALUE_LENGTH));
+                self.words.push(if name.is_empty() { text.clone() } else { named() });
+            }
+        }
+    }
+
+    fn add_kind(&mut self, kind: &str) {
+        match self.kind {
+            None => self.kind = Some(kind.to_owned()),
+            Some(_) => self.words.push(kind.to_owned()),
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Builds labels that fit beside an arrow.
+
+use shakedown_history::internal::printable;
+use shakedown_results::traffic::Label;
+
+/// The maximum number of characters of a kind.
+const KIND_LENGTH: usize = 40;
+/// The maximum number of characters of a detail.
+const DETAIL_LENGTH: usize = 64;
+
+pub fn new(kind: &str, detail: &str) -> Label {
+    with_room(kind, detail, DETAIL_LENGTH)
+}
+
+/// Like [`new`], for a detail that may have `length` characters.
+pub fn with_room(kind: &str, detail: &str, length: usize) -> Label {
+    Label { kind: shortened(kind, KIND_LENGTH), detail: shortened(detail, length) }
+}
+
+/// The label of a message whose content is unknown.
+pub fn size(bytes: usize) -> Label {
+    Label { kind: "data".to_owned(), detail: format!("{bytes} byte{}", if bytes == 1 { "" } else { "s" }) }
+}
+
+/// The text on one line, with at most `length` characters.
+pub fn shortened(text: &str, length: usize) -> String {
+    let characters = text.split_whitespace().flat_map(|word| [' '].into_iter().chain(word.chars())).skip(1);
+    let line: String = characters.take(length + 1).collect();
+    let line = printable(&line);
+    if line.chars().count() <= length {
+        return line.into_owned();
+    }
+    let start: String = line.chars().take(length - 1).collect();
+    format!("{}…", start.trim_end())
+}
+
+/// The bytes as text, if they are UTF-8 without control characters other than white space.
+pub fn text(bytes: &[u8]) -> Option<&str> {
+    str::from_utf8(bytes).ok().filter(|text| text.chars().all(|c| !c.is_control() || c.is_ascii_whitespace()))
+}
+
+/// The bytes as text, or else their number.
+pub fn value(bytes: &[u8]) -> String {
+    text(bytes).map_or_else(|| format!("<{}>", size(bytes.len()).detail), |text| shortened(text, DETAIL_LENGTH))
+}
