@@ -36,11 +36,13 @@ use crate::parts::packet;
 use crate::parts::process::{MOST_NODES, NodeId};
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
+use crate::parts::summary;
 use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::system::{
-    Client, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::EqualAnswers;
@@ -180,6 +182,10 @@ impl System for BftKv {
 
     fn glossary(&self) -> Glossary {
         glossary::glossary()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -28,9 +28,10 @@ use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::system::{
-    self, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, System,
-    SystemWithModes,
+    self, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
+    System, SystemWithModes,
 };
 
 use client::Client;
@@ -145,6 +146,10 @@ impl System for Clocks {
 
     fn glossary(&self) -> Glossary {
         glossary::glossary()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -39,9 +39,10 @@ use strum::VariantNames;
 
 use crate::parts::boxed::boxed;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use crate::parts::packet;
@@ -262,6 +263,10 @@ impl System for RaftKv {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

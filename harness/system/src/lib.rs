@@ -40,7 +40,7 @@ pub use glossary::{CauseRule, FailedRun};
 pub use glossary::{Glossary, Meaning};
 pub use invariant::{Invariant, Observation, Violation};
 pub use mode::{Mode, ModeInfo, SystemInfo, SystemWithModes};
-pub use network::{Address, Datagrams, Socket};
+pub use network::{Address, Datagrams, MessageSummary, Socket};
 pub use node::{Backend, Node};
 pub use operator::Command;
 pub use properties::{ComparedUnder, FaultName, Properties};

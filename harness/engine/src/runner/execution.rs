@@ -16,6 +16,7 @@ use super::trace_line::Line;
 use super::{Passage, TraceEvent};
 use crate::plan::Plan;
 use crate::simulation::spans::Span;
+use crate::simulation::tap::Tap;
 
 /// The recording of a run.
 #[derive(Clone, Debug)]
@@ -51,6 +52,8 @@ pub struct Execution {
     /// The position of the event at which each invariant broke, by the name of the invariant.
     pub(super) triggers: Vec<(&'static str, usize)>,
     pub(crate) glossary: Glossary,
+    /// The content of the messages, if the run recorded it.
+    pub(crate) tap: Option<Box<Tap>>,
     pub(crate) explanation: Option<Box<Explanation>>,
 }
 
@@ -79,6 +82,11 @@ impl Execution {
     /// The facts behind an anomaly that is a panic or an exit.
     pub(crate) fn exit(&self, anomaly: &AnomalyRecord) -> Option<&ExitFacts> {
         self.exits.iter().find(|exit| exit.sentence == anomaly.sentence)
+    }
+
+    /// The log lines that the trace leaves out, if the run recorded them.
+    pub(crate) fn logs(&self, nodes: &[String]) -> Vec<TraceLine> {
+        self.tap.iter().flat_map(|tap| &tap.logs).map(|event| TraceLine::from(Line { event, nodes })).collect()
     }
 
     /// The events in which a node got another version.
