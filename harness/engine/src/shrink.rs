@@ -28,7 +28,7 @@ use crate::experiments;
 use crate::plan::{Branch, Plan};
 use crate::runner::MILLISECOND;
 
-pub(crate) use cuts::without_operation;
+pub(crate) use cuts::{lasting_until, without_operation};
 pub use failure::Failure;
 pub(crate) use simpler::milder;
 
@@ -61,15 +61,22 @@ pub fn shrink_and_report(
     let faults = failing.record.applied_faults.clone();
     let quiet_ms = failing.plan.quiet_ms;
     let inside = failure.without_harm();
-    // A third of the runs is kept for a second attempt.
-    let budget = Budget::of(if inside.is_some() { effort.runs - effort.runs / 3 } else { effort.runs });
+    // The attempt to keep the harm gets a third of the budget, since a history with violations is slow to check.
+    let first_attempt = Budget { may_rise: false, ..Budget::of(effort.runs.div_ceil(3)) };
+    let budget = if inside.is_some() { first_attempt } else { Budget::of(effort.runs) };
     let tried = HashSet::new();
     let mut search = Search { pairing, effort, report, failure, timings: 1, spent: 0, budget, tried, best: failing };
     search.reduce(quiet_ms);
-    // A small plan that only breaks the invariant explains more than a large one in which clients notice it.
-    if let Some(inside) = inside.filter(|_| Size::of(&search.best.plan).is_large()) {
-        (search.failure, search.budget, search.tried) = (inside, Budget::of(effort.runs), HashSet::new());
-        search.reduce(quiet_ms);
+    if let Some(inside) = inside {
+        let is_large = Size::of(&search.best.plan).is_large();
+        // A small plan that only breaks the invariant explains more than a large one in which clients notice it.
+        if is_large {
+            (search.failure, search.tried) = (inside, HashSet::new());
+        }
+        if is_large || search.is_spent() {
+            search.budget = Budget::of(effort.runs);
+            search.reduce(quiet_ms);
+        }
     }
     let is_finished = !search.is_spent();
     let Search { best, spent, failure, .. } = search;
@@ -130,13 +137,13 @@ struct Budget {
     runs: usize,
     /// The simulated time that is left, in milliseconds.
     simulated_ms: u64,
-    /// True if the time was raised because many faults remained.
-    is_raised: bool,
+    /// True if the time may still be raised for a plan with many faults.
+    may_rise: bool,
 }
 
 impl Budget {
     fn of(runs: usize) -> Budget {
-        Budget { runs, simulated_ms: runs as u64 * USUAL_MS, is_raised: false }
+        Budget { runs, simulated_ms: runs as u64 * USUAL_MS, may_rise: true }
     }
 }
 
@@ -179,6 +186,9 @@ impl Search<'_> {
                 self.cut_operations();
                 self.cut_nodes();
                 self.shorten_faults();
+                if timings == TIMINGS {
+                    self.cut_delaying_faults();
+                }
                 if self.best.plan.content_hash() == before {
                     break;
                 }

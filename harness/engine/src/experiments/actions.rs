@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::traffic::{DiskSync, Message, Traffic};
 use shakedown_results::{TraceLine, event_words};
@@ -38,20 +39,26 @@ pub struct Act {
     pub is_repeat: bool,
 }
 
-/// The actions of each node up to a time, in order.
-pub fn of(run: &JudgedRun, traffic: &Traffic, until: u64) -> BTreeMap<String, Vec<Act>> {
+/// The actions of each node, in order.
+pub fn of(run: &JudgedRun, traffic: &Traffic) -> BTreeMap<String, Vec<Act>> {
     let trace = run.trace();
     let operations: HashMap<u64, _> = run.execution.history.operations().map(|one| (one.index(), one)).collect();
     let answer = |line: &TraceLine| {
         let operation = operations.get(&answered(line)?)?;
-        Some(Act { at: line.time, words: format!("answered {}", operations::words(*operation)), ..Act::default() })
+        // After a redirection or a timeout, the result is not this node's answer.
+        let is_last = operation.completed_at().is_some_and(|completed| completed <= line.time + 2 * MILLISECOND);
+        let words = match is_last && operation.outcome() != Outcome::Info {
+            true => operations::words(*operation),
+            false => operations::request_words(*operation),
+        };
+        Some(Act { at: line.time, words: format!("answered {words}"), ..Act::default() })
     };
     let lines = trace.iter().filter(|line| is_action(line)).chain(&traffic.logs);
     let events = lines.map(|line| (&line.node, answer(line).unwrap_or_else(|| event(line))));
     let syncs = traffic.syncs.iter().map(|one| (&one.node, sync(one)));
     let messages = traffic.messages.iter().map(|one| (&one.from, message(one)));
     let mut nodes: BTreeMap<String, Vec<Act>> = BTreeMap::new();
-    for (node, act) in events.chain(syncs).chain(messages).filter(|(_, act)| act.at <= until) {
+    for (node, act) in events.chain(syncs).chain(messages) {
         nodes.entry(node.clone()).or_default().push(act);
     }
     for acts in nodes.values_mut() {

@@ -3,9 +3,9 @@
 use shakedown_results::explanation::Change;
 
 use crate::catalogue::{JudgedRun, Pairing};
-use crate::plan::{Branch, Moment, Plan, Step};
+use crate::plan::{Branch, Moment, Plan};
 use crate::runner::MILLISECOND;
-use crate::shrink::without_operation;
+use crate::shrink::{lasting_until, without_operation};
 
 /// Returns the changed plan, or `None` if the run lacks the part that the change names.
 pub fn apply(failing: &JudgedRun, change: &Change) -> Option<Plan> {
@@ -42,12 +42,4 @@ fn has_missed_a_fault(run: &JudgedRun, failing: &JudgedRun) -> bool {
     let healed_ms = run.record.phases.healed / MILLISECOND;
     let mut faults = run.plan.faults.iter().filter(|fault| began(fault.id));
     faults.any(|fault| matches!(fault.begins, Moment::At { at_ms } if at_ms >= healed_ms))
-}
-
-/// Adds an operation that is due too late to be invoked. Its client waits for it until `stop_ms`.
-fn lasting_until(mut plan: Plan, stop_ms: u64) -> Option<Plan> {
-    let client = plan.clients.iter_mut().find(|client| !client.operations.is_empty())?;
-    let operation = client.operations.last()?.operation.clone();
-    client.operations.push(Step { after_ms: stop_ms, operation });
-    Some(Plan { stop_ms, ..plan }.sealed())
 }

@@ -28,11 +28,11 @@ pub fn between(failure: &Failure, failing: Recorded<'_>, passing: Recorded<'_>) 
     let counterpart = |operation: &Operation<'_>| operations::counterpart(*operation, failing.0, passing.0);
     let until = failure.complete_at(failing.0).unwrap_or(u64::MAX);
     let its_until = proof.iter().filter_map(|operation| counterpart(operation)?.completed_at()).max().unwrap_or(until);
-    let (ours, theirs) = (actions::of(failing.0, failing.1, until), actions::of(passing.0, passing.1, its_until));
+    let (ours, theirs) = (actions::of(failing.0, failing.1), actions::of(passing.0, passing.1));
     let nodes: BTreeSet<&String> = ours.keys().chain(theirs.keys()).collect();
     let of_node = |node: &String| {
         let [ours, theirs] = [&ours, &theirs].map(|acts| acts.get(node).map_or(&[][..], Vec::as_slice));
-        first_difference(node, ours, theirs)
+        first_difference(node, (ours, until), (theirs, its_until))
     };
     let mut all: Vec<(u64, Difference)> = nodes.into_iter().filter_map(of_node).collect();
     // Clients mostly react to nodes, and their results are shown anyway.
@@ -65,16 +65,21 @@ fn of_results(ours: Operation<'_>, theirs: Operation<'_>) -> Option<Difference> 
     (failing.words != passing.words).then(|| Difference { node, failing: vec![failing], passing: vec![passing] })
 }
 
+/// The actions of a node, and the time up to which they are compared.
+type Compared<'a> = (&'a [Act], u64);
+
 /// Returns the time and the actions with which a node first differs.
-fn first_difference(node: &str, ours: &[Act], theirs: &[Act]) -> Option<(u64, Difference)> {
-    let (only_ours, only_theirs) = (missing(ours, theirs), missing(theirs, ours));
+fn first_difference(node: &str, ours: Compared<'_>, theirs: Compared<'_>) -> Option<(u64, Difference)> {
+    let [our_part, their_part] =
+        [ours, theirs].map(|(acts, until)| &acts[..acts.partition_point(|act| act.at <= until)]);
+    let (only_ours, only_theirs) = (missing(our_part, their_part), missing(their_part, our_part));
     let at = only_ours.first().into_iter().chain(only_theirs.first()).map(|act| act.at).min()?;
     // A run without actions of its own is shown with its next ones, so that an empty list means that the node was idle.
     let next = |only: Vec<&Act>, all: &[Act]| match only.is_empty() {
         true => shown(all.iter().filter(|act| act.at >= at && !act.is_repeat)),
         false => shown(only.into_iter()),
     };
-    let (failing, passing) = (next(only_ours, ours), next(only_theirs, theirs));
+    let (failing, passing) = (next(only_ours, ours.0), next(only_theirs, theirs.0));
     Some((at, Difference { node: node.to_owned(), failing, passing }))
 }
 
@@ -140,13 +145,13 @@ mod tests {
     #[test]
     fn a_shift_in_time_is_no_difference() {
         let (ours, theirs) = (acts(&[(1, "voted"), (9, "synced")]), acts(&[(2, "synced"), (3, "voted")]));
-        assert_eq!(first_difference("n1", &ours, &theirs), None);
+        assert_eq!(first_difference("n1", (&ours, 9), (&theirs, 9)), None);
     }
 
     #[test]
     fn an_action_that_happens_twice_is_a_difference() {
         let (ours, theirs) = (acts(&[(1, "charged"), (5, "charged")]), acts(&[(5, "charged")]));
-        let (at, difference) = first_difference("n1", &ours, &theirs).unwrap();
+        let (at, difference) = first_difference("n1", (&ours, 9), (&theirs, 9)).unwrap();
         assert_eq!((at, difference.failing), (1, vec![action(1, "charged".to_owned())]));
     }
 

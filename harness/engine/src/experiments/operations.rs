@@ -57,22 +57,28 @@ impl<'a> Request<'a> {
 
 /// Examples: `read key 1: nil`, `write key 1 = 5: ok`, `add 7: failed`.
 pub fn words(operation: Operation<'_>) -> String {
-    let (function, argument, result) = (operation.function(), operation.argument(), operation.result());
-    let key = operation.key().map(|key| format!(" key {key}")).unwrap_or_default();
-    let is_ok = operation.outcome() == Outcome::Ok;
-    let asked = match (argument, result) {
-        (Value::Nil, _) => String::new(),
+    let (argument, result) = (operation.argument(), operation.result());
+    let has_result = operation.function() == "read" || (result != argument && *result != Value::Nil);
+    let request = request_words(operation);
+    match (operation.outcome(), argument, result) {
         // The result of a transaction repeats its steps.
-        (Value::List(asked), Value::List(got)) if is_ok && asked.len() == got.len() && asked != got => String::new(),
-        _ if key.is_empty() => format!(" {argument}"),
-        _ => format!(" = {argument}"),
-    };
-    let is_news = function == "read" || (result != argument && *result != Value::Nil);
-    let result = match operation.outcome() {
-        Outcome::Ok if is_news => result.to_string(),
-        Outcome::Ok => "ok".to_owned(),
-        Outcome::Fail => "failed".to_owned(),
-        Outcome::Info => "outcome unknown".to_owned(),
-    };
-    format!("{function}{key}{asked}: {result}")
+        (Outcome::Ok, Value::List(asked), Value::List(got)) if has_result && asked.len() == got.len() => {
+            format!("{}: {result}", operation.function())
+        }
+        (Outcome::Ok, ..) if has_result => format!("{request}: {result}"),
+        (Outcome::Ok, ..) => format!("{request}: ok"),
+        (Outcome::Fail, ..) => format!("{request}: failed"),
+        (Outcome::Info, ..) => format!("{request}: outcome unknown"),
+    }
+}
+
+/// Examples: `read key 1`, `write key 1 = 5`, `add 7`.
+pub fn request_words(operation: Operation<'_>) -> String {
+    let function = operation.function();
+    match (operation.key(), operation.argument()) {
+        (None, Value::Nil) => function.to_owned(),
+        (None, argument) => format!("{function} {argument}"),
+        (Some(key), Value::Nil) if function != "write" => format!("{function} key {key}"),
+        (Some(key), argument) => format!("{function} key {key} = {argument}"),
+    }
 }

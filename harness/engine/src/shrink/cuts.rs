@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use crate::catalogue::JudgedRun;
 use crate::faults::{THERE, largest_minority};
-use crate::plan::{ClientPlan, LASTING_MS, Moment, Plan};
+use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use crate::runner::MILLISECOND;
 use crate::scenario::is_damaging;
 
@@ -34,9 +34,8 @@ impl Search<'_> {
             let kept = times.iter().take_while(|invoked| invoked.at_ms <= at_ms).count();
             client.operations.truncate(kept.max(1));
         }
-        if self.take_first(vec![plan]).is_none() {
-            self.best.plan.quiet_ms = 0;
-        }
+        // Some anomalies are proven by early operations, but found only with the final reads.
+        self.take_first(vec![plan, Plan { quiet_ms: 0, ..self.best.plan.clone() }]);
     }
 
     /// Replaces the event that starts a fault by a fixed time, because the event may not occur in a smaller plan. Keeps
@@ -128,6 +127,22 @@ impl Search<'_> {
                 plan
             },
         );
+    }
+
+    /// Replaces a fault by a waiting client, if the fault only keeps the clients busy until a later one is due.
+    pub fn cut_delaying_faults(&mut self) {
+        let Plan { faults, .. } = &self.best.plan;
+        let healed_ms = self.best.record.phases.healed / MILLISECOND;
+        let without = |at: usize| {
+            let mut plan = self.best.plan.clone();
+            plan.faults.remove(at);
+            // The clients cannot finish before their pauses have passed.
+            let pauses = |client: &ClientPlan| client.operations.iter().map(|step| step.after_ms).sum::<u64>();
+            let busy_ms = plan.clients.iter().map(pauses).max()?;
+            let is_late = |fault: &Fault| matches!(fault.begins, Moment::At { at_ms } if at_ms > busy_ms);
+            plan.faults.iter().any(is_late).then(|| lasting_until(plan, healed_ms))?
+        };
+        self.take_first((0..faults.len()).filter_map(without).collect());
     }
 
     /// Empties clients, then removes the empty ones.
@@ -260,6 +275,14 @@ pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<Plan> {
     let is_it = |client: usize, nth: usize| times[client].get(nth).is_some_and(|invoked| invoked.index == index);
     keep_operations(&mut plan, &times, begun_ms(run), |client, nth| !is_it(client, nth));
     (plan.operations() < run.plan.operations()).then_some(plan)
+}
+
+/// Adds an operation that is due too late to be invoked. Its client waits for it until `stop_ms`.
+pub(crate) fn lasting_until(mut plan: Plan, stop_ms: u64) -> Option<Plan> {
+    let client = plan.clients.iter_mut().find(|client| !client.operations.is_empty())?;
+    let operation = client.operations.last()?.operation.clone();
+    client.operations.push(Step { after_ms: stop_ms, operation });
+    Some(Plan { stop_ms, ..plan }.sealed())
 }
 
 /// The clients that have operations, each with the lowest free number of its region.

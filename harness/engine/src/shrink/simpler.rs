@@ -24,7 +24,7 @@ impl Search<'_> {
         for timings in [TIMINGS, MANY_TIMINGS] {
             self.timings = timings;
             while self.best.plan.faults.len() > FEW_FAULTS {
-                if !std::mem::replace(&mut self.budget.is_raised, true) {
+                if std::mem::take(&mut self.budget.may_rise) {
                     // Plans with many faults are long, so the usual time allows few of them.
                     self.budget.simulated_ms += 2 * self.budget.runs as u64 * USUAL_MS;
                 }

@@ -109,3 +109,20 @@ impl Exit {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exit_for_another_reason_is_another_failure() {
+        let reason = |message: &str, place: Option<&str>| {
+            let (message, place) = (message.to_owned(), place.map(str::to_owned));
+            ProcessExit { time: 0, host: 0, how: Exit::Failure, message, place }.reason()
+        };
+        assert_eq!(reason("no entry 12", None), reason("no entry 7", None));
+        assert_ne!(reason("no entry 12", None), reason("a cluster needs two nodes", None));
+        assert_eq!(reason("left 1", Some("log.rs:7")), reason("left x", Some("log.rs:7")));
+        assert_ne!(reason("left 1", Some("log.rs:7")), reason("left 1", Some("log.rs:9")));
+    }
+}
