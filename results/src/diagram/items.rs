@@ -80,6 +80,10 @@ impl<'a> Item<'a> {
         }
     }
 
+    pub fn has_client(&self) -> bool {
+        self.places.iter().any(|place| place.actor.is_client() || place.receiver.is_some_and(|(to, _)| to.is_client()))
+    }
+
     pub fn has(&self, delivery: Delivery) -> bool {
         self.places.iter().any(|place| place.receiver.is_some_and(|(_, own)| own == delivery))
     }

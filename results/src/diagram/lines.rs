@@ -1,9 +1,9 @@
 //! The diagram as text for the terminal.
 //!
 //! ```text
-//!   0.300  fault        partition n2 | the others (until 0.677)
-//!   0.310  n2 -x n1 n3  Append term=1 (lost, ×34 until 0.670)
-//!   0.676  n2 -> p3     B WRONG ok: read 1=nil (n2: leader, term 1)
+//!   0.300 s  fault        partition n2 | the others (until 0.677)
+//!   0.310 s  n2 -x n1 n3  Append term=1 (lost, ×34 until 0.670)
+//!   0.676 s  n2 -> p3     B WRONG ok: read 1=nil (as leader, term 1)
 //! ```
 
 use super::view::{View, columns, fitted};
@@ -33,11 +33,12 @@ pub fn lines(diagram: &Diagram) -> Vec<String> {
 
 fn label(diagram: &Diagram, row: &Row, width: usize) -> String {
     let is_operation = matches!(row.kind, Kind::Invocation | Kind::Completion);
-    let parts: [&str; 4] = match row.kind {
-        _ if is_operation => [&row.letter, if row.is_wrong { "WRONG" } else { "" }, &row.title, ""],
-        Kind::Failure => ["FAILED:", &row.title, "", ""],
-        Kind::Log => ["log:", &row.text, "", ""],
-        _ => [&row.title, &row.text, "", ""],
+    let letter = if row.letter.is_empty() { String::new() } else { format!("[{}]", row.letter) };
+    let parts: [&str; 3] = match row.kind {
+        _ if is_operation => [&row.letter, if row.is_wrong { "WRONG" } else { "" }, &row.title],
+        Kind::Failure => ["FAILED:", &row.title, ""],
+        Kind::Log => ["log:", &row.text, ""],
+        _ => [&letter, &row.title, &row.text],
     };
     let words = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
     let remark = answering_role(diagram, row).filter(|role| columns(&words) + columns(role) + 3 <= width);

@@ -50,7 +50,7 @@ fn best_first(points: &[i64]) -> Vec<usize> {
 
 struct Judge<'a> {
     scene: &'a Scene<'a>,
-    /// The number of messages and events of each name in the whole run.
+    /// The number of messages, events and log lines of each name in the whole run.
     frequencies: HashMap<(Kind, &'a str), u64>,
     /// The times of all items, in order.
     times: Vec<u64>,
@@ -58,6 +58,8 @@ struct Judge<'a> {
     focus: u64,
     /// The start of the first fault or operation of the proof. Earlier items mostly belong to the start of the cluster.
     onset: u64,
+    /// The time of the last change of leader after the onset.
+    last_takeover: Option<u64>,
     /// The starts of the faults, in order.
     faults: Vec<u64>,
     /// The times at which each node sent a message for an operation of the proof, in order.
@@ -70,7 +72,9 @@ impl<'a> Judge<'a> {
     fn of(scene: &'a Scene<'a>, items: &[Item<'a>]) -> Judge<'a> {
         let mut frequencies = HashMap::new();
         let messages = scene.traffic.messages.iter().map(|message| (Kind::Message, message.label.kind.as_str()));
-        for name in messages.chain(scene.trace.iter().map(|line| (Kind::Event, line.event.as_str()))) {
+        let events = scene.trace.iter().map(|line| (Kind::Event, line.event.as_str()));
+        let logs = scene.traffic.logs.iter().map(|line| (Kind::Log, line.text("source").unwrap_or_default()));
+        for name in messages.chain(events).chain(logs) {
             *frequencies.entry(name).or_default() += 1;
         }
         let mut answers: HashMap<&str, Vec<u64>> = HashMap::new();
@@ -86,12 +90,15 @@ impl<'a> Judge<'a> {
         // A rule that is checked at the end of the run was broken long before.
         let is_final = scene.wrong.is_none() && scene.end >= phases.ended && scene.record.recovered;
         let starts = items.iter().filter(|item| matches!(item.kind(), Kind::Fault | Kind::Invocation));
+        let onset = starts.map(|item| item.at).min().unwrap_or_default();
+        let takeovers = scene.trace.iter().filter(|line| (onset..=scene.end).contains(&line.time));
         Judge {
             scene,
+            last_takeover: takeovers.filter(|line| is_takeover(scene, line)).map(|line| line.time).max(),
             frequencies,
             times: items.iter().map(|item| item.at).collect(),
             focus: if is_final { phases.healed } else { scene.end },
-            onset: starts.map(|item| item.at).min().unwrap_or_default(),
+            onset,
             faults: items.iter().filter(|item| item.kind() == Kind::Fault).map(|item| item.at).collect(),
             answers,
             suspects,
@@ -107,8 +114,11 @@ impl<'a> Judge<'a> {
             Source::Invocation(..) if is_wrong => return 140,
             Source::Completion(..) => return if is_source { 125 } else { 170 },
             Source::Invocation(proof, _) if proof.to.is_none() => return 150,
-            Source::Invocation(..) => return if is_source { 70 } else { 105 },
+            Source::Invocation(..) => return if is_source { 70 } else { 115 },
             Source::Fault(_) => return 130 + self.closeness(item) / 4,
+            Source::Event(_) if self.is_last_takeover(item) => return 135,
+            // Clients outside the proof retry and get redirected during most faults.
+            Source::Message(_) if self.scene.proof(item.operation).is_none() && item.has_client() => 15,
             Source::Message(_) if item.has(Delivery::Lost) || item.has(Delivery::Late) => 45,
             Source::Message(message) if message.is_late => 45,
             Source::Message(_) => 20,
@@ -123,29 +133,37 @@ impl<'a> Judge<'a> {
         own + self.involvement(item) + self.rarity(item) + self.closeness(item) + 8 * i64::from(is_at_suspect) - early
     }
 
+    fn is_last_takeover(&self, item: &Item<'a>) -> bool {
+        let Source::Event(line) = item.source else { return false };
+        self.last_takeover == Some(item.at) && is_takeover(self.scene, line)
+    }
+
     fn involvement(&self, item: &Item<'a>) -> i64 {
         let scene = self.scene;
         let Some(operation) = item.operation.and_then(|index| scene.operations.get(&index)) else { return 0 };
         match scene.proof(item.operation) {
-            Some(proof) if scene.anomaly.sources.contains(&proof.index) => 25,
-            Some(_) => 40,
+            Some(proof) if scene.anomaly.sources.contains(&proof.index) => 20,
+            Some(proof) if scene.wrong == Some(proof.index) => 40,
+            Some(_) => 32,
             // Reduction has removed the planned operations that the failure doesn't need.
             None if scene.record.is_reduced() && operation.invoked_at() < Some(scene.record.phases.healed) => 20,
             None => 0,
         }
     }
 
-    /// Returns 30 points for a name that occurs once, and 5 less for each doubling.
+    /// Returns 40 points for a name that occurs once, and 7 less for each doubling.
     fn rarity(&self, item: &Item<'a>) -> i64 {
         let frequency = self.frequencies.get(&(item.kind(), item.name()));
-        frequency.map_or(10, |frequency| (30 - 5 * i64::from(frequency.ilog2())).max(0))
+        frequency.map_or(0, |frequency| (40 - 7 * i64::from(frequency.ilog2())).max(0))
     }
 
     /// Returns 40 points at the focus or 28 at the start of a fault, and 6 less for each doubling of the distance in items.
     fn closeness(&self, item: &Item<'a>) -> i64 {
         let position = |time: u64| self.times.partition_point(|&other| other <= time);
+        // Of repeated messages, the last one counts. Syncs and events that merely continue are routine.
+        let until = if item.kind() == Kind::Message { item.until } else { item.at };
         let points = |most: i64, time: u64| {
-            let between = position(time.clamp(item.at, item.until)).abs_diff(position(time));
+            let between = position(time.clamp(item.at, until)).abs_diff(position(time));
             (most - 6 * i64::from((between / 2 + 1).ilog2())).max(0)
         };
         let next = self.faults.partition_point(|&began| began < item.at);
