@@ -8,6 +8,8 @@ use super::{Delivery, Kind};
 
 /// The number of messages from which a series can count as periodic.
 const PERIODIC: usize = 6;
+/// The shortest period, in nanoseconds. Messages that follow each other sooner are steps of one exchange.
+const PERIOD: u64 = 10_000_000;
 
 /// Items of one name at one place, and for messages of one operation.
 type Series<'a> = (Kind, &'a str, Place<'a>, Option<u64>);
@@ -41,10 +43,10 @@ fn has_same_text(one: &Item<'_>, other: &Item<'_>) -> bool {
     }
 }
 
-/// Returns the series of messages whose text changes most of the time, as that of heartbeats with a counter does.
+/// Finds the series that serve no operation and whose text changes most of the time, like heartbeats with a counter.
 fn periodic<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> HashMap<Series<'a>, bool> {
     let mut seen: HashMap<Series<'a>, (&Item<'a>, usize, usize)> = HashMap::new();
-    for item in items.iter().filter(|item| item.kind() == Kind::Message) {
+    for item in items.iter().filter(|item| item.kind() == Kind::Message && item.operation.is_none()) {
         let Some(series) = series(scene, item) else { continue };
         let (last, count, changes) = seen.entry(series).or_insert((item, 0, 0));
         *count += 1;
@@ -71,7 +73,8 @@ fn repetitions<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
             continue;
         };
         let continues = |&position: &usize| {
-            let is_similar = position >= last_operation && periodic.get(&series) == Some(&true);
+            let is_spaced = item.at >= folded[position].until + PERIOD;
+            let is_similar = is_spaced && position >= last_operation && periodic.get(&series) == Some(&true);
             position >= last_fault
                 && (is_similar || item.has(Delivery::Lost) || has_same_text(&folded[position], &item))
         };
