@@ -16,7 +16,7 @@ use shakedown_checkers::{History, Operation};
 use crate::explanation::Explanation;
 use crate::names::{both_names, common_name_in};
 use crate::page::cycle;
-use crate::page::text::{anomaly_words, shortened, visible};
+use crate::page::text::{anomaly_words, seconds, shortened, visible};
 use crate::page::verdict::failing;
 use crate::record::{AnomalyRecord, RunRecord};
 use crate::trace::TraceLine;
@@ -58,6 +58,7 @@ impl Cause {
         let wrong = wrong_operation(anomaly, history);
         let is_transaction = wrong.is_some_and(|wrong| wrong.function() == "txn");
         let in_order = cycles::in_order(anomaly).filter(|_| is_transaction);
+        let replaced = wrong.and_then(|wrong| roles::replaced(record, trace, wrong));
         let mut symptom = in_order.unwrap_or_else(|| shortened(&anomaly.sentence, SYMPTOM));
         if let Some(transaction) =
             trigger.as_ref().and_then(|trigger| transaction_of(trigger, &transactions(trace)).map(Transaction::name))
@@ -69,7 +70,7 @@ impl Cause {
             symptom,
             events: similar.cloned().collect(),
             trigger,
-            facts: wrong.and_then(|wrong| roles::replaced(record, trace, wrong)).into_iter().collect(),
+            facts: replaced.into_iter().chain(earlier_violation(record, anomaly)).collect(),
             ..Cause::default()
         })
     }
@@ -121,6 +122,14 @@ pub(crate) fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History)
     let completed =
         |operation: &Operation<'_>| (operation.outcome() == shakedown_checkers::Outcome::Ok, operation.completed());
     history.operations().filter(proves).max_by_key(completed)
+}
+
+/// Names the first invariant that broke before the failure. A report leads with the later violation if the earlier one
+/// only prepares harm, such as a forgotten vote.
+fn earlier_violation(record: &RunRecord, failure: &AnomalyRecord) -> Option<String> {
+    let inside = record.anomalies.iter().filter(|anomaly| anomaly.claimed && anomaly.operations.is_empty());
+    let (at, first) = inside.filter_map(|anomaly| Some((anomaly.at?, anomaly))).min_by_key(|(at, _)| *at)?;
+    (Some(at) < failure.at).then(|| format!("At {} s, {}", seconds(at), shortened(&first.sentence, SYMPTOM)))
 }
 
 fn title(anomaly: &AnomalyRecord, history: &History) -> String {

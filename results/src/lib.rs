@@ -60,7 +60,7 @@ mod transactions;
 mod versions;
 
 #[doc(hidden)]
-pub use page::happened::event_words;
+pub use page::happened::{describe_events, event_words};
 #[doc(hidden)]
 pub use page::text::plural;
 pub use page::text::visible;

@@ -31,8 +31,7 @@ mod circumstances;
 pub(crate) mod cycle;
 mod drawn;
 mod evidence;
-#[doc(hidden)]
-pub mod happened;
+pub(crate) mod happened;
 mod headline;
 mod keys;
 mod knowledge;

@@ -155,11 +155,6 @@ impl<'a> Transaction<'a> {
         (first, end + (end - first) / 5)
     }
 
-    /// Returns the first step of a kind that a node took.
-    pub fn first(&self, node: &str, kind: StepKind) -> Option<Step<'a>> {
-        self.steps.iter().copied().find(|step| step.node == node && step.kind == kind)
-    }
-
     /// Returns the nodes that took a step, without repetitions.
     pub fn nodes(&self, kind: StepKind) -> Vec<&'a str> {
         let mut nodes = Vec::new();

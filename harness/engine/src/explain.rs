@@ -9,8 +9,7 @@
 use shakedown_results::cause::Cause;
 use shakedown_results::diagram::Diagram;
 use shakedown_results::explanation::{Explanation, Original};
-use shakedown_results::page::happened;
-use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord};
+use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
 use shakedown_system::{FailedRun, Observation};
 
 use crate::catalogue::{JudgedRun, Pairing};
@@ -66,7 +65,7 @@ impl JudgedRun {
     pub(crate) fn described_trace(&self) -> Vec<TraceLine> {
         let trace = self.trace();
         let mut described = trace.clone();
-        happened::describe(&mut described, &trace, self.execution.glossary.descriptions());
+        describe_events(&mut described, &trace, self.execution.glossary.descriptions());
         described
     }
 
@@ -90,8 +89,8 @@ impl JudgedRun {
         };
         let mut cause = Cause::of(record, &execution.history, &trace, trigger)?;
         cause.place = exit.and_then(|exit| exit.place.clone());
-        happened::describe(cause.trigger.as_mut_slice(), &trace, execution.glossary.descriptions());
-        happened::describe(&mut cause.events, &trace, execution.glossary.descriptions());
+        describe_events(cause.trigger.as_mut_slice(), &trace, execution.glossary.descriptions());
+        describe_events(&mut cause.events, &trace, execution.glossary.descriptions());
         if let Some(meaning) = execution.glossary.meaning(&anomaly.name) {
             cause.title = meaning.title.to_owned();
             (cause.rule, cause.risk) = (meaning.rule.map(str::to_owned), Some(meaning.risk.to_owned()));

@@ -76,12 +76,12 @@ pub fn words(line: &TraceLine, transactions: &[Transaction<'_>]) -> String {
 
 /// The field in which `tracing` puts the text of an event.
 const MESSAGE: &str = "message";
-/// The field in which [`describe`] puts the words of a system's glossary.
+/// The field in which [`describe_events`] puts the words of a system's glossary.
 const WORDS: &str = "shakedown:words";
 
-/// Gives events the words of a system's glossary, so that [`words`] returns them.
-/// `trace` is the whole trace, which numbers the transactions.
-pub fn describe(events: &mut [TraceLine], trace: &[TraceLine], glossary: &[(&str, &str)]) {
+/// Gives events the words of a system's glossary, which [`event_words`] then returns. `trace` is the whole
+/// trace, which numbers the transactions.
+pub fn describe_events(events: &mut [TraceLine], trace: &[TraceLine], glossary: &[(&str, &str)]) {
     let transactions = transactions(trace);
     for line in events {
         let words = described(line, glossary, &transactions);
@@ -161,7 +161,7 @@ mod tests {
             TraceLine { time: 0, node: "n1".to_owned(), event: "sold".to_owned(), fields }
         };
         let mut trace = [json!({"count": 2, "to": "ann"}), json!({"count": 1}), json!({"to": "bob"})].map(line);
-        describe(&mut trace, &[], &[("sold", "sold {count|seat}[ to {to}]")]);
+        describe_events(&mut trace, &[], &[("sold", "sold {count|seat}[ to {to}]")]);
         assert_eq!(trace.map(|line| words(&line, &[])), ["sold 2 seats to ann", "sold 1 seat", "sold to=bob"]);
     }
 }

@@ -16,7 +16,7 @@ pub const LOG: &[(&str, &str)] = &[
     ("snapshot-installed", "replaced its data by a snapshot up to entry {index}"),
     ("snapshot-taken", "took a snapshot up to entry {index}"),
     ("snapshot-sent", "sent a snapshot to {to}"),
-    ("read-begun", "received a read, and asked the others whether it still leads"),
+    ("read-begun", "received a read"),
     ("read-confirmed", "answered a read from the state after entry {index}"),
     ("read-locally", "answered a read of key {key} from its own copy: {value}"),
     ("read-locally", "answered a read of key {key} from its own copy: nothing"),
