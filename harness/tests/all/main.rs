@@ -4,6 +4,7 @@
 mod bft_kv;
 mod bounded_staleness;
 mod campaign;
+mod capture;
 mod causes;
 mod ci_campaigns;
 mod clocks;
