@@ -25,6 +25,8 @@ pub use changes::{apply, replay};
 
 /// A run with more messages takes about a second.
 const MESSAGES_OF_A_LONG_RUN: u64 = 100_000;
+/// With more operations, other latencies change too much of a run to point at a mistake.
+const OPERATIONS_OF_A_LARGE_PLAN: usize = 200;
 /// The number of other latencies to try.
 const TIMINGS: u64 = 8;
 /// The number of operations to leave out, one at a time.
@@ -96,6 +98,9 @@ fn other_changes(failing: &JudgedRun, failure: &Failure, faults: &[&FaultRecord]
         let lasts_ms = (fault.ended? - fault.began?) / MILLISECOND / 2;
         (lasts_ms > 0).then_some(Change::Shorter { fault: fault.id, lasts_ms })
     });
+    if failing.plan.operations() > OPERATIONS_OF_A_LARGE_PLAN {
+        return shorter.into_iter().collect();
+    }
     let seed = failing.plan.branch.map_or(0, |branch| branch.seed);
     let retimed = (1..=TIMINGS).map(|nth| Change::Retimed { seed: seed.wrapping_add(nth) });
     let wrong = operations::proof(failure, failing).pop().map(|wrong| wrong.index());

@@ -13,6 +13,7 @@ mod defect_search;
 mod determinism;
 mod everyday;
 mod examples;
+mod experiments;
 mod explore;
 mod faults;
 mod files;

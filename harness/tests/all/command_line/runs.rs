@@ -312,3 +312,16 @@ fn a_defect_that_needs_a_larger_cluster_gets_one() {
     let refused = trouble(folder.path(), &[&run[..], &["--nodes", "4"]].concat());
     assert!(refused.contains("expected --nodes 5 or more"), "{refused}");
 }
+
+#[test]
+fn the_nearest_passing_plan_replays_as_a_run_of_its_own() {
+    let folder = folder();
+    let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/gallery/stale-read/plan.json");
+    let mut plan = shakedown::plan::Plan::read(plan.as_ref()).unwrap();
+    plan.name = "mine".to_owned();
+    std::fs::write(folder.path().join("mine.json"), serde_json::to_string(&plan.sealed()).unwrap()).unwrap();
+    assert_eq!(shakedown(folder.path(), &["replay", "mine.json"]).status.code(), Some(1));
+    let passing = shakedown(folder.path(), &["replay", "results/runs/mine/passing.json"]);
+    assert_eq!(passing.status.code(), Some(0), "{}{}", text(&passing.stdout), text(&passing.stderr));
+    assert!(folder.path().join("results/runs/mine-changed/report.html").is_file());
+}

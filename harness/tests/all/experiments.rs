@@ -1,0 +1,130 @@
+//! Tests of the experiments that explain a failure, with a reduced plan for every planted defect.
+
+mod kept;
+
+use shakedown::catalogue::{JudgedRun, Pairing, pairings};
+use shakedown::checkers::parallel;
+use shakedown::plan::{Plan, Step};
+use shakedown::shrink::{Effort, Failure, shrink};
+use shakedown::{experiments, explain};
+use shakedown_results::VerdictWord;
+use shakedown_results::explanation::{Change, Experiment, Explanation, Trial};
+
+use crate::defect_search::{at, names, serving};
+use kept::Kept;
+
+fn investigated(pairing: &dyn Pairing, plan: Plan, threads: usize) -> (JudgedRun, Explanation) {
+    let mut run = pairing.run(plan).expect("the plan is valid");
+    explain::investigate(pairing, &mut run, threads);
+    let explanation = run.explanation().expect("the run is explained").clone();
+    (run, explanation)
+}
+
+/// The kept plan of a defect, with its pairing.
+fn plan_of(defect: &str) -> (Box<dyn Pairing>, Plan) {
+    let all = pairings();
+    let kept = kept::read().into_iter().find(|kept| kept.defect == defect).expect("the defect has a plan");
+    let plan = kept.plan(&all).1;
+    (serving(&plan.system, &plan.workload), plan)
+}
+
+/// Returns the first way in which the explanation of a kept plan is wrong.
+fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<(), String> {
+    let (pairing, plan) = kept.plan(all);
+    let verdict = |plan: Plan| pairing.run(plan).expect("the plan is valid").record.verdict;
+    if verdict(Plan { defect: None, ..plan.clone() }) != VerdictWord::Valid {
+        return Err("the plan does not pass without the defect".to_owned());
+    }
+    let (failing, explanation) = investigated(pairing, plan, 1);
+    let failure = Failure::with_harm(&failing).ok_or("the plan does not fail")?;
+    let nearest = explanation.nearest.as_ref().map(|nearest| &nearest.change);
+    if (&explanation.experiments, nearest) != (&kept.experiments, kept.nearest.as_ref()) {
+        return Err(format!("the experiments are now {:?}, and the nearest is {nearest:?}", explanation.experiments));
+    }
+    for Experiment { change, result } in &explanation.experiments {
+        let run = experiments::replay(pairing, &failing, change);
+        let found = match run.map(|run| (run.record.verdict, failure.is_in(&run))) {
+            Some((VerdictWord::Valid, _)) => Trial::Passed,
+            Some((VerdictWord::Invalid, true)) => Trial::Failed,
+            Some((VerdictWord::Invalid, false)) => Trial::FailedOtherwise,
+            Some((VerdictWord::Unknown, _)) | None => Trial::Undecided,
+        };
+        if found != *result {
+            return Err(format!("{change:?} gives {found:?}, not {result:?}"));
+        }
+    }
+    let Some(nearest) = explanation.nearest else { return Ok(()) };
+    let passing = serde_json::from_str(&nearest.plan.expect("the plan is kept")).expect("it is a plan");
+    (verdict(passing) == VerdictWord::Valid).then_some(()).ok_or("the nearest run does not pass".to_owned())
+}
+
+#[test]
+fn the_experiments_of_every_planted_defect_replay() {
+    let all = pairings();
+    if let Ok(wanted) = std::env::var("SHAKEDOWN_RENEW") {
+        kept::renew(&wanted, &all);
+    }
+    let kept = kept::read();
+    let mut listed: Vec<&str> = kept.iter().map(|kept| kept.defect.as_str()).collect();
+    listed.sort_unstable();
+    assert_eq!(listed, kept::defects(&all), "add a plan with SHAKEDOWN_RENEW=DEFECT");
+    let problem = |kept: &Kept| check(kept, &all).err().map(|problem| format!("{}: {problem}", kept.defect));
+    let problems: Vec<String> = parallel::map_until(2, &kept, problem, |_| false).into_iter().flatten().collect();
+    assert!(problems.is_empty(), "if the change is intended, use SHAKEDOWN_RENEW=DEFECT:\n{}", problems.join("\n"));
+}
+
+#[test]
+fn the_explanation_does_not_depend_on_the_number_of_threads() {
+    for defect in ["ack-before-sync", "cas-as-read-then-write"] {
+        let (pairing, plan) = plan_of(defect);
+        let [one, three] = [1, 3].map(|threads| investigated(&*pairing, plan.clone(), threads).1);
+        assert!(one.nearest.as_ref().is_some_and(|nearest| !nearest.differences.is_empty()), "{defect}");
+        assert_eq!(one, three);
+    }
+}
+
+#[test]
+fn a_power_loss_is_blamed_only_if_a_kill_passes() {
+    let (pairing, plan) = plan_of("ack-before-sync");
+    let nearest = investigated(&*pairing, plan, 1).1.experiments;
+    let is_kill = |change: &Change| matches!(change, Change::Milder { kind, .. } if kind == "kill");
+    assert!(nearest.iter().any(|one| is_kill(&one.change) && one.result == Trial::Passed), "{nearest:?}");
+
+    let (pairing, mut plan) = plan_of("token-restarts");
+    let mut kills = plan.faults.iter_mut().filter(|fault| fault.fault.name() == "kill");
+    let fault = kills.next().expect("the plan has a kill");
+    let nodes = fault.fault.groups().concat();
+    fault.fault = shakedown::faults::FaultKind::PowerLoss(shakedown::faults::PowerLoss { nodes });
+    let (failing, explanation) = investigated(&*pairing, plan, 1);
+    assert!(explanation.experiments.iter().any(|one| is_kill(&one.change) && one.result == Trial::Failed));
+    let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 2, interrupted: None }).expect("it fails");
+    assert!(shrunk.plan.faults.iter().all(|fault| fault.fault.name() != "power-loss"), "{:?}", shrunk.plan.faults);
+}
+
+#[test]
+fn a_later_fault_begins_although_the_change_lets_the_clients_finish_sooner() {
+    use shakedown::faults::{FaultKind, Pause};
+
+    let (pairing, plan) = (serving("raft-kv", "kv"), shakedown::scenario::Scenario::new("raft-kv", "log"));
+    let mut plan = pairing.draw(&plan, 0).expect("the plan is valid");
+    let pause = |nodes: &[String]| FaultKind::Pause(Pause { nodes: nodes.to_vec() });
+    plan.faults = vec![at(0, 590, 300, pause(&plan.nodes)), at(1, 800, 10, pause(&names(&["n1"])))];
+    plan.clients.truncate(1);
+    plan.clients[0].operations = vec![Step { after_ms: 600, operation: serde_json::json!({"f": "read", "key": 0}) }];
+    let run = pairing.run(plan).expect("the plan is valid");
+    let change = Change::Without { fault: 0 };
+    let plain = pairing.run(experiments::apply(&run, &change).expect("the fault exists")).expect("the plan is valid");
+    let held = experiments::replay(&*pairing, &run, &change).expect("the plan is valid");
+    assert_eq!([&plain, &held].map(|run| run.record.applied_faults[0].began), [None, Some(800_000_000)]);
+    assert_eq!(held.record.operations, plain.record.operations);
+}
+
+#[test]
+fn reduction_keeps_the_harm_that_clients_saw() {
+    let (pairing, plan) = plan_of("locks-freed-at-vote");
+    let failing = pairing.run(plan).expect("the plan is valid");
+    let shrunk = shrink(&*pairing, failing, Effort { runs: 60, threads: 2, interrupted: None }).expect("it fails");
+    let claimed = shrunk.record.anomalies.iter().filter(|anomaly| anomaly.claimed);
+    let has_operations: Vec<bool> = claimed.map(|anomaly| !anomaly.operations.is_empty()).collect();
+    assert!(has_operations.contains(&true) && has_operations.contains(&false), "{:?}", shrunk.record.anomalies);
+}
