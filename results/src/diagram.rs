@@ -107,6 +107,9 @@ struct Row {
     /// The start of a sync, or the sending of a late message. Their rows are at the end and at the arrival.
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<u64>,
+    /// True for a copy of a message that a fault added.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_duplicate: bool,
     /// True for the wrong result, and for the failure of a run without one.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_wrong: bool,

@@ -21,8 +21,9 @@ pub fn fold<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
 
 fn series<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Option<Series<'a>> {
     let operation = match item.source {
+        Source::Message(message) if message.is_duplicate => return None,
         Source::Message(_) => item.operation,
-        Source::Sync(sync) if sync.ended.is_none() => return None,
+        Source::Sync(sync) if sync.ended.is_none() || sync.is_faulty => return None,
         Source::Sync(_) | Source::Log(_) => item.operation.filter(|_| scene.proof(item.operation).is_some()),
         // A restart or a change of role gives its meaning to the rows that follow it.
         Source::Event(line) if matches!(line.event.as_str(), "started" | "stopped" | "role") => return None,
@@ -34,8 +35,12 @@ fn series<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Option<Series<'a>> {
 
 fn has_same_text(one: &Item<'_>, other: &Item<'_>) -> bool {
     match (one.source, other.source) {
-        (Source::Message(one), Source::Message(other)) => one.label == other.label,
-        (Source::Sync(one), Source::Sync(other)) => one.node == other.node && one.file == other.file,
+        (Source::Message(one), Source::Message(other)) => {
+            one.label == other.label && one.is_duplicate == other.is_duplicate
+        }
+        (Source::Sync(one), Source::Sync(other)) => {
+            one.node == other.node && one.file == other.file && !one.is_faulty && !other.is_faulty
+        }
         (Source::Event(one), Source::Event(other)) | (Source::Log(one), Source::Log(other)) => {
             one.event == other.event && one.fields == other.fields
         }

@@ -166,7 +166,8 @@ pub fn is_takeover(scene: &Scene<'_>, line: &TraceLine) -> bool {
 fn exchanges<'a>(scene: &'a Scene<'a>, messages: &[&'a Message]) -> Vec<Item<'a>> {
     let (mut requests, mut responses) = (HashMap::new(), HashMap::new());
     for (position, message) in messages.iter().enumerate() {
-        let Some(proof) = scene.proof(message.operation) else { continue };
+        let is_content = !message.is_overhead && !message.is_duplicate;
+        let Some(proof) = scene.proof(message.operation).filter(|_| is_content) else { continue };
         let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
         if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= PROMPT {
             requests.entry(proof.index).or_insert(position);
@@ -187,8 +188,9 @@ fn exchanges<'a>(scene: &'a Scene<'a>, messages: &[&'a Message]) -> Vec<Item<'a>
         items.extend(proof.to.map(|to| item(Source::Completion(proof, response), to, response)));
     }
     items.extend(remaining.into_iter().flatten().map(|message| {
-        // A late message has its effect when it arrives.
-        let arrival = message.arrived.filter(|_| scene.delivery(message) == Delivery::Late);
+        // A late message or a duplicate has its effect when it arrives.
+        let arrival =
+            message.arrived.filter(|arrived| *arrived <= scene.end && (message.is_late || message.is_duplicate));
         let at = arrival.unwrap_or(message.sent);
         Item::new(Source::Message(message), at, vec![link(scene, message)], message.operation)
     }));

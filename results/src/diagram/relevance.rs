@@ -117,10 +117,13 @@ impl<'a> Judge<'a> {
             Source::Invocation(..) => return if is_source { 70 } else { 115 },
             Source::Fault(_) => return 130 + self.closeness(item) / 4,
             Source::Event(_) if self.is_last_takeover(item) => return 135,
+            Source::Message(message) if message.is_overhead => {
+                return self.closeness(item) + 40 * i64::from(item.has(Delivery::Lost));
+            }
             // Clients outside the proof retry and get redirected during most faults.
             Source::Message(_) if self.scene.proof(item.operation).is_none() && item.has_client() => 15,
             Source::Message(_) if item.has(Delivery::Lost) || item.has(Delivery::Late) => 45,
-            Source::Message(message) if message.is_late => 45,
+            Source::Message(message) if message.is_late || message.is_duplicate => 45,
             Source::Message(_) => 20,
             Source::Sync(sync) => self.sync(sync),
             Source::Event(line) => self.event(line),
@@ -172,7 +175,7 @@ impl<'a> Judge<'a> {
     }
 
     fn sync(&self, sync: &DiskSync) -> i64 {
-        let Some(ended) = sync.ended else { return 75 };
+        let Some(ended) = sync.ended.filter(|_| !sync.is_faulty) else { return 75 };
         let answers = self.answers.get(sync.node.as_str()).map_or(&[][..], Vec::as_slice);
         let next = answers.get(answers.partition_point(|&sent| sent < sync.began));
         if next.is_some_and(|&sent| sent < ended) { 15 } else { 0 }

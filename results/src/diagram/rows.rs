@@ -45,6 +45,7 @@ fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> 
     }
     let (title, words) = match item.source {
         Source::Message(message) => {
+            row.is_duplicate = message.is_duplicate;
             row.since = item.has(Delivery::Late).then_some(message.sent);
             (message.label.kind.clone(), message.label.detail.clone())
         }
@@ -102,6 +103,7 @@ fn sync_words(sync: &DiskSync, end: u64) -> String {
     let file = sync.file.as_deref().unwrap_or("its disk");
     match sync.ended {
         None => format!("began to sync {file}, and never finished"),
+        Some(_) if sync.is_faulty => format!("tried to sync {file}, which a fault prevented"),
         Some(ended) if ended > end => format!("began to sync {file}, and finished at {}", text::seconds(ended)),
         Some(_) => format!("synced {file}"),
     }

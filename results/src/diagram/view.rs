@@ -74,7 +74,7 @@ impl Row {
 
     /// Returns the part of the label that is never cut off. Example: `lost, ×34 until 0.676`.
     pub fn remark(&self) -> String {
-        let mut parts = Vec::new();
+        let mut parts: Vec<String> = self.is_duplicate.then(|| "duplicate".to_owned()).into_iter().collect();
         let all = |delivery| !self.arrows.is_empty() && self.arrows.iter().all(|arrow| arrow.delivery == delivery);
         match self.since.map(seconds) {
             Some(since) if self.kind == Kind::Sync => parts.push(format!("since {since}")),

@@ -15,9 +15,8 @@ fn message(sent: u64, from: &str, to: &str, kind: &str, detail: &str) -> Message
         to: to.to_owned(),
         sent: sent * MS,
         arrived: Some((sent + 2) * MS),
-        is_late: false,
-        operation: None,
         label: Label { kind: kind.to_owned(), detail: detail.to_owned() },
+        ..Message::default()
     }
 }
 
@@ -126,7 +125,7 @@ fn repeated_and_periodic_messages_are_folded() {
 #[test]
 fn late_messages_unfinished_syncs_and_log_lines_are_shown() {
     let late = Message { arrived: Some(900 * MS), is_late: true, ..message(100, "n1", "n2", "Vote", "") };
-    let sync = DiskSync { node: "n2".to_owned(), began: 950 * MS, ended: None, file: Some("wal".to_owned()) };
+    let sync = DiskSync { node: "n2".to_owned(), began: 950 * MS, file: Some("wal".to_owned()), ..DiskSync::default() };
     let log = line(500, "n2", "log", json!({"message": "sold seat 7", "level": "INFO"}));
     let traffic = Traffic { messages: vec![late], syncs: vec![sync], logs: vec![log] };
     let expected = [
