@@ -3,6 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::event::{BrokenRule, Event, EventType, Process};
+use super::nodes::NodeNumber;
 use super::open_operations::OpenOperations;
 use super::{
     EventPosition, History, Interner, Item, NEVER, NO_KEY, NO_TIME, NemesisEvent, Operation, OperationId, Outcome,
@@ -31,6 +32,7 @@ pub struct ClientEvent {
     pub error: Option<Box<Value>>,
     /// True if the event has the mark `final?`.
     pub is_final: bool,
+    pub node: Option<NodeNumber>,
 }
 
 impl HistoryBuilder {
@@ -64,6 +66,7 @@ impl HistoryBuilder {
                     value,
                     error: error.map(Box::new),
                     is_final: false,
+                    node: None,
                 })
             }
         }
@@ -92,6 +95,12 @@ impl HistoryBuilder {
         id
     }
 
+    /// Numbers the name of a node.
+    #[doc(hidden)]
+    pub fn node(&mut self, name: &str) -> Option<NodeNumber> {
+        self.history.nodes.number(name)
+    }
+
     /// The interner of the history under construction.
     #[inline]
     #[doc(hidden)]
@@ -116,7 +125,8 @@ impl HistoryBuilder {
     /// Discards all events, but keeps interned values and functions.
     #[doc(hidden)]
     pub fn without_events(self) -> HistoryBuilder {
-        let history = History { values: self.history.values, ..History::default() };
+        let nodes = self.history.nodes.with_rows(&[]);
+        let history = History { values: self.history.values, nodes, ..History::default() };
         HistoryBuilder { history, functions: self.functions, ..HistoryBuilder::default() }
     }
 
@@ -170,6 +180,7 @@ impl HistoryBuilder {
         new.errors =
             old.errors.iter().filter_map(kept).map(|(at, error)| (OperationId(at as u32), value(error))).collect();
         new.finals = old.finals_among(&rows);
+        new.nodes = old.nodes.with_rows(&rows);
         new.values = values;
         self.history = new;
     }
@@ -233,6 +244,7 @@ impl HistoryBuilder {
         if let Some(error) = event.error {
             history.errors.push((id, history.values.intern(*error)));
         }
+        history.nodes.set(id.row(), event.node);
         if event.is_final {
             history.finals.insert(id);
         }
@@ -280,6 +292,7 @@ impl HistoryBuilder {
         history.invoked_at.push(stored_time(event.time));
         history.completed_at.push(NO_TIME);
         history.index.push(event.index.unwrap_or(history.number_of(history.events)));
+        history.nodes.set(id.row(), event.node);
         if event.is_final {
             history.finals.insert(id);
         }
@@ -332,6 +345,7 @@ impl HistoryBuilder {
         history.outcome[row] = outcome_of(event.event_type);
         history.completed[row] = history.events;
         history.completed_at[row] = stored_time(event.time);
+        history.nodes.set(id.row(), event.node);
         if event.is_final {
             history.finals.insert(id);
         }

@@ -16,6 +16,7 @@ mod event;
 mod interner;
 mod json;
 pub mod locks;
+mod nodes;
 mod open_operations;
 mod operation;
 mod packed;
@@ -51,6 +52,7 @@ pub mod internal {
     pub use crate::columns::{ColumnsMut, NO_KEY};
     pub use crate::interner::hash_of_packed;
     pub use crate::json::{AValue, write_value};
+    pub use crate::nodes::NodeNumber;
     pub use crate::packed::{OpenList, pack, pack_int, pack_item, pack_text};
     pub use crate::shell::quoted;
     pub use crate::text::printable;
@@ -126,6 +128,7 @@ pub struct History {
     errors: Vec<(OperationId, ValueId)>,
     /// Operations with Jepsen's mark `final?`.
     finals: BTreeSet<OperationId>,
+    nodes: nodes::Nodes,
     nemesis: Vec<NemesisEvent>,
     events: u32,
     /// The number of events removed by `HistoryBuilder::forget`. `numbers` holds the original positions of the events
@@ -265,6 +268,7 @@ impl History {
         self.len() * operation
             + self.errors.len() * size_of::<(OperationId, ValueId)>()
             + self.nemesis.len() * size_of::<NemesisEvent>()
+            + self.nodes.bytes()
             + self.values.bytes()
     }
 
@@ -303,6 +307,7 @@ impl History {
             index: pick(&self.index, rows),
             errors: Vec::new(),
             finals: BTreeSet::new(),
+            nodes: self.nodes.with_rows(rows),
             nemesis: Vec::new(),
             events: self.events,
             forgotten: self.forgotten,
@@ -341,7 +346,9 @@ impl History {
         last.filter(|&time| time != NO_TIME).max().is_some_and(|latest| latest < 1_000_000)
     }
 
-    fn moment(&self, time: Option<u64>, position: EventPosition) -> String {
+    /// The time of an event for display: `1.204 s`, or `event 17` if it has none.
+    #[doc(hidden)]
+    pub fn moment(&self, time: Option<u64>, position: EventPosition) -> String {
         match time {
             Some(ticks) if self.has_ticks() => format!("tick {ticks}"),
             Some(time) => self.written_time(time).unwrap_or_else(|| format!("{:.3} s", time as f64 / 1e9)),

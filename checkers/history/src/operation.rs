@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::nodes::NodeNumber;
 use super::{EventPosition, History, NEVER, NO_KEY, NO_TIME, OperationId, Outcome, Value, ValueId};
 
 /// One operation, borrowed from its history.
@@ -177,6 +178,16 @@ impl<'a> Operation<'a> {
         let errors = &self.history.errors;
         let at = errors.binary_search_by_key(&self.id, |(id, _)| *id).ok()?;
         Some(self.history.value(errors[at].1))
+    }
+
+    /// The node that answered, or else the one that was asked, if the source names it in the field `node`.
+    pub fn node(self) -> Option<&'a str> {
+        self.node_number().map(|node| self.history.nodes.name(node))
+    }
+
+    #[doc(hidden)]
+    pub fn node_number(self) -> Option<NodeNumber> {
+        self.history.nodes.of(self.id.row())
     }
 
     /// True if the source marks the operation with Jepsen's `final?`: a read after the test, when replicas have had

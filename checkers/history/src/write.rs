@@ -96,8 +96,7 @@ fn write_invocation(operation: Operation<'_>, index: u64, out: &mut Vec<u8>) -> 
     write_key(operation.key(), out)?;
     out.extend_from_slice(b",\"value\":");
     write_item(operation.history().item(operation.argument_id()), out)?;
-    out.extend_from_slice(if operation.is_final() { b",\"final?\":true}\n" } else { b"}\n" });
-    Ok(())
+    write_end(operation, out)
 }
 
 fn write_completion(operation: Operation<'_>, index: Option<u64>, out: &mut Vec<u8>) -> io::Result<()> {
@@ -115,6 +114,14 @@ fn write_completion(operation: Operation<'_>, index: Option<u64>, out: &mut Vec<
     if let Some(error) = operation.error() {
         out.extend_from_slice(b",\"error\":");
         write_value(error, out)?;
+    }
+    write_end(operation, out)
+}
+
+fn write_end(operation: Operation<'_>, out: &mut Vec<u8>) -> io::Result<()> {
+    if let Some(node) = operation.node() {
+        out.extend_from_slice(b",\"node\":");
+        write_text(node, out)?;
     }
     out.extend_from_slice(if operation.is_final() { b",\"final?\":true}\n" } else { b"}\n" });
     Ok(())

@@ -56,6 +56,9 @@ fn line_of(operation: Operation<'_>, event_type: EventType, time: Option<u64>, v
         line += ", :error ";
         write_value(error, &mut line);
     }
+    if let Some(node) = operation.node() {
+        line += &format!(", :node {}", string(node));
+    }
     if operation.is_final() {
         line += ", :final? true";
     }

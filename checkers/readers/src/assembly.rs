@@ -29,7 +29,7 @@ mod reorder;
 mod zeros;
 
 use rustc_hash::FxHashSet;
-use shakedown_history::internal::ClientEvent;
+use shakedown_history::internal::{ClientEvent, NodeNumber};
 use shakedown_history::{
     BrokenRule, EventType, History, HistoryBuilder, Item, NemesisEvent, Place, ReadError, ValueId,
 };
@@ -81,6 +81,8 @@ pub(crate) struct Assembly {
     has_times_of_day: bool,
     /// The interned functions of the current batch.
     functions: Vec<Option<ValueId>>,
+    /// The numbers of the nodes of the current batch.
+    nodes: Vec<Option<NodeNumber>>,
     order: Order,
     /// The first timestamp, kept after events were removed.
     beginning: Option<u64>,
@@ -127,6 +129,7 @@ impl Assembly {
             has_indices: None,
             has_bare_values: false,
             functions: Vec::new(),
+            nodes: Vec::new(),
             // The index of an access is the number of its transaction.
             order: if rules == FormatRules::KeysStartAtZero { Order::Lines } else { Order::Positions },
             beginning: None,
@@ -218,7 +221,7 @@ impl Assembly {
         origin: Origin<'_>,
         place: &dyn Fn(usize) -> Place,
     ) -> Result<(), ReadError> {
-        let Batch { events, names, lists, tally, time, renaming, has_bare_values, has_times_of_day, .. } = batch;
+        let Batch { events, names, nodes, lists, tally, time, renaming, has_bare_values, has_times_of_day, .. } = batch;
         self.has_times_of_day |= *has_times_of_day;
         self.written_time = self.written_time.take().or_else(|| time.take());
         self.may_spell_numbers |= lists.may_spell_numbers;
@@ -226,6 +229,7 @@ impl Assembly {
         self.has_indices = self.has_indices.or(events.first().map(|event| event.index.is_some()));
         self.functions.clear();
         self.functions.resize(names.len(), None);
+        self.nodes = (0..nodes.len() as u32).map(|node| self.history.node(nodes.get(Name(node)))).collect();
         tally.used = events.len() as u64;
         let gap = tally.first_unreadable.as_ref().map(|problem| problem.at);
         let sound = events.partition_point(|event| gap.is_none_or(|gap| (event.at as usize) < gap));
@@ -323,6 +327,7 @@ impl Assembly {
             value: self.intern(event.value, lists),
             error: event.error.take(),
             is_final: event.is_final,
+            node: event.node.and_then(|node| self.nodes[usize::from(node)]),
         };
         // The fast path: the event is in order.
         if self.order.is_in_place(self.history.next_position(), event.index) {

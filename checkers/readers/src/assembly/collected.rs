@@ -45,6 +45,7 @@ impl CollectedEvents {
                 value,
                 error: None,
                 is_final: operation.is_final(),
+                node: operation.node_number(),
             };
             let (invoked, completed) = (operation.invoked(), operation.completed());
             let mut wait = |position, event| {

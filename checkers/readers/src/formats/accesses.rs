@@ -92,6 +92,7 @@ impl OpenTransaction {
             value,
             error: None,
             is_final: false,
+            node: None,
         });
     }
 }

@@ -18,6 +18,7 @@ use crate::spelling::may_spell_number;
 pub(crate) struct Batch {
     pub events: Vec<BatchedEvent>,
     pub names: Names,
+    pub nodes: Names,
     pub lists: Lists,
     pub tally: Tally,
     pub lexicon: Lexicon<Field>,
@@ -51,6 +52,8 @@ pub(crate) struct BatchedEvent {
     pub error: Option<Box<Value>>,
     /// True if the event has Jepsen's mark `final?`.
     pub is_final: bool,
+    /// The place of the node's name in [`Batch::nodes`].
+    pub node: Option<u16>,
 }
 
 /// A parsed value. Unlike a [`Value`], it owns no memory, so that events are cheap to move and to drop.
@@ -157,6 +160,7 @@ impl Batch {
     pub fn clear(&mut self) {
         self.events.clear();
         self.names.clear();
+        self.nodes.clear();
         (self.json_predictions, self.edn_predictions) = Default::default();
         self.lists.bytes.clear();
         self.lists.plain.clear();
@@ -164,6 +168,17 @@ impl Batch {
         self.tally = Tally::default();
         self.time = None;
     }
+}
+
+/// Returns the place of a node among the names. A node is a text or a number.
+#[inline(always)]
+pub(crate) fn node_of(name: Item<'_>, nodes: &mut Names) -> Option<u16> {
+    let name = match name {
+        Item::Text(name) if !name.is_empty() => nodes.id_of(name),
+        Item::Int(number) => nodes.id_of_number(u64::try_from(number).ok()?),
+        _ => return None,
+    };
+    u16::try_from(name.0).ok()
 }
 
 /// Infers the function of an event without one. A list of micro-operations, `[["append", 7, 1] ["r", 8 nil]]`, is a

@@ -8,9 +8,9 @@
 
 use std::borrow::Cow;
 
-use shakedown_history::{EventType, Value};
+use shakedown_history::{EventType, Item, Value};
 
-use super::batch::{Batch, BatchedEvent, ParsedProcess, function_of};
+use super::batch::{Batch, BatchedEvent, ParsedProcess, function_of, node_of};
 use super::call_arguments::key_and_value;
 use super::column::{Column, has_result, is_function, suspicions};
 use super::notation::{Notation, Progress};
@@ -32,6 +32,7 @@ pub(crate) enum Field {
     Arguments,
     Final,
     Rebalances,
+    Node,
 }
 use Field::Of;
 
@@ -48,13 +49,15 @@ impl records::Field for Field {
             Field::Arguments => 1,
             Field::Final => 2,
             Field::Rebalances => 3,
-            Of(column) => 4 + column as u32,
+            Field::Node => 4,
+            Of(column) => 5 + column as u32,
         }
     }
 
     fn named(name: &str) -> Option<Meaning<Field>> {
         let (field, unit) = match &*name.to_ascii_lowercase() {
             "final?" | "final" => (Field::Final, None),
+            "node" => (Field::Node, None),
             "rebalance-log" => (Field::Rebalances, None),
             "args" | "arguments" | "params" => (Field::Arguments, None),
             "status" | "outcome" => (Field::Status, None),
@@ -93,8 +96,12 @@ impl Model for Batch {
         // Loggers number their lines, and stamp them in many notations.
         fields.ignore(|found| {
             let is_foreign = found.rank > 1 && !found.cell().is_bare();
-            is_foreign
-                && (found.field == Of(Column::Index) || found.field == Of(Column::Time) && self.time_in(found).is_err())
+            match found.field {
+                Of(Column::Index) => is_foreign,
+                Of(Column::Time) => is_foreign && self.time_in(found).is_err(),
+                Field::Node => found.cell().is_nested(),
+                _ => false,
+            }
         });
         let event = self.event(&fields, record.at, tally)?;
         self.events.push(event);
@@ -211,6 +218,7 @@ impl Batch {
                 .map(|found| self.value(found).map(Box::new))
                 .transpose()?,
             is_final: fields.get(Field::Final).is_some_and(|found| found.text.eq_ignore_ascii_case("true")),
+            node: fields.get(Field::Node).and_then(|found| node_of(Item::Text(&found.text), &mut self.nodes)),
         })
     }
 
@@ -319,7 +327,9 @@ fn without_type(fields: &Fields<'_, Field>) -> Rejection {
 /// The rejection of a record that lacks a field. Loggers have fields such as `thread` and `event`, too, so it takes
 /// two fields, of which one is about an operation or has Jepsen's name.
 fn without(fields: &Fields<'_, Field>, name: &str) -> Rejection {
-    let is_other = |found: &&Found<'_, Field>| matches!(found.field, Of(Column::Index | Column::Time | Column::Error));
+    let is_other = |found: &&Found<'_, Field>| {
+        matches!(found.field, Of(Column::Index | Column::Time | Column::Error) | Field::Node)
+    };
     let known = || fields.known.iter().filter(|found| !is_other(found) && !found.text.is_empty());
     let is_telling = |found: &Found<'_, Field>| match found.field {
         Of(Column::Function) => found.rank <= 1 || is_function(&found.text),

@@ -147,6 +147,7 @@ fn event(columns: &Columns<'_>, line: &str, line_at: usize, batch: &mut Batch) -
         value: BatchedValue::Nil,
         error: None,
         is_final: false,
+        node: None,
     };
     if text.is_empty() {
         return Ok(event);

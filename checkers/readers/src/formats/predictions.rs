@@ -20,6 +20,7 @@ pub enum Field {
     F,
     Key,
     Value,
+    Node,
 }
 
 /// The most gaps in an event of the usual shape.
@@ -35,6 +36,7 @@ impl Next {
             "f" => Field::F,
             "key" => Field::Key,
             "value" => Field::Value,
+            "node" => Field::Node,
             _ => return harmless.iter().any(|known| **known == *name).then_some(Next::Harmless),
         }))
     }

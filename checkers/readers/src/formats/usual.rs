@@ -9,7 +9,7 @@ pub mod json;
 
 use shakedown_history::{EventType, Item};
 
-use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of};
+use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
 use super::names::{Name, Names};
 use super::predictions::{Field, GAPS, Next, Predictions};
 
@@ -110,7 +110,7 @@ pub fn event<'a, G: Grammar>(cursor: Cursor<'a>, batch: &mut Batch) -> Option<(B
 fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
     let at = cursor.at() as u32;
     let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
-    let (mut function, mut key, mut value) = (None, None, BatchedValue::Nil);
+    let (mut function, mut key, mut value, mut node) = (None, None, BatchedValue::Nil, None);
     let mut seen = 0_u32;
     for position in 0..GAPS {
         let field = match gap::<G>(&mut cursor, position, G::predictions(batch))? {
@@ -134,6 +134,7 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
             Field::F => function = Some(function_at::<G>(&mut cursor, batch)?),
             Field::Key => key = Some(value_at::<G>(&mut cursor, &mut batch.lists)?),
             Field::Value => value = value_at::<G>(&mut cursor, &mut batch.lists)?,
+            Field::Node => node = node_of(G::scalar(&mut cursor, &mut false)?, &mut batch.nodes),
         }
     }
     let function = match function {
@@ -152,6 +153,7 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
         value,
         error: None,
         is_final: false,
+        node,
     };
     Some((event, cursor))
 }

@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use shakedown_history::{EventType, Value};
+use shakedown_history::{EventType, Item, Value};
 
-use super::super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess, function_of};
+use super::super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess, function_of, node_of};
 use super::super::names::Names;
 use super::super::notation::Problem;
 use super::super::rebalances::with_rebalances;
@@ -25,6 +25,7 @@ enum Field {
     Value,
     Error,
     Final,
+    Node,
     Rebalances,
 }
 
@@ -39,6 +40,7 @@ impl Field {
             "key" => Field::Key,
             "value" => Field::Value,
             "error" => Field::Error,
+            "node" => Field::Node,
             "final?" => Field::Final,
             "rebalance-log" => Field::Rebalances,
             _ => return None,
@@ -49,7 +51,7 @@ impl Field {
 impl<'a> Forms<'a> {
     /// Reads the event that starts with this token.
     pub(super) fn event(&mut self, begin: usize, token: Token<'a>, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
-        let Batch { names, lists, renaming, tally, .. } = batch;
+        let Batch { names, nodes, lists, renaming, tally, .. } = batch;
         let mut depth = Depth::TOP;
         let (mut at, mut token) = (begin, token);
         while let Token::Tag(_) = token {
@@ -63,7 +65,7 @@ impl<'a> Forms<'a> {
         let (mut index, mut time, mut process, mut event_type) = (None, None, None, None);
         let (mut function, mut key, mut value, mut error) = (None, None, None, None);
         let (mut tuple, mut in_seconds, mut is_final, mut rebalances) = (None, false, false, None);
-        let mut known: u16 = 0;
+        let (mut node, mut known) = (None, 0_u16);
         while let Some((key_at, name)) = self.item(Bracket::Curly, depth)? {
             let field = match name {
                 Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => {
@@ -115,6 +117,10 @@ impl<'a> Forms<'a> {
                 }
                 Field::Error => error = Some(Box::new(self.value(at, token, depth)?)),
                 Field::Rebalances => rebalances = Some(self.value(at, token, depth)?),
+                Field::Node => {
+                    let name = self.value(at, token, depth)?;
+                    node = Item::of_plain(&name).and_then(|name| node_of(name, nodes));
+                }
                 Field::Final => is_final = self.value(at, token, depth)? == Value::Bool(true),
             }
         }
@@ -148,6 +154,7 @@ impl<'a> Forms<'a> {
             value,
             error,
             is_final,
+            node,
         })
     }
 
