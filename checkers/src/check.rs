@@ -65,7 +65,7 @@ pub struct Question {
     /// Parameters of invariants.
     pub invariants: invariants::Options,
     /// For `eventual`: the event after which all replicas had time to converge. By default, the last reads of each key
-    /// are compared, and a fingerprint omits `eventual`.
+    /// are compared, and a fingerprint has `eventual` only if they are marked `final?`, or if nothing else holds.
     pub quiet: Option<EventPosition>,
 }
 
@@ -223,8 +223,23 @@ impl Fingerprint {
         }
         if let Some(quiet) = question.quiet {
             self.add(Level::Eventual, convergence::check(history, initial, quiet));
+        } else if !self.holds(Level::Eventual) {
+            self.add_last_reads(history, initial);
         }
         Ok(())
+    }
+
+    /// Adds `eventual` for a history that does not say when it became quiet. Reads without the mark `final?` may differ
+    /// because replicas still lag, so they only count against the statement that nothing held.
+    fn add_last_reads(&mut self, history: &History, initial: Option<&Value>) {
+        let has_marks = history.operations().any(|operation| operation.is_final());
+        if has_marks || self.strongest().is_empty() {
+            match last_reads::judge(history, initial) {
+                Verdict::Valid => self.add(Level::Eventual, Verdict::Valid),
+                broken @ Verdict::Invalid(_) if has_marks => self.add(Level::Eventual, broken),
+                Verdict::Invalid(_) | Verdict::Unknown(_) => {}
+            }
+        }
     }
 
     /// Registers with versions are checked for linearizability only. If that fails, a weaker level stays undecided.

@@ -52,6 +52,10 @@ impl Fingerprint {
         self.decided.iter().find(|(decided, _)| *decided == level).map(|(_, verdict)| verdict)
     }
 
+    pub(crate) fn verdict_mut(&mut self, level: Level) -> Option<&mut Verdict> {
+        self.decided.iter_mut().find(|(decided, _)| *decided == level).map(|(_, verdict)| verdict)
+    }
+
     /// The verdict on a level, derived from related levels where necessary.
     pub fn judged(&self, level: Level) -> Verdict {
         let is_below = |(broken, _): &(Level, &Anomaly)| level.implies(*broken);

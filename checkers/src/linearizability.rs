@@ -22,7 +22,7 @@
 //! - Everything else is searched for a legal order by just-in-time linearization (Lowe, "Testing for linearizability",
 //!   2017; after Wing & Gong 1993), depth first (`search.rs`).
 //!
-//! A violation is reduced to the fewest operations that prove it (`explain.rs`), together with their longest legal
+//! The first violation is reduced to the fewest operations that prove it (`explain.rs`), together with their longest legal
 //! partial orders (`orders.rs`).
 //!
 //! *Cost:* zones are O(n log n). In general, deciding linearizability is NP-complete (Gibbons & Korach 1997): the
@@ -54,7 +54,7 @@ mod visited;
 mod zones;
 
 use crate::History;
-use crate::history::{EventPosition, Value};
+use crate::history::{EventPosition, NEVER, Value};
 use crate::model::{
     Counter, Etcd, FifoQueue, Model, ModelMismatch, ModelName, MultiRegister, NumberedSet, OwnedMutex, PriorityQueue,
     Semaphore, Stack, StartingAt, UnorderedQueue, VersionedRegister, without_unrecorded,
@@ -74,6 +74,7 @@ use strings::Strings;
 
 #[doc(hidden)]
 pub use pruning::settled;
+pub(crate) use sentence::{had_done, not_restored};
 
 /// Decides whether a history is linearizable under a built-in model.
 ///
@@ -217,11 +218,11 @@ const MORE_EACH_ROUND: u64 = 32;
 const SHARES: u64 = 16;
 
 /// Checks all objects in rounds. Every remaining object gets a small budget before any gets a large one, and each round
-/// begins with the objects that have the fewest operations. The first violation ends the check.
+/// begins with the objects that have the fewest operations. The first round with a violation ends the check.
 ///
 /// The verdict does not depend on the number of threads. Budgets do not depend on it, and if several objects of a round
-/// are not linearizable, the first in order is reported. An object that needs more than its share of the memory is
-/// judged alone at the end.
+/// are not linearizable, the earliest violation is reported, or in a long history that of the first object in order. An
+/// object that needs more than its share of the memory is judged alone at the end.
 ///
 /// *Cost:* for an object that needs all rounds, the earlier ones add about a thirtieth to the last.
 fn check_objects(history: &History, mut objects: Vec<Object>, judge: &dyn Judge, budget: &Budget) -> Verdict {
@@ -243,10 +244,12 @@ fn check_objects(history: &History, mut objects: Vec<Object>, judge: &dyn Judge,
         let is_illegal = |finding: &Finding| matches!(finding, Finding::Illegal(_));
         let findings = parallel::map_until(threads, &left, |object| judge.judge(history, object, &small), is_illegal);
         let mut again = Vec::new();
-        for (object, finding) in left.iter().zip(findings) {
+        for (at, (object, finding)) in left.iter().zip(findings).enumerate() {
             match finding {
                 Finding::Legal => {}
-                Finding::Illegal(anomalies) => return Verdict::Invalid(anomalies),
+                Finding::Illegal(anomalies) => {
+                    return Verdict::Invalid(earliest(history, anomalies, &left[at + 1..], judge, &small));
+                }
                 Finding::Undecided { spent: Spent::Bytes(_), .. } => alone.push(object),
                 Finding::Undecided { spent: Spent::Configurations(_), .. } if !is_last => again.push(*object),
                 Finding::Undecided { deepest, spent } => undecided.push((object, deepest, spent)),
@@ -269,6 +272,31 @@ fn check_objects(history: &History, mut objects: Vec<Object>, judge: &dyn Judge,
         }
         None => Verdict::Valid,
     }
+}
+
+/// Returns the anomalies of the object with the earliest violation: the known ones, or those of another object. Long
+/// histories are left to [`Answer::from_the_first`](crate::Answer::from_the_first), which has a budget of its own.
+fn earliest(
+    history: &History,
+    mut known: Vec<Anomaly>,
+    others: &[&Object],
+    judge: &dyn Judge,
+    budget: &Budget,
+) -> Vec<Anomaly> {
+    if history.len() >= WORTH_THREADS {
+        return known;
+    }
+    let end = |anomalies: &[Anomaly]| anomalies.iter().map(|anomaly| anomaly.end(history)).min().unwrap_or(NEVER);
+    for object in others {
+        let until = end(&known);
+        if object.operations.first().is_some_and(|&first| history.operation(first).invoked() < until)
+            && let Finding::Illegal(other) = judge.judge(history, object, budget)
+            && end(&other) < until
+        {
+            known = other;
+        }
+    }
+    known
 }
 
 impl Judge for &dyn Calls {

@@ -2,7 +2,8 @@
 
 use std::time::Instant;
 
-use crate::history::{EventPosition, OperationId};
+use crate::History;
+use crate::history::{EventPosition, NEVER, OperationId, Outcome};
 
 /// The outcome of checking a history against one guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +46,8 @@ pub struct Anomaly {
     pub proof: Vec<OperationId>,
     /// True if minimising the proof ran out of budget, so it may hold more operations than necessary.
     pub unreduced: bool,
-    /// Context rather than proof: the operations that wrote the values which the proof observes.
+    /// The operations that wrote the values which the proof observes. They are never to blame, even if the proof needs
+    /// them: the wrong operation is the one of the others in the proof that completes last.
     pub sources: Vec<OperationId>,
     /// A one-sentence summary.
     pub sentence: String,
@@ -111,6 +113,15 @@ impl Anomaly {
         all.sort_unstable();
         all.dedup();
         all
+    }
+
+    /// The event that completes the anomaly: the last one of its proof.
+    pub(crate) fn end(&self, history: &History) -> EventPosition {
+        let ends = self.proof.iter().map(|id| history.operation(*id)).map(|operation| match operation.outcome() {
+            Outcome::Ok => operation.completed(),
+            Outcome::Fail | Outcome::Info => operation.invoked(),
+        });
+        ends.max().unwrap_or(NEVER)
     }
 }
 

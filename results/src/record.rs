@@ -278,7 +278,7 @@ pub struct AnomalyRecord {
     /// The operations that prove it, and those that wrote the values they observed, by the index of their invocation.
     /// Empty if the anomaly isn't about operations.
     pub operations: Vec<u64>,
-    /// The operations that only wrote an observed value, and aren't part of the proof.
+    /// The operations that only wrote an observed value. Of the others, the one that completes last is wrong.
     #[serde(default)]
     pub sources: Vec<u64>,
     /// The anomaly in one sentence.

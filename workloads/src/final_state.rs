@@ -51,14 +51,13 @@ pub fn with_repeated_writes(is_consistent: fn(&Value, &Value) -> bool) -> Check 
 fn lost_write(write: Operation<'_>, read: Operation<'_>) -> Anomaly {
     let of = read.key().map_or_else(String::new, |key| format!(" of key {key}"));
     let sentence = format!(
-        "process {} was told {} that its {} of {} had been done, but the last read{of}, by process {} {}, shows {}",
-        write.process(),
-        write.ended(),
+        "the last read{of} returned {} {}, although the {} of {} by process {} had succeeded {}",
+        read.result(),
+        read.ended(),
         write.function(),
         write.argument(),
-        read.process(),
-        read.began(),
-        read.result(),
+        write.process(),
+        write.ended(),
     );
     Anomaly { name: "lost-write", proof: vec![write.id(), read.id()], sentence, ..Anomaly::default() }
 }

@@ -249,11 +249,11 @@ fn judge(history: &History, _: &Budget) -> Verdict {
         let is_done = reported.map_or(all_done, |reported| *reported == Value::text(DONE));
         events.push(if is_done { SagaEvent::Completed } else { SagaEvent::Aborted });
         let trace: Vec<Entry> = events.into_iter().map(|event| Entry { at: 0, saga: 0, event }).collect();
-        let Some(breach) = saga::check(&trace).breaches.into_iter().next() else { continue };
+        let found = saga::check_named(&trace, &|_| format!("order {order}"));
+        let Some(breach) = found.breaches.into_iter().next() else { continue };
         if anomalies.iter().all(|anomaly| anomaly.name != breach.rule) {
             let proof: Vec<OperationId> = place.into_iter().chain([look]).map(Recorded::id).collect();
-            let sentence = breach.sentence.replacen("saga 0", &format!("order {order}"), 1);
-            anomalies.push(Anomaly { name: breach.rule, proof, sentence, ..Anomaly::default() });
+            anomalies.push(Anomaly { name: breach.rule, proof, sentence: breach.sentence, ..Anomaly::default() });
         }
     }
     if anomalies.is_empty() { Verdict::Valid } else { Verdict::Invalid(anomalies) }

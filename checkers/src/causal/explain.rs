@@ -90,7 +90,7 @@ impl Explainer<'_> {
         let description = Description { history: self.history, keys: self.keys, sessions, found: &found };
         let mut proof: Vec<OperationId> = kept.iter().map(|&node| self.sessions.operation[node as usize]).collect();
         proof.sort_unstable();
-        Anomaly { proof, unreduced: !reduced, ..description.anomaly() }
+        Anomaly { proof, sources: description.late_writers(), unreduced: !reduced, ..description.anomaly() }
     }
 }
 
@@ -113,6 +113,49 @@ impl<'a> Description<'a> {
         let mut why: Vec<String> = edges.iter().map(|edge| edge.reason.clone()).collect();
         why.extend(self.guarantee().map(|name| format!("with the writes in causal order, this violates {name}")));
         Anomaly { name: self.found.name, sentence: self.sentence(), why, edges, ..Anomaly::default() }
+    }
+
+    /// Returns the reader that missed a write, the writer, and the key.
+    fn missed(&self) -> Option<(Node, Node, u32)> {
+        self.found.cycle.iter().find_map(|step| match step.why {
+            StepReason::Overwrites { key } => Some((step.from, step.to, key)),
+            _ => None,
+        })
+    }
+
+    /// Returns the writers that ended after the read that missed a write. They are not to blame.
+    fn late_writers(&self) -> Vec<OperationId> {
+        let Some((reader, ..)) = self.missed() else { return Vec::new() };
+        let writers = self.found.nodes().into_iter().filter(|&node| !self.sessions.writes(node).is_empty());
+        let late = writers.map(|node| self.operation(node));
+        let late = late.filter(|writer| writer.completed() > self.operation(reader).completed());
+        let mut late: Vec<OperationId> = late.map(Operation::id).collect();
+        late.sort_unstable();
+        late
+    }
+
+    /// Says in plain words why a read had to show a write, if a session guarantee requires it.
+    fn broken_guarantee(&self, reader: Node, writer: Node, key: u32) -> Option<String> {
+        let (read, write) = (self.operation(reader), self.operation(writer));
+        let (new, other) = (self.written(writer, key), write.client());
+        let list = self.key(key).and_then(element_of).map(|(list, _)| list);
+        let (did, verb) = match list {
+            Some(list) => (format!("did not see {new} in key {list}"), "appended"),
+            None => (format!("read {} from {}", self.read(reader, key).1, self.place(key)), "written"),
+        };
+        let although = match self.found.name {
+            "read-your-writes" => format!("it had {verb} {new} itself"),
+            "monotonic-reads" => format!("it had already seen the operation in which process {other} had {verb} {new}"),
+            "monotonic-writes" => format!("it had seen a write that process {other} made after it had {verb} {new}"),
+            "writes-follow-reads" => format!("it had seen a write of a process that had read {new}"),
+            _ => return None,
+        };
+        let has_read = |step: &Step| matches!(step.why, StepReason::Reads { key: seen } if seen == key);
+        let although = match self.found.name {
+            "monotonic-reads" if self.found.cycle.first().is_some_and(has_read) => format!("it had already read {new}"),
+            _ => although,
+        };
+        Some(format!("process {} {did} {}, although {although}", read.client(), read.ended()))
     }
 
     fn operation(&self, node: Node) -> Operation<'a> {
@@ -246,7 +289,14 @@ impl<'a> Description<'a> {
         if !matches!(self.found.name, "WriteCORead" | "WriteCOInitRead") {
             return None;
         }
-        let (_, way) = self.found.cycle.split_last()?;
+        let (missed, way) = self.found.cycle.split_last()?;
+        // Session guarantees say nothing about a read that came earlier in its transaction than the read of the write.
+        if let (StepReason::Reads { key: seen }, StepReason::Overwrites { key }) = (way.last()?.why, missed.why) {
+            let reads = self.sessions.reads(missed.from);
+            if reads.iter().rposition(|read| read.key == key) < reads.iter().position(|read| read.key == seen) {
+                return None;
+            }
+        }
         match *way.iter().map(|step| step.why).collect::<Vec<StepReason>>() {
             [StepReason::Process] => Some("read-your-writes"),
             [StepReason::Reads { .. }, StepReason::Process] => Some("monotonic-reads"),
@@ -276,12 +326,11 @@ impl<'a> Description<'a> {
     }
 
     fn sentence(&self) -> String {
-        let closing = self.found.cycle.iter().find_map(|step| match step.why {
-            StepReason::Overwrites { key } => Some((step.from, step.to, key)),
-            _ => None,
-        });
-        match closing {
+        match self.missed() {
             Some((reader, writer, key)) => {
+                if let Some(plain) = self.broken_guarantee(reader, writer, key) {
+                    return plain;
+                }
                 let (reads, writes) = (self.process_and_time(reader), self.process_and_time(writer));
                 if let Some((list, element)) = self.key(key).and_then(element_of) {
                     return format!(

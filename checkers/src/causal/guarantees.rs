@@ -18,6 +18,11 @@
 //!   Terry et al. call a transaction one *Write*, and a session never reads a state without a Write that it has seen;
 //! - monotonic writes: the writes that some process issued before one that p has read by then.
 //!
+//! *Within a transaction,* the reads count in their order. Terry et al. require of a server that has the second write of
+//! a session that it has the first, too. A read that came before the read of the second write may have met a server
+//! with neither, so it proves nothing. Viotti & Vukolić (2016) only constrain the order of the writes, and allow it as
+//! well. The same applies to writes follow reads. That a transaction reads at one instant is a matter of isolation.
+//!
 //! PRAM also places the reads of p in this order, and each order that satisfies PRAM satisfies all three guarantees.
 //! Causal convergence has one such order for all processes. Causal consistency allows a process to change the order of
 //! concurrent writes between two reads: so it implies read your writes, but not monotonic reads or monotonic writes.
@@ -155,10 +160,6 @@ impl<'a> View<'a> {
         }
         for node in self.sessions.view(session) {
             progress.pause()?;
-            if self.guarantee == Guarantee::MonotonicWrites {
-                // A transaction reads at one instant, so the order of its reads does not matter.
-                self.sessions.reads(node).iter().for_each(|read| self.reach_source(node, *read));
-            }
             for &read in self.sessions.reads(node) {
                 let found = match self.guarantee {
                     Guarantee::ReadYourWrites => self.read_your_writes(session, node, read),
@@ -233,6 +234,7 @@ impl<'a> View<'a> {
 
     /// Monotonic writes: the writes of the key that precede, in their own process, a write that was read.
     fn monotonic_writes(&mut self, node: Node, read: Read) -> Option<Violation> {
+        self.reach_source(node, read);
         let sessions = self.sessions;
         for (session, writers) in sessions.writers(read.key) {
             let Some((below, top, reader)) = self.below[session] else { continue };

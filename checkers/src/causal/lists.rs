@@ -73,10 +73,11 @@ impl<'a> Elements<'a> {
                 self.is_shown[number as usize] = true;
             }
             let all = self.of_list.get(list).map(Vec::as_slice).unwrap_or_default();
-            accesses.extend(all.iter().map(|&number| {
-                let is_shown = std::mem::take(&mut self.is_shown[number as usize]);
-                (false, number, if is_shown { self.names[number as usize].1 } else { &Value::Nil })
-            }));
+            // A list is read at one instant, so the reader misses an element after it has seen all that the list shows.
+            let seen = all.iter().filter(|&&number| self.is_shown[number as usize]);
+            accesses.extend(seen.map(|&number| (false, number, self.names[number as usize].1)));
+            let missed = all.iter().filter(|&&number| !std::mem::take(&mut self.is_shown[number as usize]));
+            accesses.extend(missed.map(|&number| (false, number, &Value::Nil)));
         }
         Ok(accesses)
     }

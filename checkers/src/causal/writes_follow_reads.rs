@@ -20,7 +20,7 @@ use rustc_hash::FxHashMap;
 use super::clocks::{self, join};
 use super::conflict::{broken_reads, cyclic_co};
 use super::limits::{Exhausted, Limits};
-use super::sessions::{NONE, Node, Sessions};
+use super::sessions::{NONE, Node, Read, Sessions};
 use super::stopped::Stopped;
 use super::violation::{Step, StepReason, Violation, causal_path};
 
@@ -52,6 +52,7 @@ fn broken(sessions: &Sessions, limits: &Limits) -> Result<Option<Violation>, Sto
     let mut progress = limits.start_phase("checking that writes follow reads", suspects.len());
     let mut queries: Vec<Query> = Vec::new();
     let mut newest: Vec<Option<(Node, Node)>> = vec![None; sessions.count()];
+    let mut so_far = Vec::new();
     for own in suspects.chunk_by(|one, other| sessions.session(one.0) == sessions.session(other.0)) {
         newest.fill(None);
         let mut view = sessions.view(sessions.session(own[0].0)).peekable();
@@ -59,15 +60,15 @@ fn broken(sessions: &Sessions, limits: &Limits) -> Result<Option<Violation>, Sto
             progress.step()?;
             let own = sessions.session(reader);
             // In the view of a fork, nodes inherited from the parent session come before all of its own.
-            while let Some(next) = view.next_if(|&next| next <= reader || sessions.session(next) != own) {
-                for read in sessions.reads(next).iter().filter(|read| read.source != NONE) {
-                    let known = &mut newest[sessions.session(read.source)];
-                    if known.is_none_or(|(top, _)| top < read.source) {
-                        *known = Some((read.source, next));
-                    }
-                }
+            while let Some(next) = view.next_if(|&next| next < reader || sessions.session(next) != own) {
+                see(sessions, next, sessions.reads(next), &mut newest);
             }
-            let seen = newest.iter().flatten();
+            // Later reads of the same transaction say nothing about what this one had to show.
+            let reads = sessions.reads(reader);
+            let until = reads.iter().rposition(|read| *read == Read { key, source }).map_or(reads.len(), |at| at + 1);
+            so_far.clone_from(&newest);
+            see(sessions, reader, &reads[..until], &mut so_far);
+            let seen = so_far.iter().flatten();
             queries.extend(seen.map(|&(top, seen_by)| Query { top, seen_by, reader, key, source }));
             if queries.len() >= BATCH {
                 if let Some(found) = answer(sessions, &mut queries, limits)? {
@@ -78,6 +79,16 @@ fn broken(sessions: &Sessions, limits: &Limits) -> Result<Option<Violation>, Sto
         }
     }
     answer(sessions, &mut queries, limits)
+}
+
+/// Updates the newest write of each session that a process has seen, and its reader, with these reads of a node.
+fn see(sessions: &Sessions, node: Node, reads: &[Read], newest: &mut [Option<(Node, Node)>]) {
+    for read in reads.iter().filter(|read| read.source != NONE) {
+        let known = &mut newest[sessions.session(read.source)];
+        if known.is_none_or(|(top, _)| top < read.source) {
+            *known = Some((read.source, node));
+        }
+    }
 }
 
 /// For each session and key: everything that happened before the writes of this key that the session has read so far.

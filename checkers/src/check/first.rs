@@ -14,11 +14,12 @@
 use rustc_hash::FxHashSet;
 
 use crate::History;
-use crate::history::{EventPosition, NEVER, Operation, OperationId, Outcome, ValueId};
+use crate::history::{EventPosition, Operation, OperationId, Outcome, ValueId};
 use crate::invariants::{self, Invariant};
 use crate::levels::Level;
 use crate::linearizability;
 use crate::model::ModelName;
+use crate::model::set::elements;
 use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Verdict};
 
@@ -44,22 +45,35 @@ pub struct AllWrong {
 }
 
 impl Answer {
-    /// Reorders the anomalies of this answer so that the earliest comes first.
+    /// Searches for the earliest violation and puts it first. For a fingerprint, does so for each of the weakest levels
+    /// that are violated.
     #[must_use]
     pub fn from_the_first(mut self, history: &History, question: &Question, budget: &Budget) -> Answer {
-        let Verdict::Invalid(anomalies) = &mut self.verdict else { return self };
+        if self.verdict.anomalies().is_empty() {
+            return self;
+        }
         let translated = initial_by_key::translated(history, question);
         let (history, question) = translated.as_ref().map_or((history, question), |both| (&both.0, &both.1));
-        if let Some(search) = PrefixSearch::of(question, history) {
-            *anomalies = search.first(history, std::mem::take(anomalies), budget);
+        if question.consistency == Consistency::Fingerprint && !self.fingerprint.just_above().is_empty() {
+            let levels: Vec<Level> = self.fingerprint.just_above().into_iter().map(|(level, _)| level).collect();
+            for level in levels {
+                let question = Question { consistency: Consistency::Level(level), ..question.clone() };
+                put_earliest_first(self.fingerprint.verdict_mut(level), history, &question, budget);
+            }
+            self.verdict = self.fingerprint.overall();
         }
-        let mut ends: Vec<(EventPosition, Anomaly)> =
-            anomalies.drain(..).map(|anomaly| (end(history, &anomaly), anomaly)).collect();
-        // Anomalies without operations come last.
-        ends.shared_sort_by_key(|(end, anomaly)| (anomaly.proof.is_empty(), *end));
-        anomalies.extend(ends.into_iter().map(|(_, anomaly)| anomaly));
+        put_earliest_first(Some(&mut self.verdict), history, question, budget);
         self
     }
+}
+
+fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question: &Question, budget: &Budget) {
+    let Some(Verdict::Invalid(anomalies)) = verdict else { return };
+    if let Some(search) = PrefixSearch::of(question, history) {
+        *anomalies = search.first(history, std::mem::take(anomalies), budget);
+    }
+    // Anomalies without operations come last.
+    anomalies.shared_sort_by_key(|anomaly| (anomaly.proof.is_empty(), anomaly.end(history)));
 }
 
 /// Finds the wrong operations, one for each violation. If the subject does not allow this search, returns one for each
@@ -95,7 +109,7 @@ pub fn all_wrong(history: &History, question: &Question, answer: &Answer, budget
             AllWrong { operations: operations.collect(), is_complete: true }
         }
     };
-    all.operations.shared_sort_by_key(|wrong| end(history, &wrong.anomaly));
+    all.operations.shared_sort_by_key(|wrong| wrong.anomaly.end(history));
     all
 }
 
@@ -116,19 +130,10 @@ fn is_queue(model: ModelName) -> bool {
     matches!(model, ModelName::FifoQueue | ModelName::UnorderedQueue | ModelName::Stack | ModelName::PriorityQueue)
 }
 
-/// The event that completes an anomaly: the last one of its proof.
-fn end(history: &History, anomaly: &Anomaly) -> EventPosition {
-    let ends = anomaly.proof.iter().map(|id| history.operation(*id)).map(|operation| match operation.outcome() {
-        Outcome::Ok => operation.completed(),
-        Outcome::Fail | Outcome::Info => operation.invoked(),
-    });
-    ends.max().unwrap_or(NEVER)
-}
-
 /// The operation to blame: the last one in the proof that returned a result, otherwise the last that succeeded.
 fn blamed_operation(history: &History, anomaly: &Anomaly) -> OperationId {
     let ended = || {
-        let proof = anomaly.proof.iter().map(|id| history.operation(*id));
+        let proof = anomaly.proof.iter().filter(|id| !anomaly.sources.contains(id)).map(|id| history.operation(*id));
         proof.filter(|operation| operation.outcome() == Outcome::Ok)
     };
     let answers = ended().filter(|operation| operation.result_id() != operation.argument_id());
@@ -182,6 +187,21 @@ fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly)
     }
     if is_put {
         anomaly.sentence = anomaly.sentence.replace("there was no", "there had been no");
+    }
+}
+
+/// Renames a lost element to a stale read if a later read shows it. The anomaly was found in a prefix of the history that
+/// did not contain this read.
+fn rename_late_element(history: &History, anomaly: &mut Anomaly) {
+    let shows = |read: Operation<'_>, add: Operation<'_>| {
+        read.key_id() == add.key_id() && elements(read.result()).is_some_and(|all| all.contains(&add.argument()))
+    };
+    let read = history.operation(blamed_operation(history, anomaly));
+    let proof = anomaly.proof.iter().map(|id| history.operation(*id));
+    let mut missed = proof.filter(|add| add.function() == "add" && !shows(read, *add));
+    let later = || history.operations().filter(|one| one.function() == "read" && one.completed() > read.completed());
+    if anomaly.name == "lost-element" && missed.any(|add| later().any(|read| shows(read, add))) {
+        anomaly.name = "stale-read";
     }
 }
 
@@ -249,7 +269,7 @@ impl PrefixSearch<'_> {
     /// Finds the earliest violation, starting from known ones.
     fn first(&self, history: &History, known: Vec<Anomaly>, budget: &Budget) -> Vec<Anomaly> {
         let earliest = |history: &History, known: &[Anomaly]| {
-            known.iter().filter(|anomaly| !anomaly.proof.is_empty()).map(|anomaly| end(history, anomaly)).min()
+            known.iter().filter(|anomaly| !anomaly.proof.is_empty()).map(|anomaly| anomaly.end(history)).min()
         };
         let Some(mut until) = earliest(history, &known) else { return known };
         let (mut first, mut legal) = (Vec::new(), 0);
@@ -280,7 +300,7 @@ impl PrefixSearch<'_> {
             first = known;
         } else if !matches!(self.question.subject, Subject::Objects(_)) {
             // The other anomalies of transactions are kept, because they show which levels are violated.
-            first.retain(|anomaly| end(history, anomaly) == until);
+            first.retain(|anomaly| anomaly.end(history) == until);
             let is_new = |anomaly: &Anomaly| first.iter().all(|one| one.name != anomaly.name);
             let others: Vec<Anomaly> = known.into_iter().filter(is_new).collect();
             first.extend(others);
@@ -289,6 +309,9 @@ impl PrefixSearch<'_> {
             _ if self.are_registers() => first.iter_mut().for_each(|anomaly| rename_future_read(history, anomaly)),
             Subject::Objects(model) if is_queue(model) => {
                 first.iter_mut().for_each(|anomaly| rename_unfinished(history, model, anomaly));
+            }
+            Subject::Objects(ModelName::Set) => {
+                first.iter_mut().for_each(|anomaly| rename_late_element(history, anomaly));
             }
             _ => {}
         }
@@ -305,7 +328,7 @@ impl PrefixSearch<'_> {
                 return all;
             };
             found.retain(|anomaly| !anomaly.proof.is_empty());
-            found.shared_sort_by_key(|anomaly| end(&remaining, anomaly));
+            found.shared_sort_by_key(|anomaly| anomaly.end(&remaining));
             let mut forgotten: FxHashSet<OperationId> = FxHashSet::default();
             for anomaly in found {
                 let operation = blamed_operation(&remaining, &anomaly);

@@ -14,6 +14,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::History;
 use crate::convergence;
 use crate::history::{EventPosition, Operation, OperationId, Outcome, Value, ValueId};
+use crate::linearizability::had_done;
 use crate::verdict::{Anomaly, Verdict};
 
 use super::subset::Subset;
@@ -109,13 +110,7 @@ fn lost_write(
     let is_acknowledged = |one: &Operation<'_>| one.function() == "write" && one.outcome() == Outcome::Ok;
     let write = history.operations().filter(|one| one.key_id() == last.key_id() && is_acknowledged(one)).last()?;
     let key = last.key().map_or("the object".to_owned(), |key| format!("key {key}"));
-    let sentence = format!(
-        "process {} completed writing {} to {key} {}, but the last reads return {}, as if nobody had written",
-        write.process(),
-        write.argument(),
-        write.ended(),
-        last.result()
-    );
+    let sentence = format!("the last reads of {key} returned {}, although {}", last.result(), had_done(write));
     // Convergence takes two reads.
     let mut proof: Vec<OperationId> = counted.take(2).map(|read| read.id()).chain([write.id()]).collect();
     proof.sort_unstable();

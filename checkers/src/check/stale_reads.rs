@@ -10,6 +10,7 @@ use rustc_hash::FxHashMap;
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, Operation, Outcome, Value, ValueId};
+use crate::linearizability::{had_done, not_restored};
 use crate::verdict::Anomaly;
 
 use super::Wrong;
@@ -56,22 +57,12 @@ impl<'a> Writes<'a> {
         };
         let (_, newer) = *self.acknowledged.get(later).filter(|(_, newer)| end(*newer) < read.invoked())?;
         let place = read.key().map_or("the object".to_owned(), |key| format!("key {key}"));
-        let restored = match read.result() {
-            Value::Nil => "emptied".to_owned(),
-            value => format!("wrote {value} to"),
-        };
-        let sentence = format!(
-            "process {} read {} from {place} {}, although process {} had completed writing {} {} and nobody {restored} \
-             {place} in between",
-            read.client(),
-            read.result(),
-            read.ended(),
-            newer.client(),
-            written(newer)?,
-            newer.ended(),
-        );
+        let (process, value) = (read.client(), read.result());
+        let sentence =
+            format!("process {process} read {value} from {place} {}, although {}", read.ended(), had_done(newer));
+        let why = vec![not_restored(&value.to_string(), &place, newer, read)];
         let (proof, sources) = (vec![newer.id(), read.id()], source.map(Operation::id).into_iter().collect());
-        let anomaly = Anomaly { name: "stale-read", proof, sources, sentence, ..Anomaly::default() };
+        let anomaly = Anomaly { name: "stale-read", proof, sources, sentence, why, ..Anomaly::default() };
         Some(Wrong { operation: read.id(), anomaly })
     }
 }

@@ -115,6 +115,9 @@ impl Subject {
                 None if history.is_empty() => Ok(Subject::Transactions(Workload::ListAppend)),
                 None => Err(Unclear::Transactions),
             },
+            Some(Consistency::Level(Level::Eventual)) => {
+                Ok(transactions().or_else(|| objects().ok()).unwrap_or(Subject::Objects(ModelName::Kv)))
+            }
             Some(Consistency::Level(level)) if level != Level::Linearizable => {
                 Ok(transactions().unwrap_or(Subject::Objects(ModelName::Kv)))
             }

@@ -14,6 +14,7 @@ use crate::History;
 use crate::history::{EventPosition, Interner, Item, NEVER, Operation, OperationId, Outcome, Value, ValueId};
 use crate::invariants::Invariant;
 use crate::levels::Level;
+use crate::model::set::elements;
 use crate::model::{ModelName, VersionedRegister};
 use crate::transactions::Workload;
 use crate::verdict::Verdict;
@@ -27,7 +28,7 @@ use super::{Answer, Consistency, Question, Subject};
 pub struct Unconfirmed {
     /// Beside a valid verdict: the number of writes after which no read of their key began.
     pub unread: usize,
-    /// For lists and registers: the number of writes that the final reads of their key do not show. Final reads began
+    /// For lists, registers and grow-only sets: the number of writes that the final reads of their key do not show. Final reads began
     /// after the last acknowledgement of any write, or are marked `final?`.
     pub lost: usize,
     /// A description of the first lost write.
@@ -44,7 +45,10 @@ impl Unconfirmed {
         let (has_writes, has_values) = match question.subject {
             Subject::Transactions(_) => (true, true),
             Subject::Objects(model) if model.is_register() => (true, VersionedRegister::of(history, None).is_none()),
-            Subject::Objects(ModelName::StringKv | ModelName::MultiRegister | ModelName::Set | ModelName::Counter)
+            Subject::Objects(ModelName::Set) => {
+                (true, history.operations().all(|operation| matches!(operation.function(), "add" | "read")))
+            }
+            Subject::Objects(ModelName::StringKv | ModelName::MultiRegister | ModelName::Counter)
             | Subject::Invariant(Invariant::Set | Invariant::SetFull | Invariant::Counter) => (true, false),
             _ => (false, false),
         };
@@ -81,7 +85,7 @@ impl Unconfirmed {
         if finals.is_empty() {
             return;
         }
-        let are_lists = question.subject == Subject::Transactions(Workload::ListAppend);
+        let are_lists = has_elements(question.subject);
         let possible = || history.operations().filter(|operation| operation.outcome() != Outcome::Fail);
         for operation in possible().filter(|_| !are_lists) {
             let end = if operation.outcome() == Outcome::Ok { operation.completed() } else { NEVER };
@@ -98,15 +102,24 @@ impl Unconfirmed {
                 let is_hidden = !are_lists && read.written_by >= Some(operation.invoked());
                 if operation.completed() < read.invoked && !is_hidden && !read.shows(&access) {
                     self.lost += 1;
-                    self.first_lost.get_or_insert_with(|| describe(operation, &access, are_lists));
+                    self.first_lost.get_or_insert_with(|| describe(operation, &access, question.subject));
                 }
             });
         }
     }
 }
 
-fn describe(operation: Operation<'_>, write: &Access<'_>, are_lists: bool) -> String {
-    let verb = if are_lists { "appended" } else { "wrote" };
+/// True if a read shows all earlier writes, not only the last.
+fn has_elements(subject: Subject) -> bool {
+    matches!(subject, Subject::Transactions(Workload::ListAppend) | Subject::Objects(ModelName::Set))
+}
+
+fn describe(operation: Operation<'_>, write: &Access<'_>, subject: Subject) -> String {
+    let verb = match subject {
+        Subject::Transactions(Workload::ListAppend) => "appended",
+        Subject::Objects(ModelName::Set) => "added",
+        _ => "wrote",
+    };
     let place = if write.key == Item::Nil { String::new() } else { format!(" to key {}", write.key) };
     format!("process {} {verb} {}{place} {}", operation.client(), write.value, operation.ended())
 }
@@ -175,7 +188,7 @@ fn final_reads(history: &History, question: &Question) -> FxHashMap<Value, Final
             });
         }
     }
-    let are_lists = question.subject == Subject::Transactions(Workload::ListAppend);
+    let are_lists = has_elements(question.subject);
     let mut finals: FxHashMap<Value, FinalReads> = FxHashMap::default();
     for operation in backwards(history).filter(|operation| operation.invoked() > last_write || operation.is_final()) {
         for_each_access(operation, question.subject, |access| {
@@ -186,7 +199,10 @@ fn final_reads(history: &History, question: &Question) -> FxHashMap<Value, Final
             let reads = finals.entry(access.key.to_value()).or_default();
             reads.invoked = reads.invoked.max(operation.invoked());
             match access.value {
-                Item::List(elements) if are_lists => reads.shown.extend(elements.iter().map(Item::to_value)),
+                Item::List(items) if are_lists => reads.shown.extend(items.iter().map(Item::to_value)),
+                value @ Item::Map(_) if are_lists => {
+                    reads.shown.extend(elements(&value.to_value()).into_iter().flatten().cloned());
+                }
                 value => _ = reads.shown.insert(value.to_value()),
             }
         });

@@ -69,6 +69,12 @@ pub struct Sagas {
 ///
 /// A saga that has not ended is `unfinished`, so cut the trace at a time by which all should have ended.
 pub fn check(trace: &[Entry]) -> Sagas {
+    check_named(trace, &|saga| format!("saga {saga}"))
+}
+
+/// Like [`check`], with a name for each saga in the sentences: `order 7`.
+#[doc(hidden)]
+pub fn check_named(trace: &[Entry], name_of: &dyn Fn(u64) -> String) -> Sagas {
     let mut sagas: BTreeMap<u64, Saga> = BTreeMap::new();
     let mut found = Sagas::default();
     let (mut visible, mut taken_back) = (Vec::new(), Vec::new());
@@ -98,7 +104,7 @@ pub fn check(trace: &[Entry]) -> Sagas {
                 format!("it has not ended, and {} of its steps are done and not compensated", saga.done.len());
             saga.breach = Some(breach("unfinished", saga.done, sentence));
         }
-        let named = |breach: Breach| Breach { sentence: format!("saga {name}: {}", breach.sentence), ..breach };
+        let named = |breach: Breach| Breach { sentence: format!("{}: {}", name_of(name), breach.sentence), ..breach };
         found.breaches.extend(saga.breach.map(named));
     }
     found.partly_visible = Distribution::of(visible);

@@ -1,9 +1,12 @@
 //! Decides one register with the cheapest method that succeeds: zones; a short search if it is small; zones again,
 //! after equal values of different origin are separated; finally the full search. Operations of unknown outcome are
 //! first assumed to take effect soon, or never.
+//!
+//! These methods find some violation, not the first. A later one may blame a correct read, which only contradicts an
+//! earlier wrong one. So a binary search over the prefixes of an illegal register finds its first impossible completion.
 
 use crate::History;
-use crate::history::{NEVER, OperationId};
+use crate::history::{EventPosition, NEVER, OperationId};
 use crate::verdict::{Anomaly, Budget, Zone};
 
 use super::automaton::{Automaton, State};
@@ -11,7 +14,7 @@ use super::case::Case;
 use super::explain::{Suspects, Suspicion};
 use super::object::Object;
 use super::registers::{Register, Registers};
-use super::search::{Found, search};
+use super::search::{Found, Spent, search};
 use super::sources::{Sources, separate};
 use super::zones::{Clash, Zones};
 use super::{Finding, Judge, sentence, zones};
@@ -23,52 +26,35 @@ impl Judge for Registers<'_> {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding {
         let register = self.register(object);
         let case = RegisterCheck { registers: self, history, object, register: &register, budget };
-        let states = register.values.len();
-        match zones::judge(&register.accesses, states) {
-            Zones::Legal => return Finding::Legal,
-            Zones::Illegal(clash) => return Finding::Illegal(vec![case.explain_clash(&clash)]),
-            Zones::Undecided => {}
-        }
-        if let Some(finding) = case.short_search() {
-            return finding;
-        }
-        if case.has_prompt_order() {
-            return Finding::Legal;
-        }
-        let (accesses, olds) = match separate(&register.accesses, states) {
-            Sources::Separated { accesses, states } => (accesses, states),
-            Sources::None { access, over } => {
-                let suspects: Vec<u32> = over.into_iter().chain([access]).map(|at| at as u32).collect();
-                return Finding::Illegal(vec![
-                    case.explain(case.suspects_until(vec![case.suspicion(&suspects, true)], &suspects)),
-                ]);
-            }
-        };
-        let separated = register.with(accesses, &olds);
-        match zones::judge(&separated.accesses, separated.values.len()) {
-            Zones::Legal => return Finding::Legal,
-            Zones::Illegal(clash) => {
-                let end = clash.suspects.iter().map(|&at| separated.certain_by(at as usize)).max().unwrap_or(NEVER);
-                return Finding::Illegal(vec![case.explain(Suspects::UpTo(end))]);
-            }
-            Zones::Undecided => {}
-        }
-        let (calls, mut automaton) = separated.calls();
-        match search(&calls, &[automaton.initial()], &mut automaton, budget).found {
-            Found::Order => Finding::Legal,
-            Found::NoOrder { deepest } => Finding::Illegal(vec![case.explain(Suspects::UpTo(deepest))]),
-            Found::GaveUp { deepest, spent } => Finding::Undecided { deepest, spent },
+        match case.decide() {
+            Decision::Legal => Finding::Legal,
+            Decision::Illegal(violation) => Finding::Illegal(vec![case.explain_first(violation)]),
+            Decision::Undecided { deepest, spent } => Finding::Undecided { deepest, spent },
         }
     }
 }
 
 /// A register that is being checked.
+#[derive(Clone, Copy)]
 struct RegisterCheck<'a> {
     registers: &'a Registers<'a>,
     history: &'a History,
     object: &'a Object,
     register: &'a Register<'a>,
     budget: &'a Budget,
+}
+
+enum Decision {
+    Legal,
+    Illegal(Violation),
+    Undecided { deepest: EventPosition, spent: Spent },
+}
+
+struct Violation {
+    /// A completion up to which there is no legal order.
+    by: EventPosition,
+    /// The accesses that contradict each other, if the method names them.
+    clash: Option<Clash>,
 }
 
 /// Registers with fewer operations are searched first: for most of them, that costs less than separating their values.
@@ -78,20 +64,45 @@ const SMALL: usize = if cfg!(test) { 0 } else { 1_000 };
 /// The number of events after its `info` completion by which an operation is first assumed to have taken effect.
 const GRACE: u32 = if cfg!(test) { 2 } else { 256 };
 
+/// The configurations that a prefix may cost, in addition to a few for each access. The verdict is known by then, so a
+/// hard prefix must not delay it.
+const FOR_A_PREFIX: u64 = 100_000;
+
 impl RegisterCheck<'_> {
-    /// Runs a short search, and returns its result if it finishes.
-    fn short_search(&self) -> Option<Finding> {
-        let accesses = self.register.accesses.len();
-        if accesses > SMALL {
-            return None;
+    fn decide(&self) -> Decision {
+        let register = self.register;
+        let states = register.values.len();
+        match zones::judge(&register.accesses, states) {
+            Zones::Legal => return Decision::Legal,
+            Zones::Illegal(clash) => return self.illegal(clash),
+            Zones::Undecided => {}
         }
-        let (calls, mut automaton) = self.register.calls();
-        let budget = Budget { configurations: 4 * accesses as u64, ..*self.budget };
-        match search(&calls, &[automaton.initial()], &mut automaton, &budget).found {
-            Found::Order => Some(Finding::Legal),
-            Found::NoOrder { deepest } => Some(Finding::Illegal(vec![self.explain(Suspects::UpTo(deepest))])),
-            Found::GaveUp { .. } => None,
+        if register.accesses.len() <= SMALL {
+            let short = Budget { configurations: 4 * register.accesses.len() as u64, ..*self.budget };
+            if let decided @ (Decision::Legal | Decision::Illegal(_)) = searched(register, &short) {
+                return decided;
+            }
         }
+        if self.has_prompt_order() {
+            return Decision::Legal;
+        }
+        let separated = match separate(&register.accesses, states) {
+            Sources::Separated { accesses, states } => register.with(accesses, &states),
+            Sources::None { access, over } => {
+                let suspects: Vec<u32> = over.into_iter().chain([access]).map(|at| at as u32).collect();
+                return self.illegal(Clash { states: register.shown_by(&suspects), suspects, zones: None });
+            }
+        };
+        match zones::judge(&separated.accesses, separated.values.len()) {
+            Zones::Legal => Decision::Legal,
+            // The states of this clash are not those of the register.
+            Zones::Illegal(clash) => Decision::Illegal(Violation { by: certain_by(&separated, &clash), clash: None }),
+            Zones::Undecided => searched(&separated, self.budget),
+        }
+    }
+
+    fn illegal(&self, clash: Clash) -> Decision {
+        Decision::Illegal(Violation { by: certain_by(self.register, &clash), clash: Some(clash) })
     }
 
     /// Looks for a legal order in which each operation of unknown outcome takes effect until shortly after its client
@@ -122,7 +133,43 @@ impl RegisterCheck<'_> {
         search(&calls, &[automaton.initial()], &mut automaton, &budget).found == Found::Order
     }
 
-    fn explain(&self, suspects: Suspects) -> Anomaly {
+    /// Explains the first violation, or the earliest one that the budget finds.
+    fn explain_first(&self, mut violation: Violation) -> Anomaly {
+        let certain = self.register.accesses.iter().filter(|access| access.must);
+        let mut completions: Vec<EventPosition> = certain.map(|access| access.completed).collect();
+        completions.sort_unstable();
+        violation.by = violation.by.min(completions.last().copied().unwrap_or(NEVER));
+        let configurations = self.budget.configurations.min(FOR_A_PREFIX + 16 * completions.len() as u64);
+        let budget = &Budget { configurations, ..*self.budget };
+        // A violation is usually the first, so every other step tries the prefix just before it.
+        let (mut found_in, mut legal, mut is_halving) = (None, 0, false);
+        while let open @ [.., last] =
+            &completions[legal..completions.partition_point(|&at| at < violation.by).max(legal)]
+        {
+            let event = if is_halving { open[open.len() / 2] } else { *last };
+            let prefix = self.register.until(event);
+            match (RegisterCheck { register: &prefix, budget, ..*self }).decide() {
+                Decision::Legal => legal = completions.partition_point(|&at| at <= event),
+                Decision::Illegal(earlier) => {
+                    (violation, found_in) = (Violation { by: earlier.by.min(event), ..earlier }, Some(prefix));
+                }
+                Decision::Undecided { .. } => break,
+            }
+            is_halving = !is_halving;
+        }
+        self.explain(found_in.as_ref().unwrap_or(self.register), &violation)
+    }
+
+    /// Explains a violation whose clash refers to the accesses of `prefix`.
+    fn explain(&self, prefix: &Register<'_>, Violation { by, clash }: &Violation) -> Anomaly {
+        // A read of an overwritten value is the shortest proof, so it is tried first.
+        let overwritten = prefix.written_over_before(*by).map(|pair| suspicion(prefix, &pair, *by));
+        let overwritten = overwritten.map(|suspicion| Suspicion { certain: false, ..suspicion });
+        let clashing = clash.iter().map(|clash| Suspicion {
+            among: prefix.leading_to(&clash.states),
+            ..suspicion(prefix, &clash.suspects, *by)
+        });
+        let suspicions = overwritten.into_iter().chain(clashing).collect();
         let (calls, mut automaton) = self.register.calls();
         let writers = |state: State| {
             let writers = self.registers.writers_of(self.object, self.register.values[state as usize]);
@@ -136,50 +183,52 @@ impl RegisterCheck<'_> {
             writers: &writers,
             budget: self.budget,
         };
-        case.explain(suspects)
-    }
-
-    fn explain_clash(&self, clash: &Clash) -> Anomaly {
-        // A read of an overwritten value is easier to understand than two zones, so this explanation is tried first.
-        let closer = self.register.written_over_before(&clash.suspects).map(|pair| self.suspicion(&pair, false));
-        let among = self.register.leading_to(&clash.states);
-        let itself = Suspicion { among, ..self.suspicion(&clash.suspects, true) };
-        let suspicions = closer.into_iter().chain([itself]).collect();
-        let anomaly = self.explain(self.suspects_until(suspicions, &clash.suspects));
-        let zones =
-            clash.zones.filter(|_| anomaly.proof.len() > PLAIN).map(|zones| zones.map(|zone| self.reported(zone)));
-        Anomaly { zones, ..anomaly }
-    }
-
-    /// A suspicion of these accesses, among all operations related to their values. Operations that may not have
-    /// happened are never certain.
-    fn suspicion(&self, suspects: &[u32], certain: bool) -> Suspicion {
-        let accesses = suspects.iter().map(|&at| self.register.accesses[at as usize]);
-        Suspicion {
-            suspects: accesses.clone().map(|access| access.operation).collect(),
-            among: self.register.leading_to(&self.register.shown_by(suspects)),
-            certain: certain && accesses.clone().all(|access| access.must),
-        }
-    }
-
-    fn suspects_until(&self, suspicions: Vec<Suspicion>, suspects: &[u32]) -> Suspects {
-        let certain_by = suspects.iter().map(|&at| self.register.certain_by(at as usize));
-        Suspects::These { suspicions, until: certain_by.max().unwrap_or(NEVER) }
+        let anomaly = case.explain(Suspects::These { suspicions, until: *by });
+        let zones = clash.as_ref().and_then(|clash| clash.zones).filter(|_| anomaly.proof.len() > PLAIN);
+        let zones = zones.map(|zones| zones.map(|zone| self.reported(prefix, zone)));
+        Anomaly { zones, impossible_by: Some(*by), ..anomaly }
     }
 
     /// Converts a zone for reports.
-    fn reported(&self, zone: zones::Zone) -> Zone {
-        let operation = |at: u32| self.register.accesses.get(at as usize).map(|access| access.operation);
+    fn reported(&self, register: &Register<'_>, zone: zones::Zone) -> Zone {
+        let operation = |at: u32| register.accesses.get(at as usize).map(|access| access.operation);
         let first = operation(zone.completed.1);
         let last = operation(zone.invoked.1);
         let event = |later: u32| later.checked_sub(1).filter(|_| later != NEVER);
         let (completed, invoked) = (event(zone.completed.0), event(zone.invoked.0));
         let (from, to) = if zone.is_forward() { (completed, invoked) } else { (invoked, completed) };
-        let value = self.register.describe(zone.root);
+        let value = register.describe(zone.root);
         let sentence = sentence::of_zone(self.history, &value, zone.is_forward(), first, last);
         let mut operations: Vec<OperationId> = first.into_iter().chain(last).collect();
         operations.sort_unstable();
         operations.dedup();
         Zone { value, forward: zone.is_forward(), from, to, operations, sentence }
+    }
+}
+
+fn searched(register: &Register<'_>, budget: &Budget) -> Decision {
+    let (calls, mut automaton) = register.calls();
+    match search(&calls, &[automaton.initial()], &mut automaton, budget).found {
+        Found::Order => Decision::Legal,
+        Found::NoOrder { deepest } => Decision::Illegal(Violation { by: deepest, clash: None }),
+        Found::GaveUp { deepest, spent } => Decision::Undecided { deepest, spent },
+    }
+}
+
+/// Returns the completion by which all accesses of a clash certainly happened.
+fn certain_by(register: &Register<'_>, clash: &Clash) -> EventPosition {
+    clash.suspects.iter().map(|&at| register.certain_by(at as usize)).max().unwrap_or(NEVER)
+}
+
+/// A suspicion of these accesses, among all operations related to their values. It is certain if all of them had
+/// completed by the event.
+fn suspicion(register: &Register<'_>, suspects: &[u32], by: EventPosition) -> Suspicion {
+    let accesses = suspects.iter().map(|&at| register.accesses[at as usize]);
+    let completed = accesses.filter(|access| access.must && access.completed <= by);
+    let completed: Vec<OperationId> = completed.map(|access| access.operation).collect();
+    Suspicion {
+        certain: completed.len() == suspects.len(),
+        suspects: completed,
+        among: register.leading_to(&register.shown_by(suspects)),
     }
 }

@@ -164,12 +164,7 @@ impl<'a> Registers<'a> {
             let completed = if must { completed } else { NEVER };
             accesses.push(Access { operation: id, effect, invoked, completed, must });
         }
-        let mut register = Register { registers: self, values: numbering.values, accesses };
-        if register.accesses.iter().any(|access| !access.must) {
-            let observed = observed(register.accesses.iter().map(|access| (access.effect, access.must)));
-            register.accesses.retain(|access| access.must || leaves_one_of(access.effect, &observed));
-        }
-        register
+        Register { registers: self, values: numbering.values, accesses }.without_unobserved()
     }
 
     /// Returns the operations on an object that write `value`, including failed ones.
@@ -346,17 +341,35 @@ impl<'a> Register<'a> {
         (calls, RegisterAutomaton { register: self, effects })
     }
 
-    /// Of `suspects`, takes the access that was invoked last. If it needs a value, returns it together with the last
-    /// access that wrote a different value before it began.
-    pub fn written_over_before(&self, suspects: &[u32]) -> Option<[u32; 2]> {
-        let access = |at: u32| self.accesses[at as usize];
-        let late = suspects.iter().copied().filter(|&at| at != u32::MAX).max_by_key(|&at| access(at).invoked)?;
-        let needs = access(late).effect.needs().filter(|_| access(late).must)?;
-        let over = (0..late).filter(|&at| {
-            let Access { completed, must, effect, .. } = access(at);
-            must && completed < access(late).invoked && effect.writes().is_some_and(|value| value != needs)
-        });
-        over.max_by_key(|&at| access(at).completed).map(|over| [over, late])
+    /// Returns the register as it was known after an event. Accesses that had not completed by then become optional.
+    pub fn until(&self, event: EventPosition) -> Register<'a> {
+        let begun = self.accesses.iter().take_while(|access| access.invoked <= event);
+        let known = |access: &Access| match access.completed <= event {
+            true => *access,
+            false => Access { completed: NEVER, must: false, ..*access },
+        };
+        let accesses = begun.map(known).collect();
+        Register { registers: self.registers, values: self.values.clone(), accesses }.without_unobserved()
+    }
+
+    fn without_unobserved(mut self) -> Register<'a> {
+        if self.accesses.iter().any(|access| !access.must) {
+            let observed = observed(self.accesses.iter().map(|access| (access.effect, access.must)));
+            self.accesses.retain(|access| access.must || leaves_one_of(access.effect, &observed));
+        }
+        self
+    }
+
+    /// If the access with this completion needs a value, returns the latest access that wrote a different value before
+    /// it began, and the access itself.
+    pub fn written_over_before(&self, completion: EventPosition) -> Option<[u32; 2]> {
+        let late = self.accesses.iter().rposition(|access| access.must && access.completed == completion)?;
+        let Access { effect, invoked, .. } = self.accesses[late];
+        let needs = effect.needs()?;
+        let over = self.accesses[..late].iter().rposition(|over| {
+            over.must && over.completed < invoked && over.effect.writes().is_some_and(|value| value != needs)
+        })?;
+        Some([over as u32, late as u32])
     }
 
     /// Returns the values that these accesses need or leave.

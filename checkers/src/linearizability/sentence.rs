@@ -23,7 +23,15 @@ pub(super) fn describe(case: &Case<'_>, proof: Vec<OperationId>, sources: Vec<Op
     let (name, sentence) = known.unwrap_or_else(|| words.any(&operations));
     let mut why = words.order(&operations[..operations.len().min(LISTED)]);
     why.extend(words.origins(&sources));
+    if let ("stale-read", [.., newer, read]) = (name, &operations[..]) {
+        why.push(not_restored(&needed_value(*read), &words.place(), *newer, *read));
+    }
     Anomaly { name, proof, sources, sentence, why, ..Anomaly::default() }
+}
+
+/// Says that a value did not return between two operations.
+pub(crate) fn not_restored(value: &str, place: &str, newer: Operation<'_>, read: Operation<'_>) -> String {
+    format!("no write of {value} to {place} can have taken effect between #{} and #{}", newer.index(), read.index())
 }
 
 /// Says when a value must have been, or could have been, in the register.
@@ -70,8 +78,10 @@ impl Words<'_, '_> {
             return Some(("garbage-read", format!("{did}, although {why}")));
         }
         let Some(writer) = writers.iter().find(real) else {
-            let message =
-                format!("{did}, although the only write of {shown}, by process {}, failed", writers[0].client());
+            let message = match writers[..] {
+                [only] => format!("{did}, although its write by process {} failed", only.client()),
+                _ => format!("{did}, although all {} writes of it failed", writers.len()),
+            };
             return Some(("aborted-read", message));
         };
         if writers.iter().filter(real).all(|writer| writer.function() == "cas")
@@ -102,43 +112,22 @@ impl Words<'_, '_> {
                 "acquire" => "nobody released it in between",
                 _ => "nobody acquired it in between",
             };
-            let earlier = first.ended();
-            let message = format!(
-                "{}, although process {} had completed {} {earlier} and {between}",
-                self.did(second),
-                first.client(),
-                gerund(first)
-            );
+            let message = format!("{}, although {} and {between}", self.did(second), had_done(first));
             return Some(("mutual-exclusion", message));
         }
         if first.completed() < second.invoked()
             && let (Some(known), Some(needed)) = (known, other.needs())
             && known != needed
         {
-            let earlier = first.ended();
-            let later = match needed_value(second).as_str() {
-                "nil" => format!("nobody emptied {} in between", self.place()),
-                value => format!("nobody wrote {value} to {} in between", self.place()),
-            };
-            let message = format!(
-                "{}, although process {} had completed {} {earlier} and {later}",
-                self.did(second),
-                first.client(),
-                gerund(first),
-            );
-            return Some(("stale-read", message));
+            return Some(("stale-read", format!("{}, although {}", self.did(second), had_done(first))));
         }
         if let (Effect::Cas(expected, _), Effect::Cas(same, _)) = (one, other)
             && expected == same
             && second.function() == "cas"
         {
-            let message = format!(
-                "process {} and process {} both replaced {} in {}, and nobody wrote it in between",
-                first.client(),
-                second.client(),
-                needed_value(first),
-                self.place(),
-            );
+            let (earlier, later) =
+                if first.completed() < second.completed() { (first, second) } else { (second, first) };
+            let message = format!("{}, although {}", self.did(later), had_done(earlier));
             return Some(("lost-update", message));
         }
         None
@@ -155,17 +144,7 @@ impl Words<'_, '_> {
         let between = other.needs().or(other.writes())?;
         let in_turn = first.completed() < second.invoked() && second.completed() < third.invoked();
         (in_turn && before != between && last.needs() == Some(before)).then(|| {
-            let done = |operation: Operation<'_>| {
-                let at = operation.ended();
-                format!("process {} had completed {} {at}", operation.client(), gerund(operation))
-            };
-            let message = format!(
-                "{}, although {}, after {}, and nobody wrote {} again",
-                self.did(third),
-                done(second),
-                done(first),
-                needed_value(third),
-            );
+            let message = format!("{}, although {}, after {}", self.did(third), had_done(second), had_done(first));
             ("stale-read", message)
         })
     }
@@ -190,17 +169,13 @@ impl Words<'_, '_> {
         if operations.len() == 1 {
             return ("nonlinearizable", format!("{last}, which no order of the other operations explains"));
         }
-        let mut list: Vec<String> =
-            operations.iter().take(8).map(|operation| format!("#{}", operation.index())).collect();
-        if operations.len() > list.len() {
+        let end = operations.iter().map(|operation| operation.completed()).max();
+        let others = operations.iter().filter(|operation| Some(operation.completed()) != end);
+        let mut list: Vec<String> = others.take(8).map(|operation| format!("#{}", operation.index())).collect();
+        if operations.len() - 1 > list.len() {
             list.push("…".to_owned());
         }
-        let message = format!(
-            "no order of {} operations on {} is legal ({}); the last to complete: {last}",
-            operations.len(),
-            self.place(),
-            list.join(", ")
-        );
+        let message = format!("{last}, which is not legal in any order with {}", list.join(", "));
         ("nonlinearizable", message)
     }
 
@@ -281,14 +256,16 @@ fn span(operation: Operation<'_>) -> String {
     format!("from {} to {}", operation.beginning(), operation.end())
 }
 
-fn gerund(operation: Operation<'_>) -> String {
-    match (operation.function(), operation.argument().as_pair()) {
-        ("cas", Some((expected, new))) => format!("replacing {expected} by {new}"),
-        ("read" | "get", _) => format!("reading {}", operation.result()),
-        ("acquire", _) => "acquiring it".to_owned(),
-        ("release", _) => "releasing it".to_owned(),
-        _ => format!("writing {}", operation.argument()),
-    }
+/// `process 0 had written 2 at 0.026 s`.
+pub(crate) fn had_done(operation: Operation<'_>) -> String {
+    let done = match (operation.function(), operation.argument().as_pair()) {
+        ("cas", Some((expected, new))) => format!("replaced {expected} by {new}"),
+        ("read" | "get", _) => format!("read {}", operation.result()),
+        ("acquire", _) => "acquired it".to_owned(),
+        ("release", _) => "released it".to_owned(),
+        _ => format!("written {}", operation.argument()),
+    };
+    format!("process {} had {done} {}", operation.client(), operation.ended())
 }
 
 fn needed_value(operation: Operation<'_>) -> String {

@@ -1,7 +1,7 @@
 //! Explains cycles in sentences that can be checked by hand.
 
 use crate::History;
-use crate::history::{List, OperationId, Value};
+use crate::history::{List, OperationId, Outcome, Value};
 use crate::verdict::{Anomaly, Edge};
 
 use super::cycles::Cycle;
@@ -36,9 +36,12 @@ impl Explainer<'_, '_> {
         proof.sort_unstable();
         proof.dedup();
         let reasons: Vec<&str> = edges.iter().map(|edge| edge.reason.as_str()).collect();
-        let first = self.name(cycle.steps[0].from);
+        let last = proof.iter().filter(|id| edges.iter().any(|edge| edge.from == **id));
+        let last = last.map(|id| self.history.operation(*id));
+        let last = last.max_by_key(|operation| (operation.outcome() == Outcome::Ok, operation.completed()));
+        let last = self.name(last.map_or(cycle.steps[0].from, |operation| operation.id().0));
         let sentence = format!(
-            "{} transactions have no possible order: {}; so {first} would come before itself",
+            "{} transactions have no possible order: {}; so {last} would come before itself",
             edges.len(),
             reasons.join("; ")
         );

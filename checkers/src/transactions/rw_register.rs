@@ -192,14 +192,14 @@ impl Registers<'_, '_> {
         }
         let other = index(history, writer);
         if outcome(history, writer) == Outcome::Fail {
-            self.found.add("G1a", &[row, writer], || {
+            self.found.add_read("G1a", [row, writer], || {
                 message(&format!("which was written by transaction #{other}, which failed"))
             });
             return;
         }
         // An intermediate value is not a version, so the read adds no dependency.
         if !micro.is_final(write) {
-            self.found.add("G1b", &[row, writer], || {
+            self.found.add_read("G1b", [row, writer], || {
                 message(&format!("which transaction #{other} wrote and then overwrote"))
             });
         }
@@ -222,7 +222,7 @@ impl Registers<'_, '_> {
         match others().next() {
             Some(&write) => {
                 let writer = self.row[write as usize];
-                self.found.add("G1b", &[row, writer], || {
+                self.found.add_read("G1b", [row, writer], || {
                     format!("transaction #{one} read {value} from key {name}, although every transaction that wrote it then overwrote it")
                 });
             }

@@ -3,6 +3,7 @@
 
 mod access_texts;
 mod adya;
+mod blame;
 mod causal;
 mod causal_choices;
 mod causal_transactions;

@@ -316,6 +316,7 @@ fn found(finding: &Finding, mode: &ModeInfo) -> AnomalyRecord {
 /// Converts an anomaly to its record, which refers to operations by index.
 pub fn proved(anomaly: &Anomaly, breaks: &str, claimed: bool, history: &History) -> AnomalyRecord {
     let operations = anomaly.operations();
+    let blamed = anomaly.proof.iter().filter(|id| !anomaly.sources.contains(id));
     let index = |id: &OperationId| history.operation(*id).index();
     let edge = |edge: &Edge| EdgeRecord {
         from: index(&edge.from),
@@ -353,7 +354,7 @@ pub fn proved(anomaly: &Anomaly, breaks: &str, claimed: bool, history: &History)
         sources: anomaly.sources.iter().map(index).collect(),
         sentence: anomaly.sentence.clone(),
         why: anomaly.why.clone(),
-        at: operations.iter().filter_map(|id| history.operation(*id).completed_at()).max(),
+        at: blamed.filter_map(|id| history.operation(*id).completed_at()).max(),
         explanation: ExplanationRecord {
             edges: anomaly.edges.iter().map(edge).collect(),
             zones: anomaly.zones.iter().flatten().map(zone).collect(),

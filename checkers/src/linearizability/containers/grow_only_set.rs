@@ -187,13 +187,9 @@ impl GrowOnlySet<'_> {
         let add = self.history.operation(element.first_completed);
         let later = self.history.operation(later);
         let mut operations = vec![add.id(), later.id()];
-        let completed = format!("process {} had completed adding {} {}", add.client(), add.argument(), add.ended());
+        let completed = format!("process {} had added {} {}", add.client(), add.argument(), add.ended());
         let sentence = match adds {
-            None => format!(
-                "{}, although {completed}, before that read began {}",
-                self.did_not_read(later, element),
-                later.began()
-            ),
+            None => format!("{}, although {completed}", self.did_not_read(later, element)),
             Some(at) => {
                 let read = groups[self.elements[at as usize].group as usize][0];
                 operations.push(read);

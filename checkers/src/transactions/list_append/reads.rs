@@ -80,7 +80,7 @@ impl Lists<'_, '_> {
         };
         let history = self.history;
         if let Some(failed) = failed.filter(|&failed| outcome(history, failed) == Outcome::Fail) {
-            self.found.add("G1a", &[row, failed], || {
+            self.found.add_read("G1a", [row, failed], || {
                 message(&format!("which contains an element of transaction #{}, which failed", index(history, failed)))
             });
         }
@@ -94,7 +94,7 @@ impl Lists<'_, '_> {
         }
         if !self.micro.is_final(last) {
             let writer_index = index(self.history, writer);
-            self.found.add("G1b", &[row, writer], || {
+            self.found.add_read("G1b", [row, writer], || {
                 message(&format!(
                     "although transaction #{writer_index} appended more to it after {}",
                     list.last().unwrap_or(Item::Nil)

@@ -1,6 +1,7 @@
 //! Judges each rule for a log, or says what the log or the command lacks.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use shakedown_checkers::requests::log::{Field, RequestLog, RetriesShown};
 use shakedown_checkers::requests::{
@@ -35,7 +36,9 @@ impl Request {
                 return Ok(Judgement { figures: judgement.figures, ..unknown_because(reason) });
             }
             return Ok(match decidable_within(log, &options) {
-                Some(time) if judgement.sentence.contains("too early") => {
+                Some(time)
+                    if matches!(judgement.verdict, Verdict::Unknown(_)) && is_decided_within(log, &options, time) =>
+                {
                     with_hint(judgement, &format!("--within {time}s asks for less time"))
                 }
                 _ => judgement,
@@ -103,6 +106,12 @@ fn decidable_within(log: &RequestLog, options: &RecoveryOptions) -> Option<u64> 
     let after = log.attempts.last()?.start.checked_sub(options.trigger.end?)?;
     let shown = after.checked_sub(options.window.as_nanos() as u64)? / second;
     (shown > 0 && u128::from(shown * second) < options.within.as_nanos()).then_some(shown)
+}
+
+/// True if the rule `recovers` has a verdict when this many seconds are allowed.
+fn is_decided_within(log: &RequestLog, options: &RecoveryOptions, seconds: u64) -> bool {
+    let options = RecoveryOptions { within: Duration::from_secs(seconds), ..*options };
+    !matches!(recovers(&log.attempts, &options).verdict, Verdict::Unknown(_))
 }
 
 /// Judges the rule `recovers` for a log without a trigger. If requests failed for a while, the verdict is unknown.
