@@ -34,6 +34,8 @@ pub mod jepsen;
 pub mod journal;
 #[doc(hidden)]
 pub mod names;
+#[doc(hidden)]
+pub mod nemesis;
 #[cfg(feature = "exports")]
 pub mod openmetrics;
 #[cfg(feature = "exports")]
@@ -59,6 +61,8 @@ mod versions;
 #[doc(hidden)]
 pub use page::text::plural;
 pub use page::text::visible;
+#[doc(hidden)]
+pub use page::totals::EXPECTED_TOTAL;
 pub use page::witness::letter;
 pub use record::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, OrderRecord, Outcomes,

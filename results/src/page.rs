@@ -48,6 +48,7 @@ pub(crate) mod sentences;
 mod states;
 pub(crate) mod text;
 mod timeline;
+pub(crate) mod totals;
 mod turning;
 pub(crate) mod verdict;
 pub(crate) mod witness;

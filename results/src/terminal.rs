@@ -12,9 +12,10 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::OnceLock;
 
 use anstyle::{AnsiColor, Style};
-use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome, Value};
+use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome};
 use terminal_size::terminal_size_of;
 
+use crate::page::text::{anomaly_words, operation_words};
 use crate::page::witness::letter as letter_of;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord, VerdictWord};
 use crate::trace::TraceLine;
@@ -103,8 +104,16 @@ pub fn ruled_out(out: &RuledOut) -> String {
 
 /// Describes an anomaly in a history: its operations, and the reasons why no order of them is legal.
 pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
+    named_anomaly(history, anomaly, None)
+}
+
+/// Like [`anomaly`], with the common name beside the anomaly's own.
+#[doc(hidden)]
+pub fn named_anomaly(history: &History, anomaly: &Anomaly, common: Option<&str>) -> String {
     let sentence = clipped(&anomaly.sentence, 600);
-    let mut lines = vec![format!("  {BAD}{}{BAD:#}", anomaly.name), wrapped(&sentence)];
+    let common = common.filter(|common| *common != anomaly_words(anomaly.name));
+    let common = common.map(|common| format!(" ({common})")).unwrap_or_default();
+    let mut lines = vec![format!("  {BAD}{}{common}{BAD:#}", anomaly.name), wrapped(&sentence)];
     let shown = anomaly.operations();
     let letter = |id: &OperationId| {
         let at = shown.iter().position(|shown| shown == id);
@@ -176,16 +185,7 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
 }
 
 fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine>, source: bool) -> String {
-    let what = match operation.outcome() {
-        Outcome::Ok if matches!(operation.function(), "txn" | "read") || *operation.argument() == Value::Nil => {
-            operation.result()
-        }
-        _ => operation.argument(),
-    };
-    let what = match operation.key() {
-        Some(key) => format!("{} {key}={what}", operation.function()),
-        None => format!("{} {what}", operation.function()),
-    };
+    let what = operation_words(operation);
     let what = clipped(&what, columns().map_or(40, |columns| columns.saturating_sub(42).clamp(18, 40)));
     let when = operation.period();
     let outcome = match operation.outcome() {
@@ -199,6 +199,7 @@ fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine
         let epoch = ["term", "epoch"].into_iter().find_map(|name| Some(format!(" in {name} {}", field(name)?)));
         format!("  by {}{role}{}", line.node, epoch.unwrap_or_default())
     });
+    let by = by.or_else(|| operation.node().map(|node| format!("  by {}", clipped(node, 40))));
     let note = if source { "  (wrote the value)" } else { "" };
     let (index, process) = (format!("#{}", operation.index()), client(operation));
     let line = format!("    {letter} {index:<6} {process:<4} {what:<18} {when:<18} {outcome:<4}");

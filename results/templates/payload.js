@@ -63,8 +63,8 @@ async function readRun() {
     if (!asked && text("function", row) === "write") return "nil";
     if (!asked && (!ok || (!got && text("function", row) !== "read"))) return "";
     if (!asked) return got ? p.strings[got] : "nil";
-    if (!ok || !got || got === asked) return p.strings[asked];
-    if (p.strings[asked].startsWith("[") && p.strings[got].startsWith("[")) return p.strings[got];
+    if (!ok || !got || (got === asked && p.echoing.includes(text("function", row)))) return p.strings[asked];
+    if (p.strings[asked].startsWith("[[") && p.strings[got].startsWith("[")) return p.strings[got];
     return `${p.strings[asked]} → ${p.strings[got]}`;
   };
   const label = (row, name) => {

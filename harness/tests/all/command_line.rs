@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
+mod checked_pages;
 mod checks;
 mod compare;
 mod own_files;

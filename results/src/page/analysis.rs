@@ -62,7 +62,7 @@ impl<'a> Analysis<'a> {
             // Records written by earlier versions don't contain the cause.
             cause: record.cause.as_deref().map(visible).or_else(|| cause::sentence(record, history, trace)),
             cited: cause::events(record, history, trace),
-            answers: roles::answers(trace),
+            answers: roles::recorded_answers(history).chain(roles::answers(trace)).collect(),
             bands: roles::bands(record, trace, end),
             transactions: transactions(trace),
             end,
@@ -110,6 +110,7 @@ impl<'a> Analysis<'a> {
         let named = self.cause.as_deref().and_then(|cause| named(&self.transactions, cause));
         Scene {
             record: self.page.record,
+            history: self.page.history,
             bands: &self.bands,
             trace: self.page.trace,
             transactions: &self.transactions,

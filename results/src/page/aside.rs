@@ -8,8 +8,8 @@ use super::analysis::Analysis;
 use super::sentences::short_names;
 use super::text::{anomaly_words, clipped, counted, grouped, seconds, shortened, visible, without_rule};
 use super::verdict::is_precaution;
+use crate::names::{both_names, common_name_in};
 use crate::record::{AnomalyRecord, ClaimRecord, RunRecord, VerdictWord};
-use crate::transactions::Transaction;
 
 /// The content of the column.
 pub struct Aside {
@@ -28,15 +28,18 @@ pub struct Aside {
 impl Aside {
     pub fn of(analysis: &Analysis<'_>) -> Aside {
         let RunPage { record, history, trace, plan, .. } = analysis.page;
+        let named = analysis.failing.filter(|anomaly| common_name_in(anomaly, history).is_some());
+        let name = named.map(|anomaly| Fact::new("anomaly", both_names(anomaly, history)));
+        let facts = name.into_iter().chain(facts(record, history, trace.len(), analysis.end));
         Aside {
             replay: visible(&record.replay),
             replays_test: record.replay.contains("SHAKEDOWN_REPLAY="),
-            facts: facts(record, history, trace.len(), analysis.end).into_iter().chain(regions(record, plan)).collect(),
+            facts: facts.chain(regions(record, plan)).collect(),
             claims: claims(record),
             claims_note: claims_note(record),
             fingerprint: record.fingerprint.iter().map(|level| visible(level)).collect(),
             above: above(record),
-            others: others(record, analysis.failing, &analysis.transactions),
+            others: others(analysis),
         }
     }
 }
@@ -231,8 +234,9 @@ fn above(record: &RunRecord) -> Vec<Above> {
 }
 
 /// Returns the other anomalies. Those with the same sentence share an entry: a cycle often breaks several guarantees.
-fn others(record: &RunRecord, failing: Option<&AnomalyRecord>, transactions: &[Transaction<'_>]) -> Vec<Other> {
+fn others(analysis: &Analysis<'_>) -> Vec<Other> {
     const INDICES: usize = 6;
+    let Analysis { page: RunPage { record, history, .. }, failing, ref transactions, .. } = *analysis;
     let mut others: Vec<Other> = Vec::new();
     // An anomaly that breaks a claim is not allowed, even if it also breaks a guarantee that is not claimed.
     let is_counted = |anomaly: &AnomalyRecord| {
@@ -241,7 +245,7 @@ fn others(record: &RunRecord, failing: Option<&AnomalyRecord>, transactions: &[T
     };
     let is_failing = |anomaly: &AnomalyRecord| failing.is_some_and(|first| std::ptr::eq(first, anomaly));
     for anomaly in record.anomalies.iter().filter(|anomaly| !is_failing(anomaly) && !is_counted(anomaly)) {
-        let (name, breaks) = (anomaly_words(&anomaly.name), visible(&anomaly.breaks));
+        let (name, breaks) = (both_names(anomaly, history), visible(&anomaly.breaks));
         let is_repeated = failing.is_some_and(|first| first.sentence == anomaly.sentence);
         let sentence = match is_repeated {
             true => "in the same operations as above".to_owned(),

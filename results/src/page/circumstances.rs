@@ -33,8 +33,10 @@ impl<'a> Circumstances<'a> {
             };
             return Circumstances::new(title, active, "");
         }
+        // A checked file doesn't record the effects of its faults.
+        let counts = |fault: &FaultRecord| fault.was_felt() || record.nodes.is_empty();
         let mut earlier: Vec<&FaultRecord> =
-            began().filter(|fault| fault.was_felt() && fault.ended.is_some_and(|ended| ended < witness.from)).collect();
+            began().filter(|fault| counts(fault) && fault.ended.is_some_and(|ended| ended < witness.from)).collect();
         earlier.shared_sort_by_key(|fault| fault.ended);
         let earlier = earlier.split_off(earlier.len().saturating_sub(EARLIER));
         Circumstances::new("Last faults before it, which had ended", earlier, "None had begun.")

@@ -5,8 +5,9 @@ use std::collections::HashSet;
 use super::analysis::Witnesses;
 use super::cycle;
 use super::picture::{self, Scene};
-use super::text::{anomaly_words, shortened, visible};
+use super::text::{shortened, visible};
 use super::witness::Witness;
+use crate::names::both_names;
 use crate::record::AnomalyRecord;
 
 /// The maximum number of additional anomalies with a picture.
@@ -48,7 +49,7 @@ impl Drawn {
         let (picture, edges) = drawing(&Scene { first: false, ..*scene }, anomaly, witness, nth);
         Drawn {
             nth,
-            name: anomaly_words(&anomaly.name),
+            name: both_names(anomaly, scene.history),
             breaks: visible(&anomaly.breaks),
             claimed: anomaly.claimed,
             sentence: shortened(&anomaly.sentence, 400),

@@ -51,6 +51,7 @@ const SMALL_CHARACTER: f64 = 6.4;
 /// The data shown around the operations.
 pub struct Scene<'a> {
     pub record: &'a RunRecord,
+    pub history: &'a History,
     /// The roles of the nodes.
     pub bands: &'a [(&'a str, Vec<Band<'a>>)],
     pub trace: &'a [TraceLine],
@@ -125,7 +126,9 @@ pub fn of_run(scene: &Scene<'_>, history: &History) -> String {
     let axis = Axis::new(0.0, end.max(1_000_000) as f64);
     let faults: Vec<&FaultRecord> = record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
     let mut canvas = Canvas::begin(axis, scene, &faults);
-    canvas.mark("phase", record.phases.healed, "healed", "end");
+    if !record.nodes.is_empty() {
+        canvas.mark("phase", record.phases.healed, "healed", "end");
+    }
     if let Some(recovered) = record.phases.recovered {
         canvas.mark("phase", recovered, "recovered", "start");
     }
@@ -167,6 +170,15 @@ pub fn of_performance(scene: &Scene<'_>, history: &History) -> String {
     canvas.latency(history);
     canvas.density(history);
     canvas.finish("Performance", "Latency, and operations by outcome, over the run.".to_owned())
+}
+
+/// Draws the total of a bank at the time of each read, and the expected one.
+pub fn of_totals(scene: &Scene<'_>, totals: &[(u64, i64)], expected: i64) -> String {
+    let axis = Axis::new(0.0, scene.end.max(1_000_000) as f64);
+    let faults: Vec<&FaultRecord> = scene.record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
+    let mut canvas = Canvas::begin(axis, &Scene { first: false, ..*scene }, &faults);
+    canvas.totals(totals, expected);
+    canvas.finish("The total of the bank", format!("The sum of all balances in each read; {expected} is expected."))
 }
 
 pub use knowledge::diagram;

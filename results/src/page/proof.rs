@@ -31,7 +31,7 @@ pub struct AnomalyProof {
     /// True if the labels of the operations are their numbers.
     pub is_numbered: bool,
     pub notes: Vec<String>,
-    /// `None` for a history file, which has no faults.
+    /// `None` for a history file without faults.
     pub during: Option<Vec<FaultRow>>,
     pub during_title: String,
     /// The text if there are no faults.
@@ -105,12 +105,13 @@ fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) ->
     };
     let (picture, edges) = picture_of(analysis, anomaly, witness, &leading);
     let circumstances = Circumstances::of(record, witness);
-    let during = || circumstances.faults.iter().map(|fault| FaultRow::from(*fault)).collect();
+    let row = |fault| if record.nodes.is_empty() { FaultRow::recorded(fault) } else { FaultRow::from(fault) };
+    let during = || circumstances.faults.iter().copied().map(row).collect();
     AnomalyProof {
         picture,
         edges,
         notes: Vec::new(),
-        during: (!record.nodes.is_empty()).then(during),
+        during: (!record.nodes.is_empty() || !record.applied_faults.is_empty()).then(during),
         during_title: circumstances.title,
         during_none: circumstances.none,
         is_numbered: witness.is_numbered,

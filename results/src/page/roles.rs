@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 
 use serde_json::Value as Json;
+use shakedown_checkers::History;
 
 use super::text::visible;
 use crate::record::RunRecord;
@@ -201,6 +202,12 @@ impl Answer<'_> {
             (None, None) => node,
         }
     }
+}
+
+/// Returns the nodes that a checked file names, with the index of each operation.
+pub fn recorded_answers(history: &History) -> impl Iterator<Item = (u64, Answer<'_>)> {
+    let answer = |node| Answer { node, role: None, epoch: None };
+    history.operations().filter_map(move |operation| Some((operation.index(), answer(operation.node()?))))
 }
 
 /// Returns the last answer to each operation, by the operation's index.

@@ -69,9 +69,34 @@ pub fn anomaly_words(name: &str) -> String {
     }
 }
 
-/// Formats an operation: `write 7=5`, `read 7=4`, `cas 7=[1 2]`, `lock`.
+/// The functions whose completion repeats the argument by convention. For others, an equal result is an answer: one
+/// seat was asked for, and one was sold.
+pub const ECHOING: [&str; 20] = [
+    "write",
+    "put",
+    "cas",
+    "add",
+    "remove",
+    "append",
+    "enqueue",
+    "push",
+    "insert",
+    "transfer",
+    "open",
+    "txn",
+    "read",
+    "send",
+    "publish",
+    "assign",
+    "subscribe",
+    "acquire",
+    "release",
+    "increment",
+];
+
+/// Formats an operation: `write 7=5`, `read 7=4`, `cas 7=[1 2]`, `lock`, `reserve 3=2 → 0`.
 ///
-/// The value is the argument, or the result if there is no argument. `timeline.js` must format operations in the same
+/// The result of a transaction replaces its argument, which it repeats. `payload.js` must format operations in the same
 /// way.
 pub fn operation_words(operation: Operation<'_>) -> String {
     let ok = operation.outcome() == Outcome::Ok;
@@ -81,6 +106,7 @@ pub fn operation_words(operation: Operation<'_>) -> String {
         let _ = write!(words, " {key}");
     }
     let sign = if operation.key().is_some() { '=' } else { ' ' };
+    let is_of_steps = matches!(argument, Value::List(steps) if matches!(steps.first(), Some(Value::List(_))));
     match (argument, result) {
         // Writing nil deletes the value.
         (Value::Nil, _) if operation.function() == "write" => {
@@ -91,12 +117,13 @@ pub fn operation_words(operation: Operation<'_>) -> String {
         (Value::Nil, result) => {
             let _ = write!(words, "{sign}{result}");
         }
-        (Value::List(asked), Value::List(answered)) if ok && asked.len() == answered.len() => {
+        (_, Value::List(_)) if ok && is_of_steps => {
             let _ = write!(words, "{sign}{result}");
         }
         (argument, result) => {
             let _ = write!(words, "{sign}{argument}");
-            if ok && *result != Value::Nil && result != argument {
+            let is_echo = result == argument && ECHOING.contains(&operation.function());
+            if ok && *result != Value::Nil && !is_echo {
                 let _ = write!(words, " → {result}");
             }
         }
@@ -195,6 +222,21 @@ mod tests {
     fn invisible_characters_are_made_visible() {
         assert_eq!(visible("a\u{0}b\u{202e}c\n"), "a␀b\u{200e}<202E>\u{200e}c␊");
         assert_eq!(shortened(&"x".repeat(10_000), 3), "xxx… (10,000 characters in all)");
+    }
+
+    #[test]
+    fn operations_show_their_results() {
+        let words = |function: &str, argument: &str, result: &str| {
+            let line =
+                |kind, value| format!(r#"{{"process":0,"type":"{kind}","f":"{function}","key":7,"value":{value}}}"#);
+            let lines = [line("invoke", argument), line("ok", result)].join("\n");
+            let history = shakedown_checkers::history::read("test", lines.as_bytes()).expect("a history");
+            history.operations().map(operation_words).collect::<String>()
+        };
+        assert_eq!([words("reserve", "1", "1"), words("reserve", "1", "0")], ["reserve 7=1 → 1", "reserve 7=1 → 0"]);
+        assert_eq!(words("reserve", "[1,2]", "[0,0]"), "reserve 7=[1 2] → [0 0]");
+        assert_eq!([words("write", "1", "1"), words("cas", "[1,2]", "false")], ["write 7=1", "cas 7=[1 2] → false"]);
+        assert_eq!(words("txn", r#"[["r",1,null]]"#, r#"[["r",1,5]]"#), "txn 7=[[r 1 5]]");
     }
 
     #[test]

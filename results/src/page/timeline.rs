@@ -26,8 +26,9 @@ use super::lanes::lanes;
 use super::packed::packed;
 use super::roles::{Answer, Band};
 use super::states::{self, KeyStates};
-use super::text::{counted, grouped, seconds, shortened, visible};
-use super::witness::Witness;
+use super::text::{ECHOING, counted, grouped, seconds, shortened, visible};
+use super::totals::Totals;
+use super::witness::{FaultRow, Witness};
 use crate::record::{FaultRecord, RunRecord};
 
 /// The maximum length of an embedded value, in characters.
@@ -38,6 +39,8 @@ struct Payload {
     unit: u64,
     end: u64,
     strings: Vec<String>,
+    /// The functions whose result is not shown if it equals the argument.
+    echoing: &'static [&'static str],
     #[serde(flatten)]
     operations: Columns,
     lanes: Vec<Vec<u32>>,
@@ -119,6 +122,10 @@ pub struct TimelineSection {
     pub has_witness: bool,
     /// The reason why some keys have no values.
     pub values_missing: Option<String>,
+    /// The plot above the timeline of a bank.
+    pub totals: Option<Totals>,
+    /// The faults of a checked file. A run lists its faults with its plan.
+    pub faults: Vec<FaultRow>,
     /// The data, [packed] for a script element.
     pub payload: String,
 }
@@ -132,6 +139,8 @@ impl TimelineSection {
             operations: history.len(),
             has_witness: witnesses.all.iter().any(|witness| !witness.proofs.is_empty()),
             values_missing: states::missing(history, &states),
+            totals: Totals::of(analysis),
+            faults: record.applied_faults.iter().filter(|_| record.nodes.is_empty()).map(FaultRow::recorded).collect(),
             payload: payload(analysis, witnesses, &states),
         }
     }
@@ -140,14 +149,14 @@ impl TimelineSection {
 fn summary(analysis: &Analysis<'_>, witness: Option<&Witness>) -> String {
     let RunPage { record, history, .. } = analysis.page;
     let [ok, fail, info] = history.outcomes();
+    let nodes = if record.nodes.is_empty() { String::new() } else { counted(record.nodes.len() as u64, "node") + ", " };
     let mut words = format!(
-        "Timeline of {} over {} s: {} ok, {} fail, {} info; {}, {}.",
+        "Timeline of {} over {} s: {} ok, {} fail, {} info; {nodes}{}.",
         counted(history.len() as u64, "operation"),
         seconds(analysis.end),
         grouped(ok as u64),
         grouped(fail as u64),
         grouped(info as u64),
-        counted(record.nodes.len() as u64, "node"),
         counted(record.applied_faults.len() as u64, "fault"),
     );
     if let Some(witness) = witness {
@@ -177,6 +186,7 @@ fn payload(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, states: &[KeyStat
         moment: without_operations.and_then(|witness| witness.at).map(ticks),
         opens: witnesses.main().map(|witness| (ticks(witness.from), ticks(witness.to))),
         strings: strings.shown,
+        echoing: &ECHOING,
     };
     packed(&serde_json::to_string(&payload).expect("columns of numbers and strings are JSON"))
 }
@@ -353,6 +363,9 @@ fn nodes(bands: &[(&str, Vec<Band<'_>>)], unit: u64) -> Vec<NodeBands> {
 
 fn phases(record: &RunRecord, unit: u64) -> Vec<(u64, &'static str)> {
     let phases = &record.phases;
+    if record.nodes.is_empty() {
+        return Vec::new();
+    }
     let mut marks = vec![(phases.healed / unit, "healed")];
     marks.extend(phases.recovered.map(|recovered| (recovered / unit, "recovered")));
     marks

@@ -226,6 +226,14 @@ pub struct FaultRow {
     pub felt: bool,
 }
 
+impl FaultRow {
+    /// Returns the row of a fault in a checked file, whose effects are unknown.
+    pub fn recorded(fault: &FaultRecord) -> FaultRow {
+        let effects = format!("during {}", super::text::counted(fault.operations, "operation"));
+        FaultRow { effects, felt: fault.operations > 0, ..FaultRow::from(fault) }
+    }
+}
+
 impl From<&FaultRecord> for FaultRow {
     fn from(fault: &FaultRecord) -> FaultRow {
         let effects = super::text::effects(&fault.effects);

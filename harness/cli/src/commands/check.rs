@@ -267,6 +267,7 @@ fn judged(
         model: request.model(),
         consistency: request.consistency(),
         guessed: request.guessed(),
+        total: None,
         answer: Answer::undecided(exceeded),
         counts: OperationCounts::default(),
         unconfirmed: Unconfirmed::default(),

@@ -1,5 +1,6 @@
-//! Curves over time: the latency, and for a constant load also answers, attempts and waiting times.
+//! Curves over time: the latency, the total of a bank, and for a constant load also answers, attempts and waiting times.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use shakedown_checkers::{History, Outcome};
@@ -10,6 +11,7 @@ use crate::page::performance::{milliseconds, quantile};
 use crate::trace::TraceLine;
 
 const LATENCY: f64 = 96.0;
+const TOTALS: f64 = 96.0;
 /// The height of a curve with a linear scale.
 const LINEAR: f64 = 52.0;
 /// The number of parts into which the time is divided.
@@ -79,6 +81,31 @@ impl Canvas {
             let at = |share| waits.iter().map(|slice| quantile(slice, share).map(|wait| wait as f64 / 1e6)).collect();
             self.linear("queue, ms", vec![("median", at(0.5)), ("slow", at(0.99))]);
         }
+    }
+
+    /// Plots a dot for each total, and a line at the expected one.
+    pub(super) fn totals(&mut self, totals: &[(u64, i64)], expected: i64) {
+        let all = || totals.iter().map(|(_, total)| *total);
+        let (least, most) = (all().fold(expected, i64::min), all().fold(expected, i64::max));
+        let top = self.y + 10.0;
+        let below =
+            |total: i64| if least == most { 0.5 } else { most.abs_diff(total) as f64 / most.abs_diff(least) as f64 };
+        let y = |total: i64| top + below(total) * TOTALS;
+        // A label too close to that of the expected total would cover it.
+        let labelled = [most, least].into_iter().filter(|total| (y(*total) - y(expected)).abs() >= 12.0);
+        let levels = labelled.chain([expected]).map(|total| Label { y: px(y(total)), text: total.to_string() });
+        self.picture.levels.extend(levels);
+        self.picture
+            .curves
+            .push(Curve { class: "load", path: format!("M{} {}H{}", px(LEFT), px(y(expected)), px(RIGHT)) });
+        for (class, is_right) in [("total", true), ("total wrong", false)] {
+            let shown = totals.iter().filter(|(_, total)| (*total == expected) == is_right);
+            // One dot for each pixel keeps the page of a long history small.
+            let dots: BTreeSet<(i64, i64)> =
+                shown.map(|&(at, total)| (self.axis.x(at).round() as i64, y(total).round() as i64)).collect();
+            self.picture.curves.push(Curve { class, path: dots.iter().map(|(x, y)| format!("M{x} {y}h0")).collect() });
+        }
+        self.y = top + TOTALS + 10.0;
     }
 
     /// Groups measurements by equal parts of the time. The values in each group are sorted.

@@ -4,6 +4,8 @@ use serde::Serialize;
 use shakedown_checkers::check::{AllWrong, Unconfirmed, Wrong};
 use shakedown_checkers::{Anomaly, Answer, Consistency, History, Level, Undecided, Verdict};
 use shakedown_engine::judge;
+use shakedown_results::names::common_name_in;
+use shakedown_results::nemesis::{self, RecordedFault};
 use shakedown_results::{ExplanationRecord, RuledOut, terminal, visible};
 
 use crate::commands::{CliError, Status};
@@ -13,6 +15,8 @@ use super::reading::Reading;
 
 /// Number of anomalies to show in full.
 const SHOWN: usize = 3;
+/// Number of faults to show for each of them.
+const FAULTS: usize = 4;
 
 pub(super) struct FileResult {
     pub file: String,
@@ -21,6 +25,8 @@ pub(super) struct FileResult {
     pub model: Option<&'static str>,
     pub consistency: Consistency,
     pub guessed: Option<&'static str>,
+    /// The total of a bank, if it was given.
+    pub total: Option<i64>,
     pub answer: Answer,
     pub counts: OperationCounts,
     pub unconfirmed: Unconfirmed,
@@ -141,7 +147,7 @@ impl FileResult {
         } else if let Verdict::Unknown(undecided) = verdict {
             lines.push(terminal::wrapped(&undecided.reason));
         }
-        lines.extend(anomalies.iter().take(SHOWN).map(|anomaly| terminal::anomaly(&self.history, anomaly)));
+        lines.extend(anomalies.iter().take(SHOWN).flat_map(|anomaly| self.lines_of(anomaly)));
         if anomalies.len() > SHOWN && self.all_wrong.is_none() {
             lines.push(format!(
                 "  and {} more: --all lists them, --format json includes every detail",
@@ -153,6 +159,34 @@ impl FileResult {
             lines.push(terminal::wrapped(&format!("known to hold: {}", names_of(&strongest))));
         }
         lines.join("\n")
+    }
+
+    /// The proof of an anomaly, and the faults between its first and its last event.
+    fn lines_of(&self, anomaly: &Anomaly) -> Vec<String> {
+        let history = &self.history;
+        let common = common_name_in(&judge::proved(anomaly, "", true, history), history);
+        let mut lines = vec![terminal::named_anomaly(history, anomaly, common)];
+        let proof = || anomaly.proof.iter().map(|id| history.operation(*id));
+        let (Some(from), Some(to)) = (proof().map(|one| one.invoked()).min(), proof().map(|one| one.completed()).max())
+        else {
+            return lines;
+        };
+        let faults = nemesis::faults(history);
+        let begun = || faults.iter().filter(|fault| fault.events().0 < to);
+        let during: Vec<_> = begun().filter(|fault| fault.events().1 > from).collect();
+        let last = |label, shown: &[&RecordedFault<'_>]| {
+            let left_out = shown.len().saturating_sub(FAULTS);
+            let words: Vec<String> = shown[left_out..].iter().map(|fault| fault.words(history)).collect();
+            let more = if left_out > 0 { format!("; and {left_out} earlier") } else { String::new() };
+            terminal::wrapped(&format!("{label} {}{more}", words.join("; ")))
+        };
+        match begun().max_by_key(|fault| fault.events().1) {
+            Some(_) if !during.is_empty() => lines.push(last("during", &during)),
+            Some(before) => lines.push(last("during no fault; the last before it was", &[before])),
+            None if !faults.is_empty() => lines.push(terminal::wrapped("before the first fault")),
+            None => {}
+        }
+        lines
     }
 
     /// One line for each wrong operation.
@@ -251,6 +285,8 @@ struct AnomalyLine<'a> {
     sentence: &'a str,
     why: &'a [String],
     sources: Vec<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    common_name: Option<&'static str>,
     #[serde(flatten)]
     explanation: ExplanationRecord,
 }
@@ -260,6 +296,7 @@ impl<'a> AnomalyLine<'a> {
         let proof = judge::proved(anomaly, consistency, true, history);
         AnomalyLine {
             name: anomaly.name,
+            common_name: common_name_in(&proof, history),
             operations: proof.operations,
             sentence: &anomaly.sentence,
             why: &anomaly.why,

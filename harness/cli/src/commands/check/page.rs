@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use shakedown_checkers::Verdict;
+use shakedown_checkers::{Anomaly, Consistency, Verdict};
 use shakedown_engine::judge;
 use shakedown_results::page::{self, RunPage};
 use shakedown_results::record::ONLY_MODE;
-use shakedown_results::{ClaimRecord, Messages, Outcomes, Phases, RUN_SCHEMA, RunRecord, VerdictWord, directory};
+use shakedown_results::{
+    ClaimRecord, EXPECTED_TOTAL, Messages, Outcomes, Phases, RUN_SCHEMA, RunRecord, VerdictWord, directory, nemesis,
+};
 
 use super::file_result::FileResult;
 use crate::commands::{CliError, command};
@@ -28,15 +30,42 @@ pub(super) fn write(result: &FileResult, out: &Path) -> Result<PathBuf, CliError
     Ok(directory::write_beside(out, &file, &page)?)
 }
 
-fn record(result: &FileResult, name: &str) -> RunRecord {
-    let (answer, history) = (&result.answer, &result.history);
-    let consistency = result.consistency.name();
-    let verdict = answer.verdict();
-    let word = match verdict {
+fn word(verdict: &Verdict) -> VerdictWord {
+    match verdict {
         Verdict::Valid => VerdictWord::Valid,
         Verdict::Invalid(_) => VerdictWord::Invalid,
         Verdict::Unknown(_) => VerdictWord::Unknown,
+    }
+}
+
+/// The guarantees that were checked, with their verdicts. A fingerprint is no guarantee, so the levels that decide it
+/// take its place.
+fn claims(result: &FileResult) -> Vec<ClaimRecord> {
+    let claim = |claim: &str, verdict| ClaimRecord { claim: claim.to_owned(), summary: String::new(), verdict };
+    let (verdict, fingerprint) = (word(result.answer.verdict()), result.answer.fingerprint());
+    match result.consistency {
+        Consistency::Level(level) => vec![claim(level.name(), verdict)],
+        Consistency::Invariant => vec![claim(&format!("the {} invariant", result.model.unwrap_or("given")), verdict)],
+        Consistency::Fingerprint => {
+            let broken = fingerprint.just_above().into_iter().map(|(level, _)| (level, VerdictWord::Invalid));
+            let undecided = fingerprint.undecided().map(|(level, _)| (level, VerdictWord::Unknown));
+            let held = fingerprint.strongest().into_iter().map(|level| (level, VerdictWord::Valid));
+            broken.chain(undecided).chain(held).map(|(level, verdict)| claim(level.name(), verdict)).collect()
+        }
+    }
+}
+
+fn record(result: &FileResult, name: &str) -> RunRecord {
+    let (answer, history) = (&result.answer, &result.history);
+    let (verdict, claims, above) = (answer.verdict(), claims(result), answer.fingerprint().just_above());
+    let proved = |anomaly: &Anomaly| {
+        let level = above.iter().find(|(_, other)| result.consistency == Consistency::Fingerprint && *other == anomaly);
+        let breaks = level.map(|(level, _)| level.name()).or(claims.first().map(|claim| &*claim.claim));
+        judge::proved(anomaly, breaks.unwrap_or_default(), true, history)
     };
+    let anomalies = verdict.anomalies().iter().map(proved).collect();
+    let total = result.total.and_then(|total| Some((EXPECTED_TOTAL.to_owned(), u64::try_from(total).ok()?)));
+    let applied_faults = nemesis::records(history);
     let [ok, fail, info] = history.outcomes();
     RunRecord {
         schema: RUN_SCHEMA.to_owned(),
@@ -47,14 +76,14 @@ fn record(result: &FileResult, name: &str) -> RunRecord {
         seed: 0,
         defect: None,
         planted_bug: None,
-        verdict: word,
-        claims: vec![ClaimRecord { claim: consistency.to_owned(), summary: String::new(), verdict: word }],
+        verdict: word(verdict),
+        claims,
         fingerprint: answer.fingerprint().strongest().into_iter().map(|level| level.name().to_owned()).collect(),
         ruled_out_by: result.ruled_out_by(),
-        anomalies: verdict.anomalies().iter().map(|one| judge::proved(one, consistency, true, history)).collect(),
+        anomalies,
         mixed_versions: None,
         operations: Outcomes { ok, fail, info },
-        faults: 0,
+        faults: applied_faults.len(),
         recovered: true,
         simulated_seconds: 0.0,
         seconds: result.seconds,
@@ -66,11 +95,11 @@ fn record(result: &FileResult, name: &str) -> RunRecord {
         replay: command(),
         nodes: Vec::new(),
         roles: Vec::new(),
-        applied_faults: Vec::new(),
+        applied_faults,
         phases: Phases::default(),
         reach: BTreeMap::new(),
         messages: Messages::default(),
-        figures: BTreeMap::new(),
+        figures: total.into_iter().collect(),
         shrunk: None,
         turning_point: None,
         place: None,

@@ -317,6 +317,7 @@ impl CheckRequest {
             model: Some(subject.name()),
             consistency: question.consistency,
             guessed: self.guessed(),
+            total: self.invariants.total,
             answer,
             seconds: 0.0,
             reading: super::reading::Reading::default(),
