@@ -334,7 +334,7 @@ impl<'a> Description<'a> {
                 let (reads, writes) = (self.process_and_time(reader), self.process_and_time(writer));
                 if let Some((list, element)) = self.key(key).and_then(element_of) {
                     return format!(
-                        "{reads} did not see {element} in key {list}, although {writes} had appended it before"
+                        "{reads} did not see {element} in key {list}, although its append by {writes} is in its causal past"
                     );
                 }
                 let (source, old) = self.read(reader, key);
