@@ -37,6 +37,8 @@ pub mod jepsen;
 pub mod journal;
 #[doc(hidden)]
 pub mod names;
+#[doc(hidden)]
+pub mod nemesis;
 #[cfg(feature = "exports")]
 pub mod openmetrics;
 #[cfg(feature = "exports")]
@@ -64,6 +66,8 @@ pub use page::happened::{describe_events, event_words};
 #[doc(hidden)]
 pub use page::text::plural;
 pub use page::text::visible;
+#[doc(hidden)]
+pub use page::totals::EXPECTED_TOTAL;
 pub use page::witness::letter;
 pub use record::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, OrderRecord, Outcomes,

@@ -51,13 +51,13 @@ impl Witnesses<'_> {
 
 impl<'a> Analysis<'a> {
     pub fn of(page: RunPage<'a>, explanation: Option<&'a Explanation>) -> Analysis<'a> {
-        let RunPage { record, trace, .. } = page;
+        let RunPage { record, history, trace, .. } = page;
         let end = end(&page);
         Analysis {
             page,
             failing: verdict::failing(record),
             explanation,
-            answers: roles::answers(trace),
+            answers: roles::recorded_answers(history).chain(roles::answers(trace)).collect(),
             bands: roles::bands(record, trace, end),
             transactions: transactions(trace),
             end,
@@ -118,6 +118,7 @@ impl<'a> Analysis<'a> {
         let named = self.trigger().and_then(|trigger| transaction_of(trigger, &self.transactions));
         Scene {
             record: self.page.record,
+            history: self.page.history,
             bands: &self.bands,
             trace: self.page.trace,
             transactions: &self.transactions,
