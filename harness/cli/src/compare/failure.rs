@@ -95,9 +95,11 @@ impl Failure {
             false => Failure::Region(name.to_owned()),
         };
         let Some(target) = target else {
-            // Two regions have only one partition.
-            let count = if cuts_off && sizes.len() == 2 { 1 } else { sizes.len() };
-            let hit = sizes[..count].iter().filter(|(_, nodes)| cuts_off || *nodes > 0);
+            // Two regions have only one partition, which is named after the smaller one.
+            if let ([one, other], true) = (sizes, cuts_off) {
+                return Ok(vec![failure(if one.1 < other.1 { &one.0 } else { &other.0 })]);
+            }
+            let hit = sizes.iter().filter(|(_, nodes)| cuts_off || *nodes > 0);
             return Ok(hit.map(|(name, _)| failure(name)).collect());
         };
         match sizes.iter().find(|(name, _)| name == target) {

@@ -75,12 +75,8 @@ impl Selection {
     }
 
     /// Latencies cluster around a few values, so all plans may agree on a percentile that is about to jump to the next
-    /// cluster. The spread therefore includes the sampling error of each plan. A tail needs enough requests in each plan.
+    /// cluster. The spread therefore includes the sampling error of each plan.
     fn percentile(&self, value: impl Fn(&Request) -> Option<u64>, percent: usize) -> Option<Figure> {
-        let counted = self.all().filter_map(&value).count();
-        if percent > 50 && counted < LEAST_REQUESTS * self.plans.len() {
-            return None;
-        }
         let share = percent as f64 / 100.0;
         let shifted = |errors: f64| {
             self.figure(&value, |values| {
@@ -96,11 +92,14 @@ impl Selection {
     }
 
     fn service(&self) -> Service {
+        // With fewer answers in a plan, its p99 would be its slowest answer, and grow with the time.
+        let has_tail =
+            self.all().filter(|request| request.latency.is_some()).count() >= LEAST_REQUESTS * self.plans.len();
         Service {
             requests: self.all().count(),
             availability: self.share(|request| Some(self.is_in_time(request))),
             p50_ms: self.percentile(|request| request.latency, 50),
-            p99_ms: self.percentile(|request| request.latency, 99),
+            p99_ms: self.percentile(|request| request.latency, 99).filter(|_| has_tail),
         }
     }
 
