@@ -11,7 +11,8 @@ mod similar;
 pub(crate) mod tested;
 
 use serde::{Deserialize, Serialize};
-use shakedown_checkers::{History, Operation};
+use shakedown_checkers::history::NEVER;
+use shakedown_checkers::{History, Operation, Outcome};
 
 use crate::explanation::Explanation;
 use crate::names::{both_names, common_name_in};
@@ -44,7 +45,9 @@ pub struct Cause {
     pub place: Option<String>,
     /// The event that broke an invariant.
     pub trigger: Option<TraceLine>,
-    /// That event, and the earlier ones that are most similar to it.
+    /// The events that prove the violations of invariants up to the failure, in order.
+    pub evidence: Vec<TraceLine>,
+    /// The trigger, and the earlier events that are most similar to it.
     pub events: Vec<TraceLine>,
     /// Sentences that the trace proves.
     pub facts: Vec<String>,
@@ -119,9 +122,8 @@ pub(crate) fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History)
     let proves = |operation: &Operation<'_>| {
         anomaly.operations.contains(&operation.index()) && !anomaly.sources.contains(&operation.index())
     };
-    let completed =
-        |operation: &Operation<'_>| (operation.outcome() == shakedown_checkers::Outcome::Ok, operation.completed());
-    history.operations().filter(proves).max_by_key(completed)
+    let completed = |operation: &Operation<'_>| (operation.outcome() == Outcome::Ok, operation.completed());
+    history.operations().filter(proves).filter(|operation| operation.completed() != NEVER).max_by_key(completed)
 }
 
 /// Names the first invariant that broke before the failure. A report leads with the later violation if the earlier one

@@ -24,6 +24,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::History;
 
+use crate::cause::Cause;
 use crate::record::RunRecord;
 use crate::trace::TraceLine;
 use crate::traffic::Traffic;
@@ -149,16 +150,16 @@ enum Delivery {
 }
 
 impl Diagram {
-    /// Selects the content. `detected_on` is the node at which a failure without operations was detected; without it,
-    /// the past of all nodes is used. Returns `None` if the run did not fail.
+    /// Selects the content. A failure without operations ends at the trigger of its `cause`; without one, the past of all
+    /// nodes is used. Returns `None` if the run did not fail.
     pub fn of(
         record: &RunRecord,
         history: &History,
         trace: &[TraceLine],
         traffic: &Traffic,
-        detected_on: Option<&str>,
+        cause: &Cause,
     ) -> Option<Diagram> {
-        let scene = Scene::of(record, history, trace, traffic, detected_on)?;
+        let scene = Scene::of(record, history, trace, traffic, cause)?;
         let items = fold::fold(&scene, items::collect(&scene, &Past::of(&scene)));
         Some(rows::diagram(&scene, &relevance::ranked(&scene, items)))
     }

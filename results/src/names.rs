@@ -97,11 +97,10 @@ impl<'a> Keys<'a> {
         for step in steps {
             let Value::List(parts) = step else { return None };
             match &parts[..] {
-                [Value::Text(word), key, value] if &**word == "r" => {
-                    if has_result {
-                        keys.read.entry(key).or_insert(value);
-                    }
+                [Value::Text(word), key, value] if &**word == "r" && has_result => {
+                    _ = keys.read.entry(key).or_insert(value)
                 }
+                [Value::Text(word), _, _] if &**word == "r" => {}
                 [_, key, _] => _ = keys.written.insert(key),
                 _ => {}
             }

@@ -155,11 +155,10 @@ fn rename_future_read(history: &History, anomaly: &mut Anomaly) {
     };
     if anomaly.name == "garbage-read" && history.operations().any(|operation| written(operation).as_ref() == observed) {
         anomaly.name = "future-read";
-        anomaly.sentence = anomaly.sentence.replace("nobody ever wrote", "nobody had begun to write");
     }
 }
 
-/// Corrects the name and the sentence of an anomaly if its element was taken or put in later. The anomaly was found in
+/// Corrects the name of an anomaly if its element was taken or put in later. The anomaly was found in
 /// a prefix of the history that did not contain these operations.
 fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly) {
     let proof = anomaly.proof.iter().map(|id| history.operation(*id));
@@ -181,13 +180,6 @@ fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly)
         name => name,
     };
     anomaly.name = name;
-    if is_taken {
-        let sentence = anomaly.sentence.replace("was never dequeued", "had not been dequeued");
-        anomaly.sentence = sentence.replace("nobody is known to have", "nobody had");
-    }
-    if is_put {
-        anomaly.sentence = anomaly.sentence.replace("there was no", "there had been no");
-    }
 }
 
 /// Renames a lost element to a stale read if a later read shows it. The anomaly was found in a prefix of the history that

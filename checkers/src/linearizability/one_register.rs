@@ -59,7 +59,7 @@ struct Violation {
 
 /// Registers with fewer operations are searched first: for most of them, that costs less than separating their values.
 /// Tests use the other methods for small registers as well.
-const SMALL: usize = if cfg!(test) { 0 } else { 1_000 };
+const SMALL: usize = if cfg!(test) { 1 } else { 1_000 };
 
 /// The number of events after its `info` completion by which an operation is first assumed to have taken effect.
 const GRACE: u32 = if cfg!(test) { 2 } else { 256 };
@@ -77,8 +77,9 @@ impl RegisterCheck<'_> {
             Zones::Illegal(clash) => return self.illegal(clash),
             Zones::Undecided => {}
         }
-        if register.accesses.len() <= SMALL {
-            let short = Budget { configurations: 4 * register.accesses.len() as u64, ..*self.budget };
+        let accesses = register.accesses.len();
+        if accesses < SMALL {
+            let short = Budget { configurations: 4 * accesses as u64, ..*self.budget };
             if let decided @ (Decision::Legal | Decision::Illegal(_)) = searched(register, &short) {
                 return decided;
             }

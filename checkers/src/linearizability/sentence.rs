@@ -73,8 +73,11 @@ impl Words<'_, '_> {
             (self.case.writers)(value).into_iter().map(|id| self.case.operation(id)).collect();
         let real = |writer: &&Operation<'_>| writer.outcome() != Outcome::Fail;
         if writers.is_empty() {
-            let why =
-                if shown == "nil" { "it was never empty".to_owned() } else { format!("nobody ever wrote {shown}") };
+            let why = if shown == "nil" {
+                "it was never empty".to_owned()
+            } else {
+                format!("nobody had begun to write {shown}")
+            };
             return Some(("garbage-read", format!("{did}, although {why}")));
         }
         let Some(writer) = writers.iter().find(real) else {

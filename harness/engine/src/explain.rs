@@ -6,6 +6,8 @@
 //!               ──► experiments    the faults that it needs, and the nearest run that passes
 //! ```
 
+use std::collections::BTreeSet;
+
 use shakedown_results::cause::Cause;
 use shakedown_results::diagram::Diagram;
 use shakedown_results::explanation::{Explanation, Original};
@@ -23,16 +25,8 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     let repeats = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
     let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(repeats) else { return };
     let (experiments, nearest) = experiments::run(pairing, failing, &traffic, threads);
-    let trigger = explanation.cause.trigger.as_ref();
-    let mut record = failing.record.clone();
-    record.anomalies[0].at = trigger.map(|trigger| trigger.time).or(record.anomalies[0].at);
-    let diagram = Diagram::of(
-        &record,
-        &failing.execution.history,
-        &failing.described_trace(),
-        &traffic,
-        trigger.map(|trigger| &*trigger.node),
-    );
+    let (history, trace) = (&failing.execution.history, &failing.described_trace());
+    let diagram = Diagram::of(&failing.record, history, trace, &traffic, &explanation.cause);
     failing.adopt(Explanation { experiments, nearest, diagram, ..explanation.clone() });
 }
 
@@ -78,25 +72,32 @@ impl JudgedRun {
         let JudgedRun { record, execution, .. } = self;
         let anomaly =
             record.anomalies.iter().find(|anomaly| anomaly.claimed && record.verdict == VerdictWord::Invalid)?;
-        let trace = self.trace();
-        let exit = execution.exit(anomaly);
-        let has_exited = |line: &&TraceLine| {
-            Some(line.time) >= anomaly.at && line.event == "stopped" && line.fields.contains_key("how")
-        };
-        let trigger = match exit {
-            Some(_) => trace.iter().find(has_exited).cloned(),
-            None => execution.trigger(&anomaly.name, &record.nodes).filter(|_| anomaly.operations.is_empty()),
-        };
+        let (trace, events) = (self.trace(), self.events());
+        let trigger = self.trigger(anomaly, &events).cloned();
         let mut cause = Cause::of(record, &execution.history, &trace, trigger)?;
-        cause.place = exit.and_then(|exit| exit.place.clone());
-        describe_events(cause.trigger.as_mut_slice(), &trace, execution.glossary.descriptions());
-        describe_events(&mut cause.events, &trace, execution.glossary.descriptions());
+        cause.place = execution.exit(anomaly).and_then(|exit| exit.place.clone());
+        let so_far = record.anomalies.iter().filter(|other| other.claimed && other.at <= anomaly.at);
+        let positions: BTreeSet<usize> = so_far.flat_map(|other| execution.evidence(&other.name)).collect();
+        cause.evidence = positions.into_iter().filter_map(|position| events.get(position).cloned()).collect();
+        for lines in [cause.trigger.as_mut_slice(), &mut cause.evidence, &mut cause.events] {
+            describe_events(lines, &trace, execution.glossary.descriptions());
+        }
         if let Some(meaning) = execution.glossary.meaning(&anomaly.name) {
             cause.title = meaning.title.to_owned();
             (cause.rule, cause.risk) = (meaning.rule.map(str::to_owned), Some(meaning.risk.to_owned()));
         }
         cause.facts.extend(self.facts_of_the_system(anomaly, &trace));
         Some(cause)
+    }
+
+    /// The event at which a process ended or an invariant broke.
+    fn trigger<'e>(&self, anomaly: &AnomalyRecord, events: &'e [TraceLine]) -> Option<&'e TraceLine> {
+        let is_exit = |line: &&TraceLine| line.event == "stopped" && line.fields.contains_key("how");
+        match self.execution.exit(anomaly) {
+            Some(_) => events.iter().filter(|line| Some(line.time) >= anomaly.at).find(is_exit),
+            None if anomaly.operations.is_empty() => events.get(self.execution.evidence(&anomaly.name).max()?),
+            None => None,
+        }
     }
 
     /// Applies the rules of the system's glossary.

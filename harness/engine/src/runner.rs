@@ -451,7 +451,7 @@ impl Run {
             spans: spans::take(),
             reach: self.reach.into_iter().collect(),
             hash,
-            triggers: self.observers.triggers,
+            evidence: self.observers.evidence,
             glossary: Default::default(),
             tap,
             explanation: None,

@@ -16,7 +16,7 @@ pub trait Observation {
     fn number(&self, field: &str) -> Option<u64>;
     /// Returns a text field.
     fn text(&self, field: &str) -> Option<&str>;
-    /// The number of earlier events in the run, for [`Invariant::trigger`].
+    /// The number of earlier events in the run, for [`Invariant::evidence`].
     fn position(&self) -> usize {
         0
     }
@@ -58,10 +58,10 @@ pub trait Invariant {
         Ok(())
     }
 
-    /// After [`finish`](Invariant::finish) has failed: the [`position`](Observation::position) of the event that
-    /// violated the invariant. The report shows the messages that led to that event, instead of the last ones of the run.
-    fn trigger(&self) -> Option<usize> {
-        None
+    /// After a violation: the [`position`](Observation::position)s of the earlier events that prove it, such as the first
+    /// of two votes. The diagram of the failure shows them. If [`finish`](Invariant::finish) failed, it ends at the last.
+    fn evidence(&self) -> Vec<usize> {
+        Vec::new()
     }
 }
 

@@ -16,7 +16,7 @@ use crate::traffic::{DiskSync, Message};
 const PROMPT: u64 = 20_000_000;
 
 /// Events that get no row. The completion names the node that answered, and a planted defect must not give itself away.
-pub const HIDDEN: [&str; 2] = ["answered", "defect-bit"];
+const HIDDEN: [&str; 2] = ["answered", "defect-bit"];
 
 #[derive(Clone, Copy)]
 pub enum Source<'a> {
@@ -144,7 +144,10 @@ fn local<'a>(scene: &Scene<'a>, past: &Past<'a>, served: &HashMap<(&'a str, u64)
         let actor = scene.actor(&line.node, operation);
         // These events matter most if the others have not heard of them. An invariant compares the events of all nodes.
         let is_compared = scene.wrong.is_none() && scene.subject.is_named_by(line);
-        let is_telling = is_compared || is_takeover(scene, line) || scene.proof(operation).is_some();
+        let is_telling = is_compared
+            || scene.evidence.contains(line)
+            || is_takeover(scene, line)
+            || scene.proof(operation).is_some();
         if past.contains(actor, line.time) || (is_telling && line.time <= scene.end && !actor.is_client()) {
             items.push(Item::new(source, line.time, vec![on(actor)], operation));
         }

@@ -17,6 +17,9 @@ impl<'a> Past<'a> {
         for proof in &scene.proofs {
             past.extend(Actor::Client(proof.process), proof.to.unwrap_or(proof.from));
         }
+        for line in scene.evidence.iter().filter(|line| line.time <= scene.end) {
+            past.extend(Actor::Machine(&line.node), line.time);
+        }
         match scene.detected_on {
             _ if scene.wrong.is_some() => {}
             Some(node) if scene.record.nodes.iter().any(|known| known == node) => {

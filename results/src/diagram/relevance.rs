@@ -116,6 +116,7 @@ impl<'a> Judge<'a> {
             Source::Invocation(proof, _) if proof.to.is_none() => return 150,
             Source::Invocation(..) => return if is_source { 70 } else { 115 },
             Source::Fault(_) => return 130 + self.closeness(item) / 4,
+            Source::Event(line) if self.scene.evidence.contains(line) => return 175,
             Source::Event(_) if self.is_last_takeover(item) => return 135,
             Source::Message(message) if message.is_overhead => {
                 return self.closeness(item) + 40 * i64::from(item.has(Delivery::Lost));

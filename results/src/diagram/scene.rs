@@ -6,6 +6,7 @@ use shakedown_checkers::{History, Operation};
 
 use super::Delivery;
 use super::subject::Subject;
+use crate::cause::{Cause, wrong_operation};
 use crate::page::witness::{Proof, Witness};
 use crate::page::{roles, verdict};
 use crate::record::{AnomalyRecord, RunRecord};
@@ -47,6 +48,8 @@ pub struct Scene<'a> {
     /// The operation of the proof that completes last, by its index.
     pub wrong: Option<u64>,
     pub detected_on: Option<&'a str>,
+    /// The events that prove violations of invariants.
+    pub evidence: &'a [TraceLine],
     pub subject: Subject<'a>,
     /// The time of the failure.
     pub end: u64,
@@ -62,26 +65,26 @@ impl<'a> Scene<'a> {
         history: &'a History,
         trace: &'a [TraceLine],
         traffic: &'a Traffic,
-        detected_on: Option<&'a str>,
+        cause: &'a Cause,
     ) -> Option<Scene<'a>> {
         let anomaly = verdict::failing(record)?;
         let proofs = Witness::of(anomaly, history, &roles::answers(trace)).map_or_else(Vec::new, |found| found.proofs);
-        let completed = proofs.iter().filter(|proof| proof.to.is_some());
-        let wrong = completed
-            .max_by_key(|proof| (!anomaly.sources.contains(&proof.index), history.operation(proof.id).completed()));
+        let wrong = wrong_operation(anomaly, history);
         let last = proofs.iter().map(|proof| proof.to.unwrap_or(proof.from)).max();
-        let end = last.or(anomaly.at).unwrap_or(record.phases.ended);
+        let trigger = cause.trigger.as_ref();
+        let end = last.or(trigger.map(|trigger| trigger.time)).or(anomaly.at).unwrap_or(record.phases.ended);
         let subject = match wrong {
-            Some(wrong) => Subject::of_operation(history.operation(wrong.id)),
-            None => Subject::of_detection(trace, detected_on, end),
+            Some(wrong) => Subject::of_operation(wrong),
+            None => Subject::of_trigger(trigger),
         };
         Some(Scene {
             record,
             trace,
             traffic,
             anomaly,
-            wrong: wrong.map(|proof| proof.index),
-            detected_on,
+            wrong: wrong.map(|wrong| wrong.index()),
+            detected_on: trigger.map(|trigger| &*trigger.node),
+            evidence: &cause.evidence,
             subject,
             end,
             operations: history.operations().map(|operation| (operation.index(), operation)).collect(),

@@ -1,7 +1,8 @@
 //! The "why" of a failure says only what the trace or an experiment proves.
 
 use serde_json::json;
-use shakedown_checkers::{EventType, History, Value};
+use shakedown_checkers::history::EventType;
+use shakedown_checkers::{History, Value};
 use shakedown_results::explanation::{Change, Experiment, Explanation, Original, Trial};
 use shakedown_results::{AnomalyRecord, ExplanationRecord, FaultRecord, RunRecord, VerdictWord, cause, terminal};
 

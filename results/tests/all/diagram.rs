@@ -1,6 +1,7 @@
 //! The message diagram of a failure.
 
 use serde_json::{Value as Json, json};
+use shakedown_results::cause::Cause;
 use shakedown_results::diagram::Diagram;
 use shakedown_results::traffic::{DiskSync, Label, Message, Traffic};
 
@@ -38,7 +39,8 @@ fn panic() -> Fixture {
 }
 
 fn diagram(fixture: &Fixture, traffic: &Traffic) -> Diagram {
-    Diagram::of(&fixture.record, &fixture.history, &fixture.trace, traffic, Some("n2")).unwrap()
+    let cause = Cause { trigger: Some(line(2_107, "n2", "stopped", json!({}))), ..Cause::default() };
+    Diagram::of(&fixture.record, &fixture.history, &fixture.trace, traffic, &cause).unwrap()
 }
 
 /// Returns the lines with single spaces.
@@ -49,7 +51,7 @@ fn lines(diagram: &Diagram) -> Vec<String> {
 #[test]
 fn a_passing_run_has_no_diagram() {
     let Fixture { record, history, trace, .. } = fixtures::valid();
-    assert_eq!(Diagram::of(&record, &history, &trace, &Traffic::default(), None), None);
+    assert_eq!(Diagram::of(&record, &history, &trace, &Traffic::default(), &Cause::default()), None);
 }
 
 #[test]

@@ -25,7 +25,8 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         (ONE_SIDE_LIVES, one_side_lives, |event| matches!(event, LockEvent::Granted { .. })),
     ];
     let rules = rules.map(|(rule, judge, reads)| {
-        Box::new(OfLog { rule, judge, reads, log: Rc::clone(&log), judged: 0, trigger: None }) as Box<dyn Invariant>
+        Box::new(OfLog { rule, judge, reads, log: Rc::clone(&log), judged: 0, evidence: Vec::new() })
+            as Box<dyn Invariant>
     });
     let collector = Box::new(Collector(Rc::clone(&log))) as Box<dyn Invariant>;
     std::iter::once(collector).chain(rules).collect()
@@ -102,7 +103,7 @@ struct OfLog {
     log: Rc<RefCell<Log>>,
     /// The number of events that the rule judged.
     judged: u64,
-    trigger: Option<usize>,
+    evidence: Vec<usize>,
 }
 
 impl Invariant for OfLog {
@@ -126,11 +127,11 @@ impl Invariant for OfLog {
         let log = self.log.borrow();
         self.judged = log.entries.iter().filter(|entry| (self.reads)(&entry.event)).count() as u64;
         let Some(breach) = (self.judge)(&log.entries) else { return Ok(()) };
-        self.trigger = breach.entries.iter().max().map(|last| log.positions[*last]);
+        self.evidence = breach.entries.iter().map(|entry| log.positions[*entry]).collect();
         Err(Violation(breach.sentence))
     }
 
-    fn trigger(&self) -> Option<usize> {
-        self.trigger
+    fn evidence(&self) -> Vec<usize> {
+        self.evidence.clone()
     }
 }

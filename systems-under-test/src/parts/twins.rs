@@ -51,8 +51,8 @@ impl<I: Invariant, const HEARD: bool> Invariant for OfOneProcess<I, HEARD> {
         self.invariant.finish()
     }
 
-    fn trigger(&self) -> Option<usize> {
-        self.invariant.trigger()
+    fn evidence(&self) -> Vec<usize> {
+        self.invariant.evidence()
     }
 }
 

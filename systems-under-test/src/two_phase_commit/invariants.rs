@@ -39,12 +39,17 @@ pub struct AtomicCommitment {
     lost_undecided: u64,
     reasons: BTreeMap<&'static str, u64>,
     now: u64,
+    /// The position of the latest event.
+    position: usize,
+    evidence: Vec<usize>,
 }
 
 /// The events of one transaction so far.
 #[derive(Default)]
 struct Transaction {
     entries: Vec<Entry>,
+    /// For each node, the position of its latest vote or decision in the run.
+    latest: LiteMap<u32, usize>,
     participants: BTreeSet<u32>,
     /// Participants that voted yes and don't know the decision.
     in_doubt: LiteMap<u32, Doubt>,
@@ -91,6 +96,7 @@ impl AtomicCommitment {
         transaction
             .entries
             .push(Entry { at, event: CommitmentEvent::Decided { transaction: id, participant: who, commit } });
+        transaction.latest.insert(who, self.position);
         if transaction.first == Some(commit) {
             return Ok(());
         }
@@ -98,10 +104,12 @@ impl AtomicCommitment {
             self.ended[usize::from(!commit)] += 1;
         }
         transaction.first = Some(commit);
-        match atomic_commitment::first_breach_among(&self.open[&id].entries, &|who| self.name_of(who)) {
-            Some(breach) => Err(Violation(format!("{} ({})", breach.sentence, breach.rule))),
-            None => Ok(()),
-        }
+        let transaction = &self.open[&id];
+        let Some(breach) = atomic_commitment::first_breach_among(&transaction.entries, &|who| self.name_of(who)) else {
+            return Ok(());
+        };
+        self.evidence = transaction.latest.values().copied().collect();
+        Err(Violation(format!("{} ({})", breach.sentence, breach.rule)))
     }
 
     /// Takes in the events that are not about a single transaction.
@@ -168,7 +176,7 @@ impl Invariant for AtomicCommitment {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        self.now = seen.at();
+        (self.now, self.position) = (seen.at(), seen.position());
         self.count(seen);
         let Some(id) = seen.number("transaction") else { return Ok(()) };
         let (node, at) = (self.node(seen.node()), self.now);
@@ -184,6 +192,7 @@ impl Invariant for AtomicCommitment {
             "voted" => {
                 let transaction = self.open.entry(id).or_default();
                 let vote = seen.text("vote");
+                transaction.latest.insert(node, seen.position());
                 if vote == Some("yes") {
                     transaction.in_doubt.insert(node, Doubt { since: at, position: seen.position(), before: 0 });
                 }
@@ -222,13 +231,14 @@ impl Invariant for AtomicCommitment {
     fn finish(&mut self) -> Result<(), Violation> {
         let Some((node, doubt)) = self.blocked() else { return Ok(()) };
         let (name, waited) = (self.name_of(node), (self.now - doubt.since) as f64 / 1e9);
+        self.evidence = vec![doubt.position];
         Err(Violation(format!(
             "{name} voted yes and still has no decision after {waited:.1} s, although all faults have ended (AC5)"
         )))
     }
 
-    fn trigger(&self) -> Option<usize> {
-        self.blocked().map(|(_, doubt)| doubt.position)
+    fn evidence(&self) -> Vec<usize> {
+        self.evidence.clone()
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {

@@ -171,7 +171,7 @@ fn never_put(history: &History, operations: &[OperationId], take: OperationId, w
         .find(|operation| Some(operation.function_id()) == put && operation.argument_id() == value);
     let why = match failed {
         Some(failed) => format!("the only {} of it, by process {}, failed", words.put, failed.client()),
-        None => format!("there was no {} of it", words.put),
+        None => format!("there had been no {} of it", words.put),
     };
     let sentence = format!(
         "process {} {} {} from {} {}, although {why}",

@@ -186,7 +186,7 @@ pub(super) fn was_in(history: &History, element: &Element, words: &Words) -> Str
         Some(until) => {
             format!("and nobody began to {} it before process {} did {}", words.take, until.client(), until.began())
         }
-        None => format!("and nobody is known to have {} it", words.taken),
+        None => format!("and nobody was known to have {} it", words.taken),
     };
     format!("{}: process {} had completed {} it {}, {until}", put.argument(), put.client(), words.putting, put.ended())
 }
@@ -223,7 +223,7 @@ pub(super) fn violation(
                 .map(|element| history.value(element.value).to_string())
                 .collect();
             let sentence = format!(
-                "{found}, although it cannot have been empty: nobody is known to have {} {}, and only {} \
+                "{found}, although it cannot have been empty: nobody was known to have {} {}, and only {} \
                  of unknown outcome had begun by then",
                 words.taken,
                 list(&stay),

@@ -129,12 +129,12 @@ fn lost(history: &History, pairs: &[(&Element, &Element)], takes: usize) -> Viol
             let rest = match takes {
                 0 => String::new(),
                 _ => format!(
-                    "; nobody is known to have dequeued {}, and only {takes} dequeue operations of unknown outcome had begun",
+                    "; nobody was known to have dequeued {}, and only {takes} dequeue operations of unknown outcome had begun",
                     list(&names)
                 ),
             };
             format!(
-                "process {} dequeued {} from {} {}, although {} was ahead of it and was never dequeued: process {} had completed \
+                "process {} dequeued {} from {} {}, although {} was ahead of it and had not been dequeued: process {} had completed \
                  enqueueing {} {}, before process {} began enqueueing {} {}{rest}",
                 overtaking.client(),
                 overtaking.result(),

@@ -243,7 +243,7 @@ fn lifo_violation(history: &History, component: &[&Element]) -> Violation {
                     take.client(),
                     take.began()
                 ),
-                None => format!("nobody is known to have popped {}", above_name(history, above)),
+                None => format!("nobody was known to have popped {}", above_name(history, above)),
             };
             format!(
                 "process {} popped {} from {} {}, although {} was on top of it: process {} had completed pushing {} {}, before process {} \

@@ -49,8 +49,8 @@ pub struct Execution {
     pub reach: BTreeMap<&'static str, u64>,
     /// A digest of everything that happened, in order.
     pub hash: u64,
-    /// The position of the event at which each invariant broke, by the name of the invariant.
-    pub(super) triggers: Vec<(&'static str, usize)>,
+    /// The positions of the events that prove each violation, with the name of its invariant.
+    pub(super) evidence: Vec<(&'static str, usize)>,
     pub(crate) glossary: Glossary,
     /// The content of the messages, if the run recorded it.
     pub(crate) tap: Option<Box<Tap>>,
@@ -73,10 +73,9 @@ impl Execution {
         Ok(lines)
     }
 
-    /// The event at which an invariant broke, if it is known.
-    pub(crate) fn trigger(&self, invariant: &str, nodes: &[String]) -> Option<TraceLine> {
-        let (_, position) = self.triggers.iter().find(|(name, _)| *name == invariant)?;
-        self.lines(nodes).ok()?.into_iter().nth(*position)
+    /// The positions of the events that prove the violation of an invariant.
+    pub(crate) fn evidence(&self, invariant: &str) -> impl Iterator<Item = usize> {
+        self.evidence.iter().filter(move |(name, _)| *name == invariant).map(|(_, position)| *position)
     }
 
     /// The facts behind an anomaly that is a panic or an exit.
@@ -109,7 +108,7 @@ impl Execution {
             observers.finish(self.phases.ended, &mut self.findings);
         }
         (self.judged_inside, self.figures) = (observers.judged(), observers.figures());
-        self.triggers = observers.triggers;
+        self.evidence = observers.evidence;
     }
 
     /// True if all nodes were healed and the run reached its end.

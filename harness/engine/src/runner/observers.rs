@@ -15,8 +15,8 @@ pub(super) struct Observers {
     timeout_factor: u64,
     /// The number of events so far.
     position: usize,
-    /// The position of the event at which each invariant broke.
-    pub triggers: Vec<(&'static str, usize)>,
+    /// The positions of the events that prove each violation, with the name of its invariant.
+    pub evidence: Vec<(&'static str, usize)>,
 }
 
 impl Observers {
@@ -27,7 +27,7 @@ impl Observers {
             nodes: plan.nodes.clone(),
             timeout_factor: plan.deployment().timeout_factor.into(),
             position: 0,
-            triggers: Vec::new(),
+            evidence: Vec::new(),
         }
     }
 
@@ -44,7 +44,7 @@ impl Observers {
                 *broken = true;
                 let (name, claim) = (invariant.name(), invariant.claim());
                 findings.push(Finding { name, claim, sentence: violation.0, at: event.time });
-                self.triggers.push((name, self.position));
+                self.evidence.extend(invariant.evidence().into_iter().chain([self.position]).map(|at| (name, at)));
             }
         }
         self.position += 1;
@@ -56,7 +56,7 @@ impl Observers {
             if let Err(violation) = invariant.finish() {
                 let (name, claim) = (invariant.name(), invariant.claim());
                 findings.push(Finding { name, claim, sentence: violation.0, at });
-                self.triggers.extend(invariant.trigger().map(|position| (name, position)));
+                self.evidence.extend(invariant.evidence().into_iter().map(|position| (name, position)));
             }
         }
     }

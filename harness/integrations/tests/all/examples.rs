@@ -21,7 +21,8 @@ fn a_handler_that_awaits_between_read_and_write_loses_updates() {
         test(AxumStore { holds_lock }).nodes(1).faults(&["delay", "loss"]).workload(Kv::default()).claim(Linearizable)
     };
     let failure = store(false).out(out.path()).check().expect_err("it does not hold the lock");
-    assert!(failure.to_string().contains("The value changed after the replacement had checked it"), "{failure}");
+    assert!(failure.to_string().contains("linearizable is broken"), "{failure}");
+    assert!(failure.to_string().contains("WRONG"), "{failure}");
     let summary = store(true).seeds(0..10).verify_determinism().check().expect("it holds");
     assert!(summary.runs.iter().map(|run| run.operations.ok).sum::<usize>() > 2_000, "{summary}");
 }

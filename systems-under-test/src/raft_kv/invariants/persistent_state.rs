@@ -14,16 +14,20 @@ use super::WRITES_KEPT;
 pub struct PersistentState {
     promises: ByNode<Promises>,
     judged: u64,
+    evidence: Vec<usize>,
 }
 
 /// The vote and the acknowledged entries that a machine must not lose.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Promises {
     life: u64,
     /// The last vote: the term and the candidate.
     vote: Option<(u64, String)>,
     /// The index up to which it has acknowledged its log.
     acknowledged: u64,
+    /// The positions of the last vote and the last acknowledgement in the run.
+    voted_at: usize,
+    acknowledged_at: usize,
 }
 
 impl PersistentState {
@@ -56,11 +60,13 @@ impl Invariant for PersistentState {
             "wiped" | "corruption-found" => *self.promises.of(node) = Promises::default(),
             "voted" if let Some(life) = number("life") => {
                 let vote = number("term").zip(seen.text("candidate").map(str::to_owned));
-                self.of(node, life).vote = vote;
+                let promises = self.of(node, life);
+                (promises.vote, promises.voted_at) = (vote, seen.position());
             }
             "acknowledged" if let (Some(index), Some(life)) = (number("index"), number("life")) => {
                 let promises = self.of(node, life);
                 promises.acknowledged = promises.acknowledged.max(index);
+                promises.acknowledged_at = seen.position();
             }
             // Entries that conflict with the leader's are withdrawn.
             "log-truncated" if let Some(from) = number("from") => {
@@ -74,15 +80,17 @@ impl Invariant for PersistentState {
             "recovered-from-disk" if let Some(life) = number("life") => {
                 self.judged += 1;
                 let (Some(term), Some(end)) = (number("term"), number("entries")) else { return Ok(()) };
-                let Promises { vote, acknowledged, .. } = self.of(node, life);
-                if end < *acknowledged {
+                let Promises { vote, acknowledged, voted_at, acknowledged_at, .. } = self.of(node, life).clone();
+                if end < acknowledged {
+                    self.evidence = vec![acknowledged_at];
                     return Err(Violation(format!(
                         "{node} restarted with a log that ends at index {end}, although it had acknowledged index {acknowledged}"
                     )));
                 }
-                if let Some((voted_in, candidate)) = vote
+                if let Some((voted_in, candidate)) = &vote
                     && (term < *voted_in || term == *voted_in && seen.text("vote") != Some(&**candidate))
                 {
+                    self.evidence = vec![voted_at];
                     let candidate = if **candidate == *node { "itself" } else { &**candidate };
                     return Err(Violation(format!(
                         "{node} forgot in a restart that it had voted for {candidate} in term {voted_in}, so it could vote twice"
@@ -92,6 +100,10 @@ impl Invariant for PersistentState {
             _ => {}
         }
         Ok(())
+    }
+
+    fn evidence(&self) -> Vec<usize> {
+        self.evidence.clone()
     }
 }
 
