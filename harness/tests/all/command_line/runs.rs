@@ -87,12 +87,15 @@ fn the_default_suite_keeps_one_passing_run_for_each_system() {
     let output = shakedown(folder.path(), &Vec::from_iter(run.split(' ')));
     let runs: Vec<RunRecord> =
         text(&output.stdout).lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    let systems: BTreeSet<&str> = runs.iter().map(|run| &*run.system).collect();
-    let is_kept = |run: &&RunRecord| run.verdict == VerdictWord::Valid && run.directory.is_some();
-    let mut kept: Vec<&str> = runs.iter().filter(is_kept).map(|run| &*run.system).collect();
-    kept.sort_unstable();
+    let mut systems = BTreeSet::new();
+    for run in &runs {
+        let is_first = systems.insert(run.system.as_str());
+        // Without faults, some modes of service-tiers are undecided, and are kept for that reason.
+        if run.verdict == VerdictWord::Valid {
+            assert_eq!(run.directory.is_some(), is_first, "{}", run.run);
+        }
+    }
     assert!(runs.len() > 2 * systems.len(), "{}", text(&output.stderr));
-    assert_eq!(kept, Vec::from_iter(systems));
 }
 
 #[test]
