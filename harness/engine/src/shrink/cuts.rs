@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::catalogue::JudgedRun;
-use crate::faults::{THERE, largest_minority};
+use crate::faults::THERE;
 use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use crate::runner::MILLISECOND;
 use crate::scenario::is_damaging;
@@ -242,7 +242,7 @@ impl Search<'_> {
                 .filter(|fault| is_damaging(fault.fault.name()))
                 .flat_map(|fault| fault.fault.groups().into_iter().flatten())
                 .collect();
-            let survives = |plan: &Plan| damaged.is_empty() || damaged.len() <= largest_minority(&plan.nodes);
+            let survives = |plan: &Plan| damaged.is_empty() || 2 * damaged.len() < plan.nodes.len();
             let unnamed = plan.nodes.iter().rev().filter(|node| !is_named(node) && !is_stand_in(plan, node));
             let candidates = unnamed.map(without).filter(survives).collect();
             if self.take_first(candidates).is_none() {
