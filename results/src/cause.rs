@@ -23,7 +23,7 @@ use crate::record::{AnomalyRecord, RunRecord};
 use crate::trace::TraceLine;
 use crate::transactions::{Transaction, transaction_of, transactions};
 
-/// The number of events kept for a violation without operations.
+/// The number of events kept for a violation of an invariant.
 const EVENTS: usize = 7;
 /// The maximum length of the symptom, in characters.
 const SYMPTOM: usize = 300;
@@ -39,7 +39,7 @@ pub struct Cause {
     pub symptom: String,
     /// The requirement of the broken invariant.
     pub rule: Option<String>,
-    /// The possible consequence of breaking it.
+    /// The possible consequence of breaking that invariant.
     pub risk: Option<String>,
     /// The place of a panic: `log.rs:88`.
     pub place: Option<String>,
@@ -60,9 +60,9 @@ impl Cause {
         let similar = trigger.iter().flat_map(|trigger| similar::leading_to(trace, trigger, EVENTS));
         let wrong = wrong_operation(anomaly, history);
         let is_transaction = wrong.is_some_and(|wrong| wrong.function() == "txn");
-        let in_order = cycles::in_order(anomaly).filter(|_| is_transaction);
+        let cycle_sentence = cycles::sentence(anomaly).filter(|_| is_transaction);
         let replaced = wrong.and_then(|wrong| roles::replaced(record, trace, wrong));
-        let mut symptom = in_order.unwrap_or_else(|| shortened(&anomaly.sentence, SYMPTOM));
+        let mut symptom = cycle_sentence.unwrap_or_else(|| shortened(&anomaly.sentence, SYMPTOM));
         if let Some(transaction) =
             trigger.as_ref().and_then(|trigger| transaction_of(trigger, &transactions(trace)).map(Transaction::name))
         {
@@ -85,7 +85,7 @@ impl Cause {
 }
 
 impl Explanation {
-    /// The sentences behind "Why": facts of the trace, then conclusions from experiments.
+    /// The sentences under "Why": facts of the trace, then conclusions from experiments.
     pub fn why(&self, record: &RunRecord) -> Vec<String> {
         let sentences = self.cause.facts.iter().cloned().chain(tested::sentences(record, &self.experiments));
         sentences.map(|sentence| visible(&sentence)).collect()
@@ -117,7 +117,7 @@ pub(crate) fn seen_by_clients(record: &RunRecord) -> Option<&AnomalyRecord> {
     seen.find(|anomaly| anomaly.claimed || anomaly.breaks == "writes-kept")
 }
 
-/// Returns the operation of the proof that completed last: up to it, the others were possible.
+/// Returns the operation to blame: the last one of the proof to complete, preferring those that ended `ok`.
 pub(crate) fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History) -> Option<Operation<'h>> {
     let proves = |operation: &Operation<'_>| {
         anomaly.operations.contains(&operation.index()) && !anomaly.sources.contains(&operation.index())
@@ -126,8 +126,7 @@ pub(crate) fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History)
     history.operations().filter(proves).filter(|operation| operation.completed() != NEVER).max_by_key(completed)
 }
 
-/// Names the first invariant that broke before the failure. A report leads with the later violation if the earlier one
-/// only prepares harm, such as a forgotten vote.
+/// Describes the first invariant that broke before the reported failure, such as a forgotten vote before a lost write.
 fn earlier_violation(record: &RunRecord, failure: &AnomalyRecord) -> Option<String> {
     let inside = record.anomalies.iter().filter(|anomaly| anomaly.claimed && anomaly.operations.is_empty());
     let (at, first) = inside.filter_map(|anomaly| Some((anomaly.at?, anomaly))).min_by_key(|(at, _)| *at)?;

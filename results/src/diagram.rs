@@ -59,7 +59,7 @@ struct Lane {
     states: Vec<LaneState>,
 }
 
-/// The state of a node from a time on.
+/// The state of a node from `from` until its next state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct LaneState {
     from: u64,
@@ -86,7 +86,7 @@ struct Row {
     /// The most relevant row has rank 0.
     rank: usize,
     kind: Kind,
-    /// The lanes of anything but a message.
+    /// The lanes that the row marks. Empty if it has arrows.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     lanes: Vec<String>,
     /// All have the same sender. An invocation has its request here, and a completion its response.
@@ -105,13 +105,13 @@ struct Row {
     /// The time of the last repetition, or the end of a fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     until: Option<u64>,
-    /// The start of a sync, or the sending of a late message. Their rows are at the end and at the arrival.
+    /// The start of a sync, or the sending time of a late message. `at` is then the sync's end or the message's arrival.
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<u64>,
     /// True for a copy of a message that a fault added.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_duplicate: bool,
-    /// True for the wrong result, and for the failure of a run without one.
+    /// True for the wrong result, or for the row of the failure if no operation is to blame.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_wrong: bool,
 }
@@ -150,8 +150,8 @@ enum Delivery {
 }
 
 impl Diagram {
-    /// Selects the content. A failure without operations ends at the trigger of its `cause`; without one, the past of all
-    /// nodes is used. Returns `None` if the run did not fail.
+    /// Selects the rows. The diagram of a failure without operations ends at `cause.trigger`. Without a trigger, it
+    /// covers the past of all nodes. Returns `None` if the run did not fail.
     pub fn of(
         record: &RunRecord,
         history: &History,

@@ -76,32 +76,32 @@ impl Original {
 /// A run of the failing plan with one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Experiment {
-    /// The change.
+    /// The change of the plan.
     #[serde(flatten)]
     pub change: Change,
-    /// The result.
+    /// The result of the changed plan.
     pub result: Trial,
 }
 
-/// A change of a plan. Faults are given by their `id`.
+/// A change of a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "kebab-case")]
 pub enum Change {
     /// The fault is left out.
     Without {
-        /// The fault.
+        /// The `id` of the fault.
         fault: u32,
     },
     /// The fault is replaced by one of a milder kind, such as `kill` for `power-loss`.
     Milder {
-        /// The fault.
+        /// The `id` of the fault.
         fault: u32,
         /// The new kind.
         kind: String,
     },
     /// The fault ends sooner.
     Shorter {
-        /// The fault.
+        /// The `id` of the fault.
         fault: u32,
         /// The new duration.
         lasts_ms: u64,
@@ -138,7 +138,7 @@ pub struct NearestPass {
     /// The difference between the plans.
     #[serde(flatten)]
     pub change: Change,
-    /// The points at which the runs part, earliest first.
+    /// The points at which the runs diverge, earliest first.
     pub differences: Vec<Difference>,
     /// The text of the passing plan, which is stored as `passing.json`.
     #[serde(skip)]

@@ -1,5 +1,5 @@
-//! The runs of a campaign that did not hold, each with the reduction of its cause. The overview page and the reports for
-//! CI systems describe failures through this module.
+//! The failing and undecided runs of a campaign, each with the reduction of its cause. The overview page and the
+//! reports for CI systems describe failures through this module.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,9 +10,9 @@ use crate::record::{AnomalyRecord, RunRecord, VerdictWord};
 use crate::terminal::what_failed;
 
 /// The system, the mode, the workload, the defect and the first anomaly. A campaign reduces one run for each.
-pub type Cause<'a> = (&'a str, &'a str, &'a str, Option<&'a str>, Option<&'a str>);
+pub type CauseKey<'a> = (&'a str, &'a str, &'a str, Option<&'a str>, Option<&'a str>);
 
-pub fn cause(run: &RunRecord) -> Cause<'_> {
+pub fn cause(run: &RunRecord) -> CauseKey<'_> {
     let first = run.anomalies.first().filter(|_| run.verdict == VerdictWord::Invalid);
     (&run.system, &run.mode, &run.workload, run.defect.as_deref(), first.map(|anomaly| anomaly.name.as_str()))
 }
@@ -24,11 +24,11 @@ pub struct Reduction<'a> {
 }
 
 /// The reductions of a campaign by cause. A merged campaign can have one from each shard.
-pub struct Reductions<'a>(BTreeMap<Cause<'a>, Vec<Reduction<'a>>>);
+pub struct Reductions<'a>(BTreeMap<CauseKey<'a>, Vec<Reduction<'a>>>);
 
 impl<'a> Reductions<'a> {
     pub fn new(runs: &'a [RunRecord], reduced: &'a [RunRecord]) -> Reductions<'a> {
-        let mut causes: BTreeMap<Cause<'a>, Vec<Reduction<'a>>> = BTreeMap::new();
+        let mut causes: BTreeMap<CauseKey<'a>, Vec<Reduction<'a>>> = BTreeMap::new();
         for reduced in reduced {
             let is_original = |run: &&RunRecord| reduced.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == run.run);
             if let Some(original) = runs.iter().find(is_original) {
@@ -53,7 +53,7 @@ pub struct Failure<'a> {
     pub reduction: Option<Reduction<'a>>,
 }
 
-/// The longest sentence in a message of one line.
+/// The maximum length of an anomaly's sentence, in characters.
 const SENTENCE: usize = 400;
 
 impl<'a> Failure<'a> {
@@ -62,7 +62,7 @@ impl<'a> Failure<'a> {
         Failure { run: self.reduction.map_or(self.run, |reduction| reduction.original), ..self }
     }
 
-    /// The reduction of this very run.
+    /// The reduction, if it is of this run and not of another one with the same cause.
     pub fn reduced(&self) -> Option<&'a RunRecord> {
         self.reduction.filter(|reduction| reduction.original.run == self.run.run).map(|reduction| reduction.reduced)
     }

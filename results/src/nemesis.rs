@@ -31,7 +31,7 @@ pub struct RecordedFault<'a> {
     value: &'a Value,
     /// The nodes for which it has not ended yet.
     remaining: Vec<String>,
-    /// False if nothing says that the fault is more than an instant.
+    /// True if its name implies a duration. Other faults are instants, unless a `stop-` of their name follows.
     lasts: bool,
 }
 
@@ -75,6 +75,7 @@ pub fn faults(history: &History) -> Vec<RecordedFault<'_>> {
     faults
 }
 
+/// `start` restarts nodes if the history has kills, or if its first `stop` names nodes and precedes every `start`.
 fn meaning(function: &str, has_kills: bool, stops_nodes: bool) -> Meaning<'_> {
     let kind_after = |words: &[&str]| {
         let (first, last) = (function.split_once(['-', '_'])?, function.rsplit_once(['-', '_'])?);
@@ -98,7 +99,7 @@ fn meaning(function: &str, has_kills: bool, stops_nodes: bool) -> Meaning<'_> {
     }
 }
 
-/// True for a kill or a pause in a history that ends those with events of their own, so that `heal` does not.
+/// True if `heal` must not end this kill or pause, because the history has `start` or `resume` events for that.
 fn has_own_end(fault: &RecordedFault<'_>, events: &[NemesisEvent]) -> bool {
     let ends: &[&str] = match fault.kind {
         PAUSE => &["resume", "unpause"],
@@ -119,7 +120,7 @@ fn completes(event: &NemesisEvent, previous: &NemesisEvent) -> bool {
     event.function == previous.function && (is_request || is_result || event.value == previous.value)
 }
 
-/// Ends the open faults that `is_meant` selects, as far as they are on the nodes of the event.
+/// Ends the open faults that `is_meant` selects. If the event names nodes, it ends them only on those nodes.
 fn end<'a>(
     faults: &mut [RecordedFault<'a>],
     open: &mut Vec<usize>,

@@ -53,15 +53,15 @@ pub fn explained_failure(
 ) -> String {
     let mut lines = vec![heading(record)];
     if let Some(anomaly) = record.anomalies.iter().find(|anomaly| anomaly.claimed) {
-        let explanation = explanation.cloned().unwrap_or_else(|| finding::from_the_run(record, anomaly, events));
+        let explanation = explanation.cloned().unwrap_or_else(|| finding::derived_explanation(record, anomaly, events));
         lines.extend(details(record, anomaly, events, &explanation));
     }
     if let Some(shrunk) = &record.shrunk {
         lines.push(label("needs", &shrunk.describe()));
     }
-    // Without a successful operation, every guarantee holds trivially. So may one whose violation was reduced away.
-    let is_milder = explanation.is_some_and(|explanation| explanation.has_lost_harm(record));
-    if !record.fingerprint.is_empty() && record.operations.ok > 0 && !is_milder {
+    // `held` would mislead if no operation succeeded, or if reduction removed the harm that clients saw.
+    let has_lost_harm = explanation.is_some_and(|explanation| explanation.has_lost_harm(record));
+    if !record.fingerprint.is_empty() && record.operations.ok > 0 && !has_lost_harm {
         lines.push(label("held", &record.fingerprint.join(", ")));
     }
     let is_new = |level: &&RuledOut| record.claims.iter().all(|claim| claim.claim != level.level);

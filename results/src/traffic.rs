@@ -52,7 +52,7 @@ pub struct Label {
 /// A sync of a node's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskSync {
-    /// The node.
+    /// The owner of the disk.
     pub node: String,
     /// The time of the call.
     pub began: u64,

@@ -10,7 +10,7 @@ pub(crate) mod checksum;
 pub(crate) mod defects;
 pub mod epoch;
 pub(crate) mod events;
-pub mod glossary;
+pub(crate) mod glossary;
 pub mod journal;
 pub mod link;
 pub(crate) mod node_set;

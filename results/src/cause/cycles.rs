@@ -6,8 +6,8 @@ use crate::record::{AnomalyRecord, EdgeRecord};
 /// The longest cycle whose edges are all described.
 const CYCLE: usize = 4;
 
-/// Describes transactions that have no order: what one of them missed, and why it should have seen it.
-pub fn in_order(anomaly: &AnomalyRecord) -> Option<String> {
+/// Describes a cycle: the change that one transaction missed, and why it should have seen that change.
+pub fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
     let edges = &anomaly.explanation.edges;
     let is_cycle = cycle::path(anomaly).is_some() && edges.len() > 1;
     // A cycle begins with an operation that missed a change, if there is one.

@@ -1,5 +1,5 @@
-//! An answer from a node whose exclusive role had passed to another one. The events `role` and `answered` prove it for
-//! any system.
+//! Detects an answer from a deposed leader, or from the former holder of another exclusive role. It needs only the
+//! events `role` and `answered`, so it works for any system.
 
 use shakedown_checkers::{Operation, Outcome};
 

@@ -21,7 +21,7 @@ pub fn leading_to<'a>(trace: &'a [TraceLine], last: &TraceLine, count: usize) ->
         weights.zip(shared(line)).filter_map(|(weight, is_shared)| is_shared.then_some(weight)).sum()
     };
     let mut places: Vec<(f64, usize)> = trace.iter().map(weight).zip(0..).collect();
-    // This event only tells that a planted defect took effect.
+    // This event would give a planted defect away.
     places.retain(|(_, place)| trace[*place].event != "defect-bit");
     places.shared_sort_by(|one, other| other.0.total_cmp(&one.0).then(other.1.cmp(&one.1)));
     places.truncate(count);

@@ -15,7 +15,7 @@ use label::Label;
 
 /// Lengths are in pixels.
 const WIDTH: i32 = 860;
-/// The width of the times.
+/// The width of the column of times.
 const MARGIN: i32 = 50;
 const HEADER: i32 = 32;
 const ROW: i32 = 21;
@@ -36,7 +36,7 @@ struct Picture {
     width: i32,
     height: i32,
     headings: Vec<Heading>,
-    /// Drawn below the rows.
+    /// Drawn behind the rows.
     background: Vec<Shape>,
     rows: Vec<DrawnRow>,
     left_out: Option<String>,
@@ -166,7 +166,8 @@ fn shapes(row: &Row, columns: &Columns<'_>, top: i32) -> Vec<Shape> {
 fn arrow(arrow: &Arrow, columns: &Columns<'_>, y: i32) -> [Shape; 2] {
     let (from, to) = (columns.x(&arrow.from), columns.x(&arrow.to));
     let direction = if to < from { -1 } else { 1 };
-    // A message that did not arrive ends short of its receiver. One within a column comes from the side.
+    // A message that did not arrive ends short of its receiver. One between lanes that share a
+    // column comes from the left.
     let gap = if matches!(arrow.delivery, Delivery::Lost | Delivery::Pending) { 14 } else { 2 };
     let (start, end) = (if from == to { from - 24 } else { from }, to - direction * gap);
     let tip = format!("M{end} {y}l{} -3v6z", -7 * direction);

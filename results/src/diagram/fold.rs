@@ -11,7 +11,7 @@ const PERIODIC: usize = 6;
 /// The shortest period, in nanoseconds. Messages that follow each other sooner are steps of one exchange.
 const PERIOD: u64 = 10_000_000;
 
-/// Items of one name at one place, and for messages of one operation.
+/// The key of items that may be folded: their kind, name, place and operation.
 type Series<'a> = (Kind, &'a str, Place<'a>, Option<u64>);
 
 /// `items` are in order of time, and so is the result. A folded item keeps the time and the text of its first part.
@@ -25,7 +25,7 @@ fn series<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Option<Series<'a>> {
         Source::Message(_) => item.operation,
         Source::Sync(sync) if sync.ended.is_none() || sync.is_faulty => return None,
         Source::Sync(_) | Source::Log(_) => item.operation.filter(|_| scene.proof(item.operation).is_some()),
-        // A restart or a change of role gives its meaning to the rows that follow it.
+        // Later rows are misread if a restart or a change of role is folded away.
         Source::Event(line) if matches!(line.event.as_str(), "started" | "stopped" | "role") => return None,
         Source::Event(_) => item.operation.filter(|_| scene.proof(item.operation).is_some()),
         _ => return None,
@@ -65,7 +65,7 @@ fn repetitions<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
     let periodic = periodic(scene, &items);
     let mut folded: Vec<Item<'a>> = Vec::new();
     let mut open: HashMap<Series<'a>, usize> = HashMap::new();
-    // Positions in `folded`. No series continues across a fault, and a changing one not across an operation of the proof.
+    // Positions in `folded`. A fault ends every series. An operation of the proof ends those whose text changes.
     let (mut last_fault, mut last_operation) = (0, 0);
     for item in items {
         let Some(series) = series(scene, &item) else {

@@ -12,8 +12,8 @@ use crate::record::FaultRecord;
 use crate::trace::TraceLine;
 use crate::traffic::{DiskSync, Message};
 
-/// A message shares the row of an invocation or completion if they are at most this many nanoseconds apart.
-const PROMPT: u64 = 20_000_000;
+/// A request shares the row of its invocation if it is sent at most this many nanoseconds later.
+const REQUEST_DELAY: u64 = 20_000_000;
 
 /// Events that get no row. The completion names the node that answered, and a planted defect must not give itself away.
 const HIDDEN: [&str; 2] = ["answered", "defect-bit"];
@@ -47,7 +47,7 @@ pub struct Item<'a> {
     pub until: u64,
     pub count: u64,
     pub places: Vec<Place<'a>>,
-    /// The operation that it served. For events and syncs, that of a message of their node at the same time.
+    /// The operation that the item served. An event or a sync inherits it from a simultaneous message of its node.
     pub operation: Option<u64>,
 }
 
@@ -117,7 +117,8 @@ fn link<'a>(scene: &Scene<'a>, message: &'a Message) -> Place<'a> {
     Place { actor: from, receiver: Some((to, scene.delivery(message))) }
 }
 
-/// Returns the operation that a node worked on at each time, judging by its messages. Those of the proof take precedence.
+/// Returns the operation that a node worked on at each time, judging by its messages. Operations of the proof take
+/// precedence.
 fn served<'a>(scene: &Scene<'a>, messages: &[&'a Message]) -> HashMap<(&'a str, u64), u64> {
     let mut served = HashMap::new();
     for message in messages {
@@ -142,13 +143,14 @@ fn local<'a>(scene: &Scene<'a>, past: &Past<'a>, served: &HashMap<(&'a str, u64)
     for (line, source) in events.chain(scene.traffic.logs.iter().map(|line| (line, Source::Log(line)))) {
         let operation = line.number("operation").or_else(|| served(&line.node, line.time));
         let actor = scene.actor(&line.node, operation);
-        // These events matter most if the others have not heard of them. An invariant compares the events of all nodes.
+        // Some events matter even outside the causal past: a takeover that the old leader has not heard of, or the
+        // events of other nodes that an invariant compares.
         let is_compared = scene.wrong.is_none() && scene.subject.is_named_by(line);
-        let is_telling = is_compared
+        let always_matters = is_compared
             || scene.evidence.contains(line)
             || is_takeover(scene, line)
             || scene.proof(operation).is_some();
-        if past.contains(actor, line.time) || (is_telling && line.time <= scene.end && !actor.is_client()) {
+        if past.contains(actor, line.time) || (always_matters && line.time <= scene.end && !actor.is_client()) {
             items.push(Item::new(source, line.time, vec![on(actor)], operation));
         }
     }
@@ -172,7 +174,7 @@ fn exchanges<'a>(scene: &'a Scene<'a>, messages: &[&'a Message]) -> Vec<Item<'a>
         let is_content = !message.is_overhead && !message.is_duplicate;
         let Some(proof) = scene.proof(message.operation).filter(|_| is_content) else { continue };
         let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
-        if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= PROMPT {
+        if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= REQUEST_DELAY {
             requests.entry(proof.index).or_insert(position);
         } else if message.to == CLIENTS && !message.is_late && delay == Some(0) && proof.outcome != Outcome::Info {
             responses.insert(proof.index, position);

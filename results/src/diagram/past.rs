@@ -49,7 +49,7 @@ impl<'a> Past<'a> {
         message.arrived.is_some_and(|arrived| self.contains(scene.ends(message).1, arrived))
     }
 
-    /// Returns true if a message belongs in the diagram. That includes those that a fault kept out of the past, because
+    /// Returns true if a message belongs in the diagram. That includes lost and late ones outside the past, because
     /// a missing message is often the cause.
     pub fn includes(&self, scene: &Scene<'a>, message: &'a Message) -> bool {
         let (from, to) = scene.ends(message);

@@ -16,8 +16,8 @@ const FAILURE: i64 = 1_000;
 
 /// Returns the items in their order, each with its rank.
 pub fn ranked<'a>(scene: &'a Scene<'a>, items: Vec<Item<'a>>) -> Vec<(usize, Item<'a>)> {
-    let judge = Judge::of(scene, &items);
-    let mut points: Vec<i64> = items.iter().map(|item| judge.points(item)).collect();
+    let scorer = Scorer::of(scene, &items);
+    let mut points: Vec<i64> = items.iter().map(|item| scorer.points(item)).collect();
     let mut repeats: HashMap<_, i64> = HashMap::new();
     let mut steps: HashMap<(Actor<'a>, u64), i64> = HashMap::new();
     for position in best_first(&points) {
@@ -41,14 +41,14 @@ pub fn ranked<'a>(scene: &'a Scene<'a>, items: Vec<Item<'a>>) -> Vec<(usize, Ite
     ranks.into_iter().zip(items).collect()
 }
 
-/// Returns positions. Among equals, the later item comes first.
+/// Returns the positions in `points`, highest first. Among equals, the later item comes first.
 fn best_first(points: &[i64]) -> Vec<usize> {
     let mut positions: Vec<usize> = (0..points.len()).collect();
     positions.sort_unstable_by_key(|&position| std::cmp::Reverse((points[position], position)));
     positions
 }
 
-struct Judge<'a> {
+struct Scorer<'a> {
     scene: &'a Scene<'a>,
     /// The number of messages, events and log lines of each name in the whole run.
     frequencies: HashMap<(Kind, &'a str), u64>,
@@ -63,13 +63,13 @@ struct Judge<'a> {
     /// The starts of the faults, in order.
     faults: Vec<u64>,
     /// The times at which each node sent a message for an operation of the proof, in order.
-    answers: HashMap<&'a str, Vec<u64>>,
+    sends: HashMap<&'a str, Vec<u64>>,
     /// The machines that answered the wrong operation, or at which the failure was detected.
     suspects: HashSet<Actor<'a>>,
 }
 
-impl<'a> Judge<'a> {
-    fn of(scene: &'a Scene<'a>, items: &[Item<'a>]) -> Judge<'a> {
+impl<'a> Scorer<'a> {
+    fn of(scene: &'a Scene<'a>, items: &[Item<'a>]) -> Scorer<'a> {
         let mut frequencies = HashMap::new();
         let messages = scene.traffic.messages.iter().map(|message| (Kind::Message, message.label.kind.as_str()));
         let events = scene.trace.iter().map(|line| (Kind::Event, line.event.as_str()));
@@ -77,22 +77,22 @@ impl<'a> Judge<'a> {
         for name in messages.chain(events).chain(logs) {
             *frequencies.entry(name).or_default() += 1;
         }
-        let mut answers: HashMap<&str, Vec<u64>> = HashMap::new();
+        let mut sends: HashMap<&str, Vec<u64>> = HashMap::new();
         let mut suspects: HashSet<Actor<'a>> = scene.detected_on.map(Actor::Machine).into_iter().collect();
         for message in scene.traffic.messages.iter().filter(|message| scene.proof(message.operation).is_some()) {
-            answers.entry(&message.from).or_default().push(message.sent);
+            sends.entry(&message.from).or_default().push(message.sent);
             let (from, to) = scene.ends(message);
             if message.operation == scene.wrong && to.is_client() {
                 suspects.insert(from);
             }
         }
         let phases = scene.record.phases;
-        // A rule that is checked at the end of the run was broken long before.
+        // An invariant that is checked at the end of the run was usually broken before healing.
         let is_final = scene.wrong.is_none() && scene.end >= phases.ended && scene.record.recovered;
         let starts = items.iter().filter(|item| matches!(item.kind(), Kind::Fault | Kind::Invocation));
         let onset = starts.map(|item| item.at).min().unwrap_or_default();
         let takeovers = scene.trace.iter().filter(|line| (onset..=scene.end).contains(&line.time));
-        Judge {
+        Scorer {
             scene,
             last_takeover: takeovers.filter(|line| is_takeover(scene, line)).map(|line| line.time).max(),
             frequencies,
@@ -100,7 +100,7 @@ impl<'a> Judge<'a> {
             focus: if is_final { phases.healed } else { scene.end },
             onset,
             faults: items.iter().filter(|item| item.kind() == Kind::Fault).map(|item| item.at).collect(),
-            answers,
+            sends,
             suspects,
         }
     }
@@ -175,10 +175,11 @@ impl<'a> Judge<'a> {
         nearest.map(|&began| points(28, began)).fold(points(40, self.focus), i64::max)
     }
 
+    /// Rewards a sync that failed or never ended, and one during which its node already sent a message of the proof.
     fn sync(&self, sync: &DiskSync) -> i64 {
         let Some(ended) = sync.ended.filter(|_| !sync.is_faulty) else { return 75 };
-        let answers = self.answers.get(sync.node.as_str()).map_or(&[][..], Vec::as_slice);
-        let next = answers.get(answers.partition_point(|&sent| sent < sync.began));
+        let sends = self.sends.get(sync.node.as_str()).map_or(&[][..], Vec::as_slice);
+        let next = sends.get(sends.partition_point(|&sent| sent < sync.began));
         if next.is_some_and(|&sent| sent < ended) { 15 } else { 0 }
     }
 

@@ -45,8 +45,9 @@ pub struct Scene<'a> {
     pub anomaly: &'a AnomalyRecord,
     /// The operations of the anomaly.
     pub proofs: Vec<Proof>,
-    /// The operation of the proof that completes last, by its index.
+    /// The index of the operation to blame.
     pub wrong: Option<u64>,
+    /// The node whose event broke an invariant, or whose process ended.
     pub detected_on: Option<&'a str>,
     /// The events that prove violations of invariants.
     pub evidence: &'a [TraceLine],

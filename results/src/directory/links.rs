@@ -47,7 +47,7 @@ pub fn reduction_of(original: &RunRecord) -> Option<RunRecord> {
     let root = folder.parent()?;
     let is_of_original = |run: &RunRecord| run.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == original.run);
     let Some(links) = read(folder) else {
-        // Earlier releases recorded no links. A reduction that has some belongs to a run that was since replaced.
+        // Earlier releases recorded no links. If only the reduction has links, its original has since been replaced.
         let reduced = find(root, &format!("{}-shrunk", original.run), is_of_original)?;
         return read(Path::new(reduced.directory.as_ref()?)).is_none().then_some(reduced);
     };
@@ -65,7 +65,7 @@ pub(super) fn read(folder: &Path) -> Option<Links> {
 }
 
 fn update(folder: &Path, change: impl FnOnce(&mut Links)) -> Result<(), WriteError> {
-    // A directory without a list is not Shakedown's to change.
+    // Without the list of its own files, Shakedown treats the directory as the user's.
     if !folder.join(LIST).exists() {
         return Ok(());
     }

@@ -6,13 +6,13 @@ use crate::failures::{Failure, Reduction, Reductions, page_of};
 use crate::record::RunRecord;
 use crate::{directory, visible};
 
-/// The parts of a campaign's reports that the records of its runs lack.
+/// Writes a campaign's reports for CI systems, with the reduced run of each failure.
 #[derive(Clone, Debug)]
 pub struct Reports<'a> {
     reduced: &'a [RunRecord],
     /// The command that calls Shakedown.
     program: &'a str,
-    /// The terminal's text by run name, where it is known already.
+    /// The terminal's text by run name. For other runs, it is read from their directories.
     findings: BTreeMap<String, String>,
 }
 

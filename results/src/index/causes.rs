@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use shakedown_checkers::sorting::SharedSort;
 
-use crate::failures::{Cause, Failure, Reductions, cause, folder_of};
+use crate::failures::{CauseKey, Failure, Reductions, cause, folder_of};
 use crate::page::text::{counted, visible};
 use crate::record::{RunRecord, VerdictWord};
 use crate::tally::{Group, Tally};
@@ -34,7 +34,7 @@ impl CauseRow {
 /// Returns the reduced causes, the other failures, and the undecided runs, each with the most frequent first.
 pub fn rows(tally: &Tally, reduced: &[RunRecord]) -> Vec<CauseRow> {
     let reductions = Reductions::new(tally.listed(), reduced);
-    let mut causes: BTreeMap<Cause<'_>, Group<'_>> = BTreeMap::new();
+    let mut causes: BTreeMap<CauseKey<'_>, Group<'_>> = BTreeMap::new();
     for (run, runs) in tally.weighted().filter(|(run, _)| run.verdict != VerdictWord::Valid) {
         causes.entry(cause(run)).or_default().0.push((run, runs));
     }

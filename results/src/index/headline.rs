@@ -58,7 +58,7 @@ impl Headline {
         if verdict == VerdictWord::Valid {
             notes.push(bound::sentence(fewest_runs(tally)));
         }
-        // Among several systems, an allowed overload is one of many allowed anomalies, and their rows list it.
+        // With several systems, the row of each system lists its allowed overloads.
         let is_one_system = tally.listed().windows(2).all(|runs| runs[0].system == runs[1].system);
         if verdict != VerdictWord::Invalid && is_one_system {
             notes.extend(still_overloaded(tally.listed()).map(|modes| format!("{modes}. The claims allow this.")));
@@ -67,7 +67,7 @@ impl Headline {
     }
 }
 
-/// A bug that needs one mode and one workload cannot appear in the runs of the others.
+/// Returns the fewest runs of any mode and workload. A bug in one of them cannot appear in the runs of the others.
 fn fewest_runs(tally: &Tally) -> usize {
     let mut counts: BTreeMap<(&str, &str, &str), usize> = BTreeMap::new();
     for (run, runs) in tally.weighted() {

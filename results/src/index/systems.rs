@@ -11,7 +11,7 @@ use crate::tally::{Group, Tally};
 
 pub struct SystemRow {
     pub name: String,
-    pub result: Outcome,
+    pub result: WorstVerdict,
     /// Example: `12 modes`, `48 runs`, `9,120 operations`, `310 faults`.
     pub counts: [String; 4],
     /// Example: `allowed anomalies in 3 modes`.
@@ -21,7 +21,7 @@ pub struct SystemRow {
 
 pub struct ModeRow {
     pub name: String,
-    pub result: Outcome,
+    pub result: WorstVerdict,
     pub claims: String,
     pub runs: String,
     /// Allowed anomalies, with the number of runs that showed each: `stale read (3)`.
@@ -30,21 +30,20 @@ pub struct ModeRow {
     pub example: Option<(String, u64)>,
 }
 
-/// The worst verdict of some runs.
-pub struct Outcome {
+pub struct WorstVerdict {
     pub class: &'static str,
     pub words: String,
 }
 
-impl Outcome {
-    fn of(group: &Group<'_>) -> Outcome {
+impl WorstVerdict {
+    fn of(group: &Group<'_>) -> WorstVerdict {
         let count = |verdict| group.with_verdict(verdict) as u64;
         let (verdict, words) = match (count(VerdictWord::Invalid), count(VerdictWord::Unknown)) {
             (0, 0) => (VerdictWord::Valid, "✓ held".to_owned()),
             (0, undecided) => (VerdictWord::Unknown, format!("? {} undecided", grouped(undecided))),
             (failed, _) => (VerdictWord::Invalid, format!("✗ {} failed", grouped(failed))),
         };
-        Outcome { class: verdict.as_str(), words }
+        WorstVerdict { class: verdict.as_str(), words }
     }
 }
 
@@ -69,7 +68,7 @@ fn system_row(tally: &Tally, system: &str, group: &Group<'_>) -> SystemRow {
         [(modes.len(), "mode"), (totals.runs, "run"), (totals.operations, "operation"), (totals.faults, "fault")];
     SystemRow {
         name: visible(system),
-        result: Outcome::of(group),
+        result: WorstVerdict::of(group),
         counts: counts.map(|(count, noun)| counted(count as u64, noun)),
         allowing: (allowing > 0).then(|| format!("allowed anomalies in {}", counted(allowing, "mode"))),
         modes,
@@ -82,7 +81,7 @@ fn mode_row(mode: &str, group: &Group<'_>) -> ModeRow {
     let claims: BTreeSet<&str> = group.0.iter().flat_map(|(run, _)| &run.claims).map(|claim| &*claim.claim).collect();
     ModeRow {
         name: if mode == ONLY_MODE { "default".to_owned() } else { visible(mode) },
-        result: Outcome::of(group),
+        result: WorstVerdict::of(group),
         claims: visible(&Vec::from_iter(claims).join(", ")),
         runs: grouped(group.runs() as u64),
         allowed: allowed.join(", "),

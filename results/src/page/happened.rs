@@ -97,7 +97,7 @@ fn described(line: &TraceLine, descriptions: &[(&str, &str)], transactions: &[Tr
         .or_else(|| descriptions.find_map(|(_, description)| filled(description, &field)))
 }
 
-/// Like `words`, with transactions by their numbers, which are the same in two runs.
+/// Like `words`, but names transactions by their identifiers. Short names such as `T1` can differ between two runs.
 pub fn event_words(line: &TraceLine) -> String {
     words(line, &[])
 }

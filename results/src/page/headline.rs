@@ -5,7 +5,7 @@ use super::text::visible;
 use super::{sentences, verdict};
 use crate::cause::{capitalised, seen_by_clients};
 
-/// The number of operations linked behind the harm that clients saw.
+/// The number of operations linked after the harm that clients saw.
 const LINKS: usize = 4;
 
 pub struct Headline {
@@ -21,7 +21,7 @@ pub struct Headline {
     pub planted_bug: Option<(String, String)>,
     /// The title and the symptom of a failed run.
     pub cause: Option<String>,
-    /// The sentences behind `Why:`.
+    /// The sentences after `Why:`.
     pub why: Vec<String>,
     /// The harm that clients saw, if the failure itself was found inside the system, with its operations in this run.
     pub harm: Option<(String, Vec<u64>)>,

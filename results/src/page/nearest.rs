@@ -8,17 +8,17 @@ use crate::record::RunRecord;
 pub struct Nearest {
     /// Example: `Without the kill (n2, 0.300..0.310 s)`.
     pub change: String,
-    pub differences: Vec<Fork>,
+    pub differences: Vec<Divergence>,
 }
 
 /// The next actions of one node in both runs.
-pub struct Fork {
+pub struct Divergence {
     pub node: String,
     pub failing: Vec<Row>,
     pub passing: Vec<Row>,
 }
 
-impl Fork {
+impl Divergence {
     /// Both runs, each with its CSS class and its label.
     pub fn sides(&self) -> [(&str, &str, &[Row]); 2] {
         [("invalid", "fails", &self.failing), ("valid", "passes", &self.passing)]
@@ -35,7 +35,7 @@ impl Nearest {
     pub fn of(record: &RunRecord, explanation: &Explanation) -> Option<Nearest> {
         let nearest = explanation.nearest.as_ref()?;
         let row = |action: &Action| Row { time: seconds(action.at), words: shortened(&action.words, 120) };
-        let differences = nearest.differences.iter().map(|difference| Fork {
+        let differences = nearest.differences.iter().map(|difference| Divergence {
             node: clipped(&difference.node, 40),
             failing: difference.failing.iter().map(row).collect(),
             passing: difference.passing.iter().map(row).collect(),

@@ -9,7 +9,7 @@ use crate::trace::TraceLine;
 pub struct NextSteps {
     /// The time range of the mistake, for a link to its events: `0.607..0.676`.
     pub during: String,
-    /// The command that searches for the moment of the mistake, unless that has been done.
+    /// The command that searches for the turning point, unless the record has one.
     pub search: Option<String>,
     /// The command that shrinks the plan, unless that has been done.
     pub shrink: Option<String>,
@@ -28,13 +28,13 @@ impl NextSteps {
         let (from, to) = witness.mistake();
         let from = analysis.needed_faults().into_iter().fold(from, u64::min);
         // Every system reports these events, and from many places.
-        let is_telling = |event: &&TraceLine| !["role", "started", "stopped"].contains(&&*event.event);
+        let is_specific = |event: &&TraceLine| !["role", "started", "stopped"].contains(&&*event.event);
         Some(NextSteps {
             during: format!("{}..{}", seconds(from), seconds(to)),
             search: sentences::turning_point(record),
             shrink: sentences::shrink(record),
             place: cause.place.as_deref().map(|place| clipped(place, 100)),
-            event: cause.trigger.as_ref().filter(is_telling).map(|trigger| clipped(&trigger.event, 60)),
+            event: cause.trigger.as_ref().filter(is_specific).map(|trigger| clipped(&trigger.event, 60)),
             defect: record.defect.as_deref().map(visible),
         })
     }

@@ -123,7 +123,7 @@ fn picture_of(
     leading: &[&TraceLine],
 ) -> (String, String) {
     let history = analysis.page.history;
-    // The chart has roles anyway.
+    // The lanes of the chart already show roles.
     let marked: Vec<&TraceLine> = analysis.trigger().into_iter().filter(|event| event.event != "role").collect();
     // An anomaly with operations has a picture of their times.
     let events = if witness.proofs.is_empty() { leading } else { &[] };
@@ -137,7 +137,7 @@ fn picture_of(
     }
 }
 
-/// Returns the events before an anomaly without operations: those like the one that broke an invariant, or the last ones.
+/// Returns the events before an anomaly without operations: those similar to its trigger, or else the last ones.
 fn leading<'a>(analysis: &Analysis<'a>, moment: Option<u64>) -> Vec<&'a TraceLine> {
     let trace = analysis.page.trace;
     match (analysis.explanation.map(|explanation| &explanation.cause.events), moment) {

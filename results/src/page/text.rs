@@ -69,8 +69,8 @@ pub fn anomaly_words(name: &str) -> String {
     }
 }
 
-/// The functions whose completion repeats the argument by convention. For others, an equal result is an answer: one
-/// seat was asked for, and one was sold.
+/// The functions whose completion repeats the argument by convention. Other functions show their result even if it
+/// equals the argument: `reserve 1 → 1` sold a seat, and `reserve 1 → 0` did not.
 pub const ECHOING: [&str; 20] = [
     "write",
     "put",

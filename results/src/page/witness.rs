@@ -67,7 +67,7 @@ pub struct Witness {
     pub to: u64,
     /// The time at which the anomaly was complete.
     pub at: Option<u64>,
-    /// The first and last further time for the chart, without those too far away.
+    /// The first and last of the additional times that the chart shows: see [`Witness::including`].
     pub included: Option<(u64, u64)>,
     /// True if operations are labelled with their numbers, because the sentences mention these.
     pub is_numbered: bool,
@@ -111,7 +111,7 @@ impl Witness {
         self
     }
 
-    /// Lets the chart show these times too.
+    /// Widens the chart to these times, except those after the witness or too long before it.
     pub fn including(mut self, times: &[u64]) -> Witness {
         let most = WIDEST * (self.to - self.from).max(SHORT);
         let near = || times.iter().copied().filter(|time| (self.to.saturating_sub(most)..=self.to).contains(time));

@@ -17,7 +17,7 @@ use crate::trace::TraceLine;
 
 /// The width of short texts, on terminals and elsewhere.
 pub(super) const COLUMNS: usize = 80;
-/// The width of a label with the space behind it.
+/// The width of a label with the space after it.
 const LABEL: usize = 8;
 
 /// Returns the failure of a run in a few lines of 80 columns. Only the replay command may be longer, so that it can be
@@ -36,7 +36,7 @@ pub fn explained_finding(
 ) -> String {
     let mut lines = vec![headline(record)];
     if let Some(anomaly) = failing(record) {
-        let explanation = explanation.cloned().unwrap_or_else(|| from_the_run(record, anomaly, events));
+        let explanation = explanation.cloned().unwrap_or_else(|| derived_explanation(record, anomaly, events));
         lines.extend(labelled("", &explanation.cause.symptom, 3));
         lines.push(String::new());
         let seen = if anomaly.operations.is_empty() { seen_by_clients(record) } else { Some(anomaly) };
@@ -61,8 +61,8 @@ pub fn explained_finding(
     lines.join("\n")
 }
 
-/// The explanation of a failure that has none stored.
-pub(super) fn from_the_run(
+/// Derives an explanation for a failure that was stored without one.
+pub(super) fn derived_explanation(
     record: &RunRecord,
     anomaly: &AnomalyRecord,
     events: Option<(&History, &[TraceLine])>,
@@ -149,7 +149,7 @@ fn broken(guarantee: &str) -> String {
     format!("{} {}", if is_adjective { "is not" } else { "breaks" }, visible(guarantee))
 }
 
-/// Wraps a text behind its label, and cuts it after `most` lines.
+/// Wraps a text after its label, and cuts it after `most` lines.
 fn labelled(name: &str, text: &str, most: usize) -> Vec<String> {
     let (begins, text) = (format!("{DIM}{name:<7}{DIM:#}"), &visible(text));
     let wrapped =

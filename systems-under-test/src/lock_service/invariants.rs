@@ -103,6 +103,7 @@ struct OfLog {
     log: Rc<RefCell<Log>>,
     /// The number of events that the rule judged.
     judged: u64,
+    /// The positions of the events that prove the violation.
     evidence: Vec<usize>,
 }
 

@@ -48,7 +48,7 @@ const BOOKKEEPING: &[&str] = &[
     "previous_term",
     "digest",
 ];
-/// The number of characters after which no further field is added.
+/// The length of a detail, in characters. Only its first word can make it longer.
 const LENGTH: usize = 60;
 /// The number of elements that are shown of a list of numbers.
 const ELEMENTS: usize = 4;
@@ -140,7 +140,7 @@ impl Summary {
             match names.next().unwrap_or(own) {
                 "_" => {}
                 "." => self.add("", value, rank),
-                // An identifier with several parts belongs to a transaction.
+                // A numeric `id` only matches a response to its request. That of a transaction is a struct, and is shown.
                 "id" if matches!(value, Tree::Number(_)) => {}
                 name if BOOKKEEPING.contains(&name) => {}
                 name => self.add(name, value, rank),

@@ -8,9 +8,9 @@ use shakedown_system::{CauseRule, FailedRun, Observation};
 
 pub(super) const RULES: &[CauseRule] = &[restarts, useless_work, repeated_requests, cache_misses, open_breaker];
 
-/// The share of useless work, in percent, from which it is worth a sentence.
+/// The smallest share of useless work that is reported, in percent.
 const USELESS: usize = 20;
-/// The mean number of attempts per request from which it is worth a sentence.
+/// The smallest mean number of attempts per request that is reported.
 const REPEATS: f64 = 1.5;
 
 /// The events of one name in a time range.
@@ -18,7 +18,7 @@ fn events<'a>(run: &FailedRun<'a>, name: &'a str, time: Range<u64>) -> impl Iter
     run.events.iter().copied().filter(move |seen| seen.event() == name && time.contains(&seen.at()))
 }
 
-/// The time in which the system should have recovered, if it did not.
+/// The time from the end of the faults to the end of the load. `None` unless the broken claim is `recovers`.
 fn after_faults(run: &FailedRun<'_>) -> Option<Range<u64>> {
     (run.breaks == RECOVERS.name).then_some(run.faults.end..run.healed)
 }

@@ -5,8 +5,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 
-use crate::parts::summary::FieldNames;
 pub use shakedown_workloads::requests::Class;
+
+use crate::parts::summary::FieldNames;
 
 /// A user's request, passed on from tier to tier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -41,6 +41,7 @@ pub struct AtomicCommitment {
     now: u64,
     /// The position of the latest event.
     position: usize,
+    /// The positions of the events that prove the violation.
     evidence: Vec<usize>,
 }
 

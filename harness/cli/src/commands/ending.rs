@@ -155,7 +155,7 @@ pub(super) fn link_to_index<'a>(out: &Path, runs: impl Iterator<Item = &'a RunRe
     warn_if_unlinked(folders.try_for_each(|folder| directory::link_campaign(folder, &out.join(INDEX))));
 }
 
-/// A page is complete without its links, so a missing one does not change the exit status.
+/// Only warns, because a page is usable without its links.
 pub(super) fn warn_if_unlinked(linked: Result<(), WriteError>) {
     if let Err(error) = linked {
         warn(format_args!("warning: a link between pages was not written: {error}"));

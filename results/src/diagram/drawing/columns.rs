@@ -9,7 +9,7 @@ use crate::diagram::{Kind, Lane};
 use crate::page::text::visible;
 
 /// Beyond this number of columns, clients without an operation of the proof share one.
-const MANY: usize = 7;
+const UNSHARED: usize = 7;
 /// The picture grows beyond its usual width to keep this distance between lanes.
 const NARROWEST: i32 = 56;
 
@@ -36,7 +36,7 @@ impl<'a> Columns<'a> {
         let in_proof: HashSet<&str> = operations.flat_map(|row| row.names()).collect();
         let all = view.diagram.lanes.iter().filter(|lane| used.contains(lane.name.as_str()));
         let is_bystander = |lane: &&Lane| lane.is_client && !in_proof.contains(lane.name.as_str());
-        let lanes: Vec<Option<&Lane>> = if used.len() > MANY && all.clone().filter(is_bystander).count() > 1 {
+        let lanes: Vec<Option<&Lane>> = if used.len() > UNSHARED && all.clone().filter(is_bystander).count() > 1 {
             [None].into_iter().chain(all.filter(|lane| !is_bystander(lane)).map(Some)).collect()
         } else {
             all.map(Some).collect()

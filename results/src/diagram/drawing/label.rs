@@ -28,7 +28,7 @@ impl Label {
         let (left, right) = (xs().min().unwrap_or(first - GAP), xs().max().unwrap_or(first - GAP));
         let is_beside = row.arrows.is_empty() && row.kind != Kind::Fault;
         let (room_before, room_after) = (left - GAP - first, last - right - GAP);
-        // The label of an event leaves its marks free, unless they leave too little room.
+        // The label of an event stands beside its dots, unless that leaves less than 300 pixels.
         let room = Some(room_before.max(room_after)).filter(|room| is_beside && *room >= 300).unwrap_or(last - first);
         let spans = spans(row, (room as f32 / CHARACTER) as usize);
         let width = (spans.iter().map(|(_, text)| columns(text)).sum::<usize>() as f32 * CHARACTER).ceil() as i32;
@@ -73,6 +73,7 @@ fn spans(row: &Row, room: usize) -> Vec<(&'static str, String)> {
         ("remark", row.remark()),
     ];
     let mut room = room;
+    // Room goes to the verdict first, then to the remark, the letter, the title and the details.
     for part in [1, 4, 0, 2, 3] {
         let text = &mut spans[part].1;
         // A single column stays free for the ellipsis of the details.

@@ -14,6 +14,7 @@ use super::WRITES_KEPT;
 pub struct PersistentState {
     promises: ByNode<Promises>,
     judged: u64,
+    /// The positions of the events that prove the violation.
     evidence: Vec<usize>,
 }
 
@@ -26,8 +27,8 @@ struct Promises {
     /// The index up to which it has acknowledged its log.
     acknowledged: u64,
     /// The positions of the last vote and the last acknowledgement in the run.
-    voted_at: usize,
-    acknowledged_at: usize,
+    vote_position: usize,
+    acknowledgement_position: usize,
 }
 
 impl PersistentState {
@@ -61,12 +62,12 @@ impl Invariant for PersistentState {
             "voted" if let Some(life) = number("life") => {
                 let vote = number("term").zip(seen.text("candidate").map(str::to_owned));
                 let promises = self.of(node, life);
-                (promises.vote, promises.voted_at) = (vote, seen.position());
+                (promises.vote, promises.vote_position) = (vote, seen.position());
             }
             "acknowledged" if let (Some(index), Some(life)) = (number("index"), number("life")) => {
                 let promises = self.of(node, life);
                 promises.acknowledged = promises.acknowledged.max(index);
-                promises.acknowledged_at = seen.position();
+                promises.acknowledgement_position = seen.position();
             }
             // Entries that conflict with the leader's are withdrawn.
             "log-truncated" if let Some(from) = number("from") => {
@@ -80,9 +81,10 @@ impl Invariant for PersistentState {
             "recovered-from-disk" if let Some(life) = number("life") => {
                 self.judged += 1;
                 let (Some(term), Some(end)) = (number("term"), number("entries")) else { return Ok(()) };
-                let Promises { vote, acknowledged, voted_at, acknowledged_at, .. } = self.of(node, life).clone();
+                let Promises { vote, acknowledged, vote_position, acknowledgement_position, .. } =
+                    self.of(node, life).clone();
                 if end < acknowledged {
-                    self.evidence = vec![acknowledged_at];
+                    self.evidence = vec![acknowledgement_position];
                     return Err(Violation(format!(
                         "{node} restarted with a log that ends at index {end}, although it had acknowledged index {acknowledged}"
                     )));
@@ -90,7 +92,7 @@ impl Invariant for PersistentState {
                 if let Some((voted_in, candidate)) = &vote
                     && (term < *voted_in || term == *voted_in && seen.text("vote") != Some(&**candidate))
                 {
-                    self.evidence = vec![voted_at];
+                    self.evidence = vec![vote_position];
                     let candidate = if **candidate == *node { "itself" } else { &**candidate };
                     return Err(Violation(format!(
                         "{node} forgot in a restart that it had voted for {candidate} in term {voted_in}, so it could vote twice"

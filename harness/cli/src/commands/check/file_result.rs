@@ -15,7 +15,7 @@ use super::reading::Reading;
 
 /// Number of anomalies to show in full.
 const SHOWN: usize = 3;
-/// Number of faults to show for each of them.
+/// Number of faults to show for each anomaly.
 const FAULTS: usize = 4;
 
 pub(super) struct FileResult {

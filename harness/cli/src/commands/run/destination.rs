@@ -87,7 +87,7 @@ pub(in crate::commands) fn found(mut records: Vec<RunRecord>, of: &CampaignRecor
     records
 }
 
-/// Returns the stored reduction of a run, with the command that replays it where it lies now.
+/// Returns the stored reduction of a run, with a replay command for its current directory.
 pub(in crate::commands) fn stored_reduction(original: &RunRecord) -> Option<RunRecord> {
     let reduced = directory::reduction_of(original)?;
     Some(RunRecord { replay: campaign::replay(Path::new(reduced.directory.as_ref()?)), ..reduced })
