@@ -230,7 +230,7 @@ impl Fingerprint {
     }
 
     /// Adds `eventual` for a history that does not say when it became quiet. Reads without the mark `final?` may differ
-    /// because replicas still lag, so they only count against the statement that nothing held.
+    /// because replicas still lag. So they never violate `eventual`, and confirm it only if no other level holds.
     fn add_last_reads(&mut self, history: &History, initial: Option<&Value>) {
         let has_marks = history.operations().any(|operation| operation.is_final());
         if has_marks || self.strongest().is_empty() {

@@ -22,8 +22,8 @@
 //! - Everything else is searched for a legal order by just-in-time linearization (Lowe, "Testing for linearizability",
 //!   2017; after Wing & Gong 1993), depth first (`search.rs`).
 //!
-//! The first violation is reduced to the fewest operations that prove it (`explain.rs`), together with their longest legal
-//! partial orders (`orders.rs`).
+//! The first violation is reduced to the fewest operations that prove it (`explain.rs`), together with their longest
+//! legal partial orders (`orders.rs`).
 //!
 //! *Cost:* zones are O(n log n). In general, deciding linearizability is NP-complete (Gibbons & Korach 1997): the
 //! search is linear where few operations overlap, and at worst exponential in the number of overlapping ones. A

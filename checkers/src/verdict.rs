@@ -46,8 +46,8 @@ pub struct Anomaly {
     pub proof: Vec<OperationId>,
     /// True if minimising the proof ran out of budget, so it may hold more operations than necessary.
     pub unreduced: bool,
-    /// The operations that wrote the values which the proof observes. They are never to blame, even if the proof needs
-    /// them: the wrong operation is the one of the others in the proof that completes last.
+    /// The operations that wrote the values which the proof observes. A source may also be part of the proof, but is
+    /// never to blame. Among the other operations of the proof, the last to complete is the wrong one.
     pub sources: Vec<OperationId>,
     /// A one-sentence summary.
     pub sentence: String,

@@ -95,7 +95,7 @@ impl HistoryBuilder {
         id
     }
 
-    /// Numbers the name of a node.
+    /// The number of a node's name. `None` for a new name after the first 65,535.
     #[doc(hidden)]
     pub fn node(&mut self, name: &str) -> Option<NodeNumber> {
         self.history.nodes.number(name)

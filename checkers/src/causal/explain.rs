@@ -134,7 +134,7 @@ impl<'a> Description<'a> {
         late
     }
 
-    /// Says in plain words why a read had to show a write, if a session guarantee requires it.
+    /// The sentence for a violated session guarantee. `None` for other anomalies.
     fn broken_guarantee(&self, reader: Node, writer: Node, key: u32) -> Option<String> {
         let (read, write) = (self.operation(reader), self.operation(writer));
         let (new, other) = (self.written(writer, key), write.client());

@@ -18,10 +18,10 @@
 //!   Terry et al. call a transaction one *Write*, and a session never reads a state without a Write that it has seen;
 //! - monotonic writes: the writes that some process issued before one that p has read by then.
 //!
-//! *Within a transaction,* the reads count in their order. Terry et al. require of a server that has the second write of
-//! a session that it has the first, too. A read that came before the read of the second write may have met a server
-//! with neither, so it proves nothing. Viotti & Vukolić (2016) only constrain the order of the writes, and allow it as
-//! well. The same applies to writes follow reads. That a transaction reads at one instant is a matter of isolation.
+//! *Within a transaction,* the order of the reads matters. In Terry et al., a server that has the second write of a
+//! session also has the first. So a transaction may miss the first write and then read the second: its earlier read may
+//! have reached a server with neither. Viotti & Vukolić (2016) allow this too, as they constrain only the order of the
+//! writes. The same applies to writes follow reads. Only isolation levels require all reads to share a snapshot.
 //!
 //! PRAM also places the reads of p in this order, and each order that satisfies PRAM satisfies all three guarantees.
 //! Causal convergence has one such order for all processes. Causal consistency allows a process to change the order of

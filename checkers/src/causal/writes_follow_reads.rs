@@ -81,7 +81,7 @@ fn broken(sessions: &Sessions, limits: &Limits) -> Result<Option<Violation>, Sto
     answer(sessions, &mut queries, limits)
 }
 
-/// Updates the newest write of each session that a process has seen, and its reader, with these reads of a node.
+/// Adds reads of `node` to `newest`, which holds the newest seen write of each session, and the node that read it.
 fn see(sessions: &Sessions, node: Node, reads: &[Read], newest: &mut [Option<(Node, Node)>]) {
     for read in reads.iter().filter(|read| read.source != NONE) {
         let known = &mut newest[sessions.session(read.source)];

@@ -158,8 +158,8 @@ fn rename_future_read(history: &History, anomaly: &mut Anomaly) {
     }
 }
 
-/// Corrects the name of an anomaly if its element was taken or put in later. The anomaly was found in
-/// a prefix of the history that did not contain these operations.
+/// Corrects the name of an anomaly if its element was taken or put in later. The anomaly was found in a prefix of the
+/// history that did not contain these operations.
 fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly) {
     let proof = anomaly.proof.iter().map(|id| history.operation(*id));
     let elements: Vec<_> =
@@ -182,8 +182,8 @@ fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly)
     anomaly.name = name;
 }
 
-/// Renames a lost element to a stale read if a later read shows it. The anomaly was found in a prefix of the history that
-/// did not contain this read.
+/// Renames a lost element to a stale read if a later read shows it. The anomaly was found in a prefix of the history
+/// that did not contain this read.
 fn rename_late_element(history: &History, anomaly: &mut Anomaly) {
     let shows = |read: Operation<'_>, add: Operation<'_>| {
         read.key_id() == add.key_id() && elements(read.result()).is_some_and(|all| all.contains(&add.argument()))

@@ -28,8 +28,8 @@ use super::{Answer, Consistency, Question, Subject};
 pub struct Unconfirmed {
     /// Beside a valid verdict: the number of writes after which no read of their key began.
     pub unread: usize,
-    /// For lists, registers and grow-only sets: the number of writes that the final reads of their key do not show. Final reads began
-    /// after the last acknowledgement of any write, or are marked `final?`.
+    /// For lists, registers and grow-only sets: the number of writes that the final reads of their key do not show.
+    /// Final reads began after the last acknowledgement of any write, or are marked `final?`.
     pub lost: usize,
     /// A description of the first lost write.
     first_lost: Option<String>,

@@ -2,8 +2,8 @@
 //! after equal values of different origin are separated; finally the full search. Operations of unknown outcome are
 //! first assumed to take effect soon, or never.
 //!
-//! These methods find some violation, not the first. A later one may blame a correct read, which only contradicts an
-//! earlier wrong one. So a binary search over the prefixes of an illegal register finds its first impossible completion.
+//! These methods find some violation, not the first. A later violation may blame a correct read that only contradicts
+//! an earlier wrong read. So a binary search over the register's prefixes then finds the first impossible completion.
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, OperationId};
@@ -66,7 +66,7 @@ const GRACE: u32 = if cfg!(test) { 2 } else { 256 };
 
 /// The configurations that a prefix may cost, in addition to a few for each access. The verdict is known by then, so a
 /// hard prefix must not delay it.
-const FOR_A_PREFIX: u64 = 100_000;
+const PREFIX_CONFIGURATIONS: u64 = 100_000;
 
 impl RegisterCheck<'_> {
     fn decide(&self) -> Decision {
@@ -80,7 +80,7 @@ impl RegisterCheck<'_> {
         let accesses = register.accesses.len();
         if accesses < SMALL {
             let short = Budget { configurations: 4 * accesses as u64, ..*self.budget };
-            if let decided @ (Decision::Legal | Decision::Illegal(_)) = searched(register, &short) {
+            if let decided @ (Decision::Legal | Decision::Illegal(_)) = decide_by_search(register, &short) {
                 return decided;
             }
         }
@@ -98,7 +98,7 @@ impl RegisterCheck<'_> {
             Zones::Legal => Decision::Legal,
             // The states of this clash are not those of the register.
             Zones::Illegal(clash) => Decision::Illegal(Violation { by: certain_by(&separated, &clash), clash: None }),
-            Zones::Undecided => searched(&separated, self.budget),
+            Zones::Undecided => decide_by_search(&separated, self.budget),
         }
     }
 
@@ -140,7 +140,7 @@ impl RegisterCheck<'_> {
         let mut completions: Vec<EventPosition> = certain.map(|access| access.completed).collect();
         completions.sort_unstable();
         violation.by = violation.by.min(completions.last().copied().unwrap_or(NEVER));
-        let configurations = self.budget.configurations.min(FOR_A_PREFIX + 16 * completions.len() as u64);
+        let configurations = self.budget.configurations.min(PREFIX_CONFIGURATIONS + 16 * completions.len() as u64);
         let budget = &Budget { configurations, ..*self.budget };
         // A violation is usually the first, so every other step tries the prefix just before it.
         let (mut found_in, mut legal, mut is_halving) = (None, 0, false);
@@ -207,7 +207,7 @@ impl RegisterCheck<'_> {
     }
 }
 
-fn searched(register: &Register<'_>, budget: &Budget) -> Decision {
+fn decide_by_search(register: &Register<'_>, budget: &Budget) -> Decision {
     let (calls, mut automaton) = register.calls();
     match search(&calls, &[automaton.initial()], &mut automaton, budget).found {
         Found::Order => Decision::Legal,

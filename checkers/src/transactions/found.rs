@@ -21,7 +21,7 @@ impl Found {
         self.0.push(Anomaly { name, proof, sentence: sentence(), ..Anomaly::default() });
     }
 
-    /// Adds a read of a write that no transaction may see. The reader is wrong, even if the writer ends later.
+    /// Adds a read of an aborted or intermediate write. Blames the reader, even if the writer ends later.
     pub fn add_read(&mut self, name: &'static str, [reader, writer]: [u32; 2], sentence: impl FnOnce() -> String) {
         let known = self.0.len();
         self.add(name, &[reader, writer], sentence);

@@ -33,7 +33,7 @@ use crate::simulation::host::Exit;
 use crate::simulation::tap::{Cut, Depth, Tap};
 
 thread_local! {
-    /// The request to record. It is no argument of [`Pairing::run`], so that it passes pairings that wrap others.
+    /// The content to record. Unlike an argument of [`Pairing::run`], wrapping pairings need not forward it.
     static REQUESTED: Cell<Option<Depth>> = const { Cell::new(None) };
 }
 
@@ -42,7 +42,7 @@ pub(crate) fn requested() -> Option<Depth> {
     REQUESTED.get()
 }
 
-/// Like [`Pairing::run`], with the same events and the same verdict.
+/// Like [`Pairing::run`], but also returns the messages, syncs and log lines. Recording does not change the run.
 ///
 /// # Errors
 /// If the plan is invalid for this system and workload.
@@ -65,15 +65,15 @@ pub fn run(pairing: &dyn Pairing, plan: Plan) -> Result<(JudgedRun, Traffic), Pl
 }
 
 fn record(pairing: &dyn Pairing, plan: Plan, depth: Depth) -> Result<JudgedRun, PlanError> {
-    /// Withdraws the request, also after a panic.
-    struct Request;
-    impl Drop for Request {
+    /// Clears `REQUESTED`, also after a panic.
+    struct ClearOnDrop;
+    impl Drop for ClearOnDrop {
         fn drop(&mut self) {
             REQUESTED.set(None);
         }
     }
     REQUESTED.set(Some(depth));
-    let _request = Request;
+    let _guard = ClearOnDrop;
     pairing.run(plan)
 }
 

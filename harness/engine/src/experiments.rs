@@ -23,7 +23,7 @@ use crate::shrink::{Failure, invocations, milder};
 
 pub use changes::{apply, replay};
 
-/// A run with more messages takes about a second.
+/// A run with more messages takes a second or longer, so it gets fewer experiments.
 const MESSAGES_OF_A_LONG_RUN: u64 = 100_000;
 /// With more operations, other latencies change too much of a run to point at a mistake.
 const OPERATIONS_OF_A_LARGE_PLAN: usize = 200;
@@ -57,19 +57,19 @@ pub fn run(
         let result = run.as_ref().map_or(Trial::Undecided, |run| result(&failure, run));
         (Experiment { change: change.clone(), result }, run.filter(|_| result == Trial::Passed).map(|run| run.plan))
     };
-    let changes: Vec<Change> = faults.iter().flat_map(|fault| of_fault(pairing, failing, fault.id)).collect();
+    let changes: Vec<Change> = faults.iter().flat_map(|fault| changes_of_fault(pairing, failing, fault.id)).collect();
     let tested = parallel::map_until(threads, &changes, test, |_| false);
     let experiments = tested.iter().map(|(experiment, _)| experiment.clone()).collect();
-    // The milder kind follows the removal of the same fault, so it is preferred.
+    // The last change that passes concerns the latest fault, and is its milder kind if that passes.
     let passed = tested.into_iter().rfind(|(_, passing)| passing.is_some()).or_else(|| {
         let changes = if is_long { Vec::new() } else { other_changes(failing, &failure, &faults) };
         parallel::map_until(threads, &changes, test, |(_, passing)| passing.is_some()).pop()
     });
     let nearest = passed.and_then(|(Experiment { change, .. }, plan)| {
-        let (passing, its_traffic) = capture::run(pairing, plan?).ok()?;
-        let differences = differences::between(&failure, (failing, traffic), (&passing, &its_traffic));
-        // A system that is not deterministic may fail this time.
+        let (passing, passing_traffic) = capture::run(pairing, plan?).ok()?;
+        let differences = differences::between(&failure, (failing, traffic), (&passing, &passing_traffic));
         let plan = Some(plan_text(&passing.plan));
+        // A system that is not deterministic may fail this time.
         (result(&failure, &passing) == Trial::Passed).then_some(NearestPass { change, differences, plan })
     });
     (experiments, nearest)
@@ -85,14 +85,14 @@ fn result(failure: &Failure, run: &JudgedRun) -> Trial {
     }
 }
 
-fn of_fault(pairing: &dyn Pairing, failing: &JudgedRun, id: u32) -> impl Iterator<Item = Change> + use<> {
+fn changes_of_fault(pairing: &dyn Pairing, failing: &JudgedRun, id: u32) -> impl Iterator<Item = Change> + use<> {
     let planned = failing.plan.faults.iter().find(|fault| fault.id == id);
     let milder = planned.and_then(|fault| milder(pairing, &failing.plan, fault));
     let milder = milder.map(|milder| Change::Milder { fault: id, kind: milder.fault.name().to_owned() });
     [Change::Without { fault: id }].into_iter().chain(milder)
 }
 
-/// The changes to try if no fault is needed, the smallest first.
+/// The changes to try if no removed or milder fault gives a pass, the smallest first.
 fn other_changes(failing: &JudgedRun, failure: &Failure, faults: &[&FaultRecord]) -> Vec<Change> {
     let shorter = faults.last().and_then(|fault| {
         let lasts_ms = (fault.ended? - fault.began?) / MILLISECOND / 2;

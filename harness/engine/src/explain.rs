@@ -21,20 +21,20 @@ use crate::{capture, experiments};
 pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usize) {
     failing.explain();
     let Some(explanation) = failing.explanation() else { return };
-    // A second run of a system that does not repeat says nothing about the first.
-    let repeats = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
-    let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(repeats) else { return };
+    // If the system is not deterministic, a second run says nothing about the first.
+    let is_same_run = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
+    let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(is_same_run) else { return };
     let (experiments, nearest) = experiments::run(pairing, failing, &traffic, threads);
     let (history, trace) = (&failing.execution.history, &failing.described_trace());
     let diagram = Diagram::of(&failing.record, history, trace, &traffic, &explanation.cause);
-    failing.adopt(Explanation { experiments, nearest, diagram, ..explanation.clone() });
+    failing.set_explanation(Explanation { experiments, nearest, diagram, ..explanation.clone() });
 }
 
 impl JudgedRun {
     /// Adds the cause of a failure to the record, once the rest of the record is complete.
     pub fn explain(&mut self) {
         if let Some(cause) = self.cause() {
-            self.adopt(Explanation {
+            self.set_explanation(Explanation {
                 cause,
                 ..self.explanation().cloned().unwrap_or_else(|| Explanation::new(Cause::default()))
             });
@@ -63,7 +63,7 @@ impl JudgedRun {
         described
     }
 
-    fn adopt(&mut self, explanation: Explanation) {
+    fn set_explanation(&mut self, explanation: Explanation) {
         self.record.cause = Some(explanation.sentence(&self.record));
         self.execution.explanation = Some(Box::new(explanation));
     }

@@ -129,7 +129,7 @@ trait FaultFamily: Clone + PartialEq + std::fmt::Debug {
     /// A short description, such as `n1 n2 | n3 n4 n5`.
     fn describe(&self, cluster: &Cluster) -> String;
 
-    /// The same fault without one detail. If a failure disappears with it, that detail is a cause.
+    /// The same fault without one detail. If the milder fault does not cause a failure, the failure needs that detail.
     fn milder(&self) -> Option<FaultKind> {
         None
     }

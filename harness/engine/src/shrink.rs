@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!   failing run ──► cut what follows the detection ──► keep the operations of the proof ──► cut what happened long before
-//!     ──► faults ──► if many remain: more latencies, merged faults ──► clients ──► keys ──► milder faults ──► operations
-//!     ──► nodes ──► shorter faults ──► repeat until nothing changes
+//!     ──► faults ──► if many remain: more latencies, merged faults ──► clients ──► keys ──► milder faults
+//!     ──► operations ──► nodes ──► shorter faults ──► repeat until nothing changes
 //!     ──► the same again with the final reads, and with other message latencies
 //! ```
 //!

@@ -5,8 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::MessageSummary;
-use super::{Client, Command, FaultName, Glossary, Invariant, Node, Properties};
+use super::{Client, Command, FaultName, Glossary, Invariant, MessageSummary, Node, Properties};
 
 /// The error with which a node's process ended.
 pub type Failure = Box<dyn Error>;
@@ -54,8 +53,8 @@ pub type Failure = Box<dyn Error>;
 /// # Events worth emitting
 ///
 /// Events that nodes and clients emit through `tracing` at level `INFO` with a field `event` form the run's trace.
-/// Events without that field are recorded, as `log`, only if they are warnings or errors; the diagram of a failure has
-/// the others too. None is required. The following are the most useful, and `docs/explanations.md` lists all:
+/// Events without that field are recorded, as `log`, only if they are warnings or errors; the diagram of a failure also
+/// shows less severe ones. No event is required. The following are the most useful; `docs/explanations.md` lists all:
 ///
 /// | event | emitted by | effect |
 /// | --- | --- | --- |

@@ -22,10 +22,11 @@ pub struct Glossary {
 }
 
 impl Glossary {
-    /// Describes events by their names, as what the node did.
+    /// Adds pairs of an event's name and a template that says what the node did.
     ///
-    /// `{seat}` stands for a field, and `{count|seat}` for a number with its noun. A part in brackets is left out if the
-    /// event lacks its fields. Of several descriptions of an event, the first one applies whose other fields it has.
+    /// `{seat}` stands for a field, and `{count|seat}` for a number with its noun. A part in brackets is left out if
+    /// the event lacks one of its fields. If an event has several templates, reports use the first one for which the
+    /// event has all fields outside brackets.
     #[must_use]
     pub fn events(mut self, descriptions: &[(&'static str, &'static str)]) -> Glossary {
         self.events.extend(descriptions);

@@ -58,8 +58,11 @@ pub trait Invariant {
         Ok(())
     }
 
-    /// After a violation: the [`position`](Observation::position)s of the earlier events that prove it, such as the first
-    /// of two votes. The diagram of the failure shows them. If [`finish`](Invariant::finish) failed, it ends at the last.
+    /// The [`position`](Observation::position)s of the earlier events that prove the violation, such as the first of
+    /// two votes. Called after a violation.
+    ///
+    /// The diagram of the failure shows these events. If [`finish`](Invariant::finish) reported the violation, the
+    /// diagram ends at the last of them.
     fn evidence(&self) -> Vec<usize> {
         Vec::new()
     }

@@ -67,7 +67,7 @@ pub trait Datagrams: Send + Sync {
     fn try_receive(&self) -> Option<(Address, Vec<u8>)>;
 }
 
-/// The content of a datagram in short. See [`System::describe_message`](crate::System::describe_message).
+/// A short description of a datagram. See [`System::describe_message`](crate::System::describe_message).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MessageSummary {

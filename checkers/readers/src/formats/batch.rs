@@ -52,7 +52,7 @@ pub(crate) struct BatchedEvent {
     pub error: Option<Box<Value>>,
     /// True if the event has Jepsen's mark `final?`.
     pub is_final: bool,
-    /// The place of the node's name in [`Batch::nodes`].
+    /// The index of the node's name in [`Batch::nodes`].
     pub node: Option<u16>,
 }
 
@@ -170,7 +170,7 @@ impl Batch {
     }
 }
 
-/// Returns the place of a node among the names. A node is a text or a number.
+/// Interns the name of a node, and returns its index. `None` unless the name is a text or a number.
 #[inline(always)]
 pub(crate) fn node_of(name: Item<'_>, nodes: &mut Names) -> Option<u16> {
     let name = match name {

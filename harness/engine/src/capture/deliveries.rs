@@ -11,7 +11,7 @@ use crate::simulation::fabric::Due;
 use crate::simulation::host::Host;
 use crate::simulation::tap::{Content, Cut, Ends, Tap};
 
-/// The messages of a run, in the order of sending. Those that were on their way when it ended are left out.
+/// The messages of a run, in the order of sending. Omits those still in flight when the run ended.
 pub fn messages(tap: &Tap, passages: &[Passage], nodes: &[String]) -> Vec<Message> {
     let deliveries = Deliveries { tap, passages, nodes, late: late_passages(tap, passages) };
     let mut messages: Vec<(usize, Message)> = Vec::new();
@@ -44,7 +44,7 @@ pub fn messages(tap: &Tap, passages: &[Passage], nodes: &[String]) -> Vec<Messag
     for connection in &connections {
         messages.extend(deliveries.of_connection(connection));
     }
-    messages.retain(|(number, message)| message.arrived.is_some() || !deliveries.is_on_its_way(*number));
+    messages.retain(|(number, message)| message.arrived.is_some() || !deliveries.is_in_flight(*number));
     messages.sort_by_key(|(number, _)| *number);
     messages.into_iter().map(|(_, message)| message).collect()
 }
@@ -83,7 +83,7 @@ struct Deliveries<'a> {
 }
 
 impl Deliveries<'_> {
-    fn is_on_its_way(&self, number: usize) -> bool {
+    fn is_in_flight(&self, number: usize) -> bool {
         matches!(self.tap.messages[number].due, Due::At(due) if due > self.tap.ended)
     }
 

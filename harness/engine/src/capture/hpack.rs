@@ -24,8 +24,8 @@ const FIRST_DYNAMIC: usize = 62;
 /// to keep entries that the sender has evicted.
 const DYNAMIC_ENTRIES: usize = 2_048;
 
-/// The symbols of the Huffman code by their number of bits (appendix B). The code is canonical, so this order defines it.
-/// Longer codes stand for characters that are not printable.
+/// The symbols of the Huffman code by their number of bits (appendix B). The code is canonical, so this order defines
+/// it. Longer codes stand for characters that are not printable.
 const SYMBOLS: [(u32, &[u8]); 11] = [
     (5, b"012aceiost"),
     (6, b" %-./3456789=A_bdfghlmnpru"),
@@ -57,7 +57,7 @@ impl Decoder {
         std::iter::from_fn(|| self.header(&mut cursor)).collect()
     }
 
-    /// Section 6.
+    /// Reads one header (section 6).
     fn header(&mut self, cursor: &mut Cursor<'_>) -> Option<Header> {
         // Skips changes of the table's size.
         while cursor.rest().first()? >> 5 == 1 {
@@ -99,7 +99,7 @@ fn integer(cursor: &mut Cursor<'_>, bits: u32) -> Option<usize> {
     }
 }
 
-/// Section 5.2.
+/// Reads a string literal (section 5.2).
 fn string(cursor: &mut Cursor<'_>) -> Option<String> {
     let is_huffman = *cursor.rest().first()? >= 0x80;
     let length = integer(cursor, 7)?;

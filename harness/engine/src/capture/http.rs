@@ -28,7 +28,7 @@ fn request(cursor: &mut Cursor<'_>) -> Option<Frame> {
     let head = Head::read(cursor)?;
     let (method, target) = head.line.strip_suffix(['0', '1'])?.strip_suffix(" HTTP/1.")?.split_once(' ')?;
     let detail = format!("{target} {}", head.detail(&head.body(cursor).unwrap_or_default()));
-    Some(Frame::new(start..cursor.offset, label::with_room(method, &detail, DETAIL_LENGTH)))
+    Some(Frame::new(start..cursor.offset, label::with_detail_length(method, &detail, DETAIL_LENGTH)))
 }
 
 fn response(cursor: &mut Cursor<'_>, answers_head: bool) -> Option<Frame> {

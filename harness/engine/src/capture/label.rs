@@ -9,11 +9,11 @@ const KIND_LENGTH: usize = 40;
 const DETAIL_LENGTH: usize = 64;
 
 pub fn new(kind: &str, detail: &str) -> Label {
-    with_room(kind, detail, DETAIL_LENGTH)
+    with_detail_length(kind, detail, DETAIL_LENGTH)
 }
 
 /// Like [`new`], for a detail that may have `length` characters.
-pub fn with_room(kind: &str, detail: &str, length: usize) -> Label {
+pub fn with_detail_length(kind: &str, detail: &str, length: usize) -> Label {
     Label { kind: shortened(kind, KIND_LENGTH), detail: shortened(detail, length) }
 }
 
@@ -39,7 +39,7 @@ pub fn text(bytes: &[u8]) -> Option<&str> {
     str::from_utf8(bytes).ok().filter(|text| text.chars().all(|c| !c.is_control() || c.is_ascii_whitespace()))
 }
 
-/// The bytes as text, or else their number.
+/// The bytes as text, or else their size: `<12 bytes>`.
 pub fn value(bytes: &[u8]) -> String {
     text(bytes).map_or_else(|| format!("<{}>", size(bytes.len()).detail), |text| shortened(text, DETAIL_LENGTH))
 }

@@ -1,4 +1,4 @@
-//! Labels the messages of a service's own protocol: JSON, lines of text, or binary data, with or without a length prefix.
+//! Labels the messages of a service's own protocol: JSON, lines of text or binary data, also after a length prefix.
 
 use std::ops::Range;
 

@@ -127,13 +127,13 @@ impl<'a> Session<'a> {
         let error = response.first(b'E').map(error);
         let is_overhead = executed.is_empty() && error.is_none();
         let asked = match (executed.join("; ").trim(), prepared) {
-            ("", Some(text)) => label::with_room("prepare", text, STATEMENT_LENGTH),
+            ("", Some(text)) => label::with_detail_length("prepare", text, STATEMENT_LENGTH),
             ("", None) if request.first(b'p').is_some() => label::new("authenticate", ""),
             ("", None) if request.first(b'X').is_some() => label::new("close", ""),
             ("", None) => label::new("sync", ""),
             (text, _) => {
                 let (verb, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-                label::with_room(&verb.trim_end_matches(';').to_ascii_uppercase(), rest, STATEMENT_LENGTH)
+                label::with_detail_length(&verb.trim_end_matches(';').to_ascii_uppercase(), rest, STATEMENT_LENGTH)
             }
         };
         let answered = error.unwrap_or_else(|| self.result(&response));
@@ -180,7 +180,7 @@ impl<'a> Session<'a> {
         let kind = match tag.unwrap_or("ready").split(' ').collect::<Vec<_>>()[..] {
             ["SELECT", "1"] => "1 row".to_owned(),
             ["SELECT", rows] => format!("{rows} rows"),
-            // The number in the middle is always 0.
+            // The middle word is an object identifier, always 0 since PostgreSQL 12.
             ["INSERT", _, rows] => format!("INSERT {rows}"),
             ref words => words.join(" "),
         };

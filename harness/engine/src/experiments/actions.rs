@@ -33,7 +33,8 @@ pub struct Act {
     pub words: String,
     /// The receiver of a message.
     pub to: Option<String>,
-    /// The name of the event, or the kind of message. `None` for work on an operation, which no timer starts.
+    /// Groups actions that may be periodic: the name of the event, or the kind of message. `None` for work on a
+    /// client's operation.
     pub series: Option<String>,
     /// True if the action only continues a series, as a heartbeat does.
     pub is_repeat: bool,
@@ -83,7 +84,7 @@ fn event(line: &TraceLine) -> Act {
     // The index of an operation counts the lines of faults too, so it differs between the runs.
     let is_for_operation = line.fields.shift_remove("operation").is_some();
     let words = event_words(&line);
-    // All log lines are events of one name.
+    // All log lines have the event name `log`, so their text without numbers names the series.
     let series = if line.event == "log" { words.replace(|c: char| c.is_ascii_digit(), "") } else { line.event };
     Act { at: line.time, words, series: (!is_for_operation).then_some(series), ..Act::default() }
 }

@@ -1,7 +1,7 @@
 //! Finds where a failing and a passing run first differ in what a node did.
 //!
-//! An action is a difference if the other run lacks it. Its time does not matter, except that both runs are compared only
-//! up to the failure: a write that is applied after the stale read is missing.
+//! An action is a difference if the other run lacks it. Its time does not matter, except that both runs are compared
+//! only up to the failure. So a write that a node applies after the stale read counts as missing.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -17,7 +17,7 @@ use crate::shrink::Failure;
 
 /// The number of actions to show for each run.
 const SHOWN: usize = 3;
-/// The length of an action's words, in characters.
+/// The maximum length of an action's words, in characters.
 const LONGEST: usize = 200;
 
 type Recorded<'a> = (&'a JudgedRun, &'a Traffic);
@@ -27,12 +27,13 @@ pub fn between(failure: &Failure, failing: Recorded<'_>, passing: Recorded<'_>) 
     let proof = operations::proof(failure, failing.0);
     let counterpart = |operation: &Operation<'_>| operations::counterpart(*operation, failing.0, passing.0);
     let until = failure.complete_at(failing.0).unwrap_or(u64::MAX);
-    let its_until = proof.iter().filter_map(|operation| counterpart(operation)?.completed_at()).max().unwrap_or(until);
+    let passing_until =
+        proof.iter().filter_map(|operation| counterpart(operation)?.completed_at()).max().unwrap_or(until);
     let (ours, theirs) = (actions::of(failing.0, failing.1), actions::of(passing.0, passing.1));
     let nodes: BTreeSet<&String> = ours.keys().chain(theirs.keys()).collect();
     let of_node = |node: &String| {
         let [ours, theirs] = [&ours, &theirs].map(|acts| acts.get(node).map_or(&[][..], Vec::as_slice));
-        first_difference(node, (ours, until), (theirs, its_until))
+        first_difference(node, (ours, until), (theirs, passing_until))
     };
     let mut all: Vec<(u64, Difference)> = nodes.into_iter().filter_map(of_node).collect();
     // Clients mostly react to nodes, and their results are shown anyway.
@@ -74,7 +75,7 @@ fn first_difference(node: &str, ours: Compared<'_>, theirs: Compared<'_>) -> Opt
         [ours, theirs].map(|(acts, until)| &acts[..acts.partition_point(|act| act.at <= until)]);
     let (only_ours, only_theirs) = (missing(our_part, their_part), missing(their_part, our_part));
     let at = only_ours.first().into_iter().chain(only_theirs.first()).map(|act| act.at).min()?;
-    // A run without actions of its own is shown with its next ones, so that an empty list means that the node was idle.
+    // If the other run has all actions of a run, its next actions are shown, without repeats such as heartbeats.
     let next = |only: Vec<&Act>, all: &[Act]| match only.is_empty() {
         true => shown(all.iter().filter(|act| act.at >= at && !act.is_repeat)),
         false => shown(only.into_iter()),
@@ -83,13 +84,13 @@ fn first_difference(node: &str, ours: Compared<'_>, theirs: Compared<'_>) -> Opt
     Some((at, Difference { node: node.to_owned(), failing, passing }))
 }
 
-/// The actions that the other run lacks, without repeats. An event or a sync needs a partner of its own, because doing
-/// it twice may be the mistake. A message does not, because the network may ask for it again.
+/// The actions that the other run lacks, without repeats. Events and syncs are matched one to one, because doing one
+/// twice may be the mistake. A message matches any equal one, because a fault may cause a retransmission.
 fn missing<'a>(ours: &'a [Act], theirs: &[Act]) -> Vec<&'a Act> {
     let timed = |acts: &[Act]| acts.iter().map(|act| (act.at, act.words.clone())).collect::<HashSet<_>>();
     let (our_times, their_times) = (timed(ours), timed(theirs));
     let sent: HashSet<_> = theirs.iter().map(|act| (&act.words, &act.to)).collect();
-    // Equal actions at equal times are partners first. Otherwise an additional sync would always seem to be the last one.
+    // Equal actions at equal times are matched first. Otherwise an additional sync would always seem to be the last.
     let mut partners: HashMap<&str, usize> = HashMap::new();
     for act in theirs.iter().filter(|act| !our_times.contains(&(act.at, act.words.clone()))) {
         *partners.entry(&act.words).or_default() += 1;

@@ -133,9 +133,9 @@ pub struct Finding {
 /// The fields of a panic or an exit that a [`Finding`] has only in its sentence.
 #[derive(Clone, Debug)]
 pub(crate) struct ExitFacts {
-    /// The sentence of the finding.
+    /// The sentence of the finding, which identifies it.
     pub sentence: String,
-    /// The part that stays the same in smaller plans.
+    /// The part of the message that stays the same in smaller plans.
     pub reason: String,
     /// The file and line of a panic.
     pub place: Option<String>,

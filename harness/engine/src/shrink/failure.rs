@@ -32,7 +32,8 @@ impl Symptom {
         }
     }
 
-    /// An invariant may break the same claim as a history, so clients' operations must prove a violation that they saw.
+    /// The anomaly with this symptom. A broken invariant never matches a violation that clients observed, even if both
+    /// break the same claim.
     fn shown_by<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {
         claimed(run).find(|anomaly| Symptom::of(anomaly, run) == *self)
     }

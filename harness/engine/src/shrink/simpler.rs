@@ -5,7 +5,7 @@ use crate::plan::{Fault, FaultKind, LASTING_MS, Moment, Plan};
 
 use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
 
-/// Number of message latencies for each smaller plan, if many faults remain with fewer.
+/// Number of message latencies for each smaller plan, if many faults remain after the attempts with `TIMINGS`.
 const MANY_TIMINGS: usize = 8;
 
 /// The milder form of a fault, unless the plan's mode guarantees nothing under that kind.

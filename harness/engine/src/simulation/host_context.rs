@@ -52,6 +52,7 @@ thread_local! {
     /// For each host, the waker of its process.
     static PROCESSES: RefCell<BTreeMap<Host, Waker>> = const { RefCell::new(BTreeMap::new()) };
     static KEEPS_LOGS: Cell<bool> = const { Cell::new(false) };
+    /// The message of the latest panic, and its file and line.
     static PANIC: RefCell<Option<(String, Option<String>)>> = const { RefCell::new(None) };
     static LISTENER: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
 }
@@ -82,7 +83,7 @@ impl Recording {
         KEEPS_LOGS.set(true);
     }
 
-    /// Returns these log lines.
+    /// Returns the log lines that were recorded since [`Recording::keep_logs`].
     pub fn take_logs(&self) -> Vec<TraceEvent> {
         record(|recorder| std::mem::take(&mut recorder.logs)).unwrap_or_default()
     }

@@ -85,7 +85,7 @@ pub struct Tap {
     /// One for each passage of the fabric, in the same order.
     pub messages: Vec<Tapped>,
     pub syncs: Vec<(u64, Host, BegunSync)>,
-    /// Each cut with the first step in which it holds.
+    /// Each cut with the step from which it takes effect.
     pub cuts: Vec<(u64, Host, Cut)>,
     pub logs: Vec<TraceEvent>,
     /// The step in which the run ended.
