@@ -99,9 +99,8 @@ impl Explanation {
     /// The harm that clients saw, if the failure itself was found inside the system.
     pub fn harm(&self, record: &RunRecord) -> Option<String> {
         failing(record).filter(|anomaly| anomaly.operations.is_empty())?;
-        let here = seen_by_clients(record).map(|seen| shortened(&seen.sentence, SYMPTOM));
         let before = || Some(format!("in the original run, {}", self.original.as_ref()?.harm.as_ref()?));
-        here.or_else(before).map(|harm| visible(&harm))
+        harm_in(record).or_else(before).map(|harm| visible(&harm))
     }
 }
 
@@ -111,14 +110,22 @@ pub fn sentence(record: &RunRecord, history: &History, trace: &[TraceLine]) -> O
     Explanation::of_run(record, history, trace).map(|explanation| explanation.sentence(record))
 }
 
-/// Returns the first anomaly that clients saw: one that breaks a claim, or a lost write.
+/// Returns the first anomaly that clients saw: one that breaks a claim, or else a lost write.
 pub(crate) fn seen_by_clients(record: &RunRecord) -> Option<&AnomalyRecord> {
-    let mut seen = record.anomalies.iter().filter(|anomaly| !anomaly.operations.is_empty());
-    seen.find(|anomaly| anomaly.claimed || anomaly.breaks == "writes-kept")
+    let seen = || record.anomalies.iter().filter(|anomaly| !anomaly.operations.is_empty());
+    seen().find(|anomaly| anomaly.claimed).or_else(|| seen().find(|anomaly| anomaly.breaks == "writes-kept"))
+}
+
+/// Describes the anomaly of [`seen_by_clients`].
+pub(crate) fn harm_in(record: &RunRecord) -> Option<String> {
+    let seen = seen_by_clients(record)?;
+    let allowed = if seen.claimed { "" } else { " (this mode allows lost writes)" };
+    Some(shortened(&seen.sentence, SYMPTOM) + allowed)
 }
 
 /// Returns the operation to blame: the last one of the proof to complete, preferring those that ended `ok`.
-pub(crate) fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History) -> Option<Operation<'h>> {
+#[doc(hidden)]
+pub fn wrong_operation<'h>(anomaly: &AnomalyRecord, history: &'h History) -> Option<Operation<'h>> {
     let proves = |operation: &Operation<'_>| {
         anomaly.operations.contains(&operation.index()) && !anomaly.sources.contains(&operation.index())
     };

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::History;
 
-use crate::cause::{Cause, seen_by_clients};
+use crate::cause::{Cause, harm_in, seen_by_clients};
 use crate::diagram::Diagram;
 use crate::record::{RunRecord, VerdictWord};
 use crate::trace::TraceLine;
@@ -66,10 +66,7 @@ impl Original {
     /// Takes the facts from the record of the unreduced run.
     pub fn of(record: &RunRecord) -> Original {
         let broken = record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Invalid);
-        Original {
-            harm: seen_by_clients(record).map(|seen| crate::page::text::shortened(&seen.sentence, 300)),
-            broken: broken.map(|claim| claim.claim.clone()).collect(),
-        }
+        Original { harm: harm_in(record), broken: broken.map(|claim| claim.claim.clone()).collect() }
     }
 }
 
@@ -150,7 +147,7 @@ pub struct NearestPass {
 pub struct Difference {
     /// The node, or a client.
     pub node: String,
-    /// Its next actions in the failing run. Empty if it does nothing more.
+    /// Its next actions in the failing run. Empty if it only repeats earlier actions, or does nothing.
     pub failing: Vec<Action>,
     /// Its next actions in the passing run.
     pub passing: Vec<Action>,

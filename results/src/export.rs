@@ -133,8 +133,9 @@ impl<'a> Reports<'a> {
             let group = &groups[&identity(failure.run)];
             let (runs, seed) = (group.runs(), group.first().seed);
             let (place, what) = (in_markdown(&subject(failure.run)), in_markdown(kind(failure.run)));
-            let link = best_page(failure).map(|page| format!("[{}]({})", in_markdown(&page), in_uri(&page)));
-            let _ = writeln!(text, "| {runs} | {place} | {what} | {seed} | {} |", link.unwrap_or_default());
+            // A relative link would be dead, because the summary is shown far from the files.
+            let page = best_page(failure).map(|page| in_markdown(&page)).unwrap_or_default();
+            let _ = writeln!(text, "| {runs} | {place} | {what} | {seed} | {page} |");
         }
         let reduced = causes.iter().filter(|failure| failure.reduction.is_some()).count();
         for (nth, failure) in causes.iter().take(BLOCKS.max(reduced)).enumerate() {

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::cause::harm_in;
 use crate::page::text::shortened;
 use crate::page::verdict::failing;
-use crate::record::{AnomalyRecord, RunRecord, VerdictWord};
+use crate::record::{RunRecord, VerdictWord};
 use crate::terminal::what_failed;
 
 /// The system, the mode, the workload, the defect and the first anomaly. A campaign reduces one run for each.
@@ -83,14 +84,9 @@ impl<'a> Failure<'a> {
     /// The first anomaly that clients saw, unless [`Failure::sentence`] describes one. A reduced run often ends at a broken
     /// invariant, before any client is affected.
     pub fn harm(&self) -> Option<String> {
-        let is_seen = |anomaly: &&AnomalyRecord| anomaly.claimed && !anomaly.operations.is_empty();
-        failing(self.shown()).filter(|anomaly| !is_seen(anomaly))?;
-        let seen = |run: &'a RunRecord| run.anomalies.iter().find(is_seen);
-        let (place, anomaly) = match seen(self.shown()) {
-            Some(anomaly) => ("", anomaly),
-            None => (" in the original run", seen(self.run)?),
-        };
-        Some(format!("Seen by clients{place}: {}", shortened(&anomaly.sentence, SENTENCE)))
+        failing(self.shown()).filter(|anomaly| anomaly.operations.is_empty())?;
+        let here = harm_in(self.shown()).map(|harm| format!("Seen by clients: {harm}"));
+        here.or_else(|| Some(format!("Seen by clients in the original run: {}", harm_in(self.run)?)))
     }
 
     /// The headline, the anomaly and the harm in one line.

@@ -11,7 +11,7 @@
 //! The shapes are those of Berenson et al., "A critique of ANSI SQL isolation levels", 1995, and of Cerone, Bernardi &
 //! Gotsman, CONCUR 2015. Other cycles have no common name.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use shakedown_checkers::{History, Outcome, Value};
 
@@ -45,11 +45,18 @@ pub fn common_name_in(anomaly: &AnomalyRecord, history: &History) -> Option<&'st
     let (Some(reader), Some(writer)) = (Keys::of(history, missed.from), Keys::of(history, missed.to)) else {
         return by_edges;
     };
-    let read: Vec<&Value> = reader.read.keys().copied().filter(|key| writer.written.contains(key)).collect();
-    let written: Vec<&Value> = reader.written.intersection(&writer.written).copied().collect();
-    let is_read_alike = |key: &&Value| reader.read.get(key).is_some_and(|value| writer.read.get(key) == Some(value));
+    let read: Vec<&Value> = reader.read.keys().copied().filter(|key| writer.written.contains_key(key)).collect();
+    let written: Vec<&Value> = reader.written.keys().copied().filter(|key| writer.written.contains_key(key)).collect();
+    let is_read_alike =
+        |key: &&Value| reader.first_read(key).is_some_and(|value| writer.first_read(key) == Some(value));
+    // For each read of a key, whether it shows a write of the writer.
+    let seen =
+        |key: &&Value| -> Vec<bool> { reader.read[key].iter().map(|read| writer.is_shown_by(key, read)).collect() };
+    let seen: Vec<Vec<bool>> = read.iter().map(seen).collect();
+    let is_seen_and_missed = |seen: &[bool]| seen.contains(&true) && seen.contains(&false);
     match &*back.kind {
-        "wr" if read.len() == 1 => Some("non-repeatable read"),
+        "wr" if seen.iter().any(|of_key| is_seen_and_missed(of_key)) => Some("non-repeatable read"),
+        "wr" => is_seen_and_missed(&seen.concat()).then_some("read skew"),
         "rw" if written.is_empty() => Some("write skew"),
         "rw" | "ww" if written.iter().any(is_read_alike) => Some("lost update"),
         "ww" if read.len() == 1 && read == written => Some("lost update"),
@@ -81,9 +88,9 @@ fn cycle(anomaly: &AnomalyRecord) -> Option<Vec<&EdgeRecord>> {
 /// The keys of a committed transaction.
 #[derive(Default)]
 struct Keys<'a> {
-    /// The first value that it read from each key.
-    read: BTreeMap<&'a Value, &'a Value>,
-    written: BTreeSet<&'a Value>,
+    /// The values that it read from each key, in order.
+    read: BTreeMap<&'a Value, Vec<&'a Value>>,
+    written: BTreeMap<&'a Value, Vec<&'a Value>>,
 }
 
 impl<'a> Keys<'a> {
@@ -98,14 +105,24 @@ impl<'a> Keys<'a> {
             let Value::List(parts) = step else { return None };
             match &parts[..] {
                 [Value::Text(word), key, value] if &**word == "r" && has_result => {
-                    _ = keys.read.entry(key).or_insert(value)
+                    keys.read.entry(key).or_default().push(value);
                 }
                 [Value::Text(word), _, _] if &**word == "r" => {}
-                [_, key, _] => _ = keys.written.insert(key),
+                [_, key, value] => keys.written.entry(key).or_default().push(value),
                 _ => {}
             }
         }
         Some(keys)
+    }
+
+    fn first_read(&self, key: &Value) -> Option<&'a Value> {
+        self.read.get(key)?.first().copied()
+    }
+
+    /// True if a value that was read from a key is a write of this transaction, or a list that contains one.
+    fn is_shown_by(&self, key: &Value, read: &Value) -> bool {
+        let is_shown = |written: &&Value| *written == read || matches!(read, Value::List(all) if all.contains(written));
+        self.written.get(key).is_some_and(|written| written.iter().any(is_shown))
     }
 }
 
@@ -166,5 +183,7 @@ mod tests {
         let [skewed, twice] = [r#"["r","x",0],["r","y",2]"#, r#"["r","x",0],["r","x",2]"#];
         assert_eq!(named("G-single-item", &["rw", "wr"], [skewed, both]), "read skew (G-single-item)");
         assert_eq!(named("G-single-item", &["rw", "wr"], [twice, both]), "non-repeatable read (G-single-item)");
+        let [once, appends] = [r#"["r","x",[1]]"#, r#"["append","x",1],["append","x",2]"#];
+        assert_eq!(named("G-single-item", &["rw", "wr"], [once, appends]), "G-single-item");
     }
 }

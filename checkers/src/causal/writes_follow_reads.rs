@@ -56,29 +56,42 @@ fn broken(sessions: &Sessions, limits: &Limits) -> Result<Option<Violation>, Sto
     for own in suspects.chunk_by(|one, other| sessions.session(one.0) == sessions.session(other.0)) {
         newest.fill(None);
         let mut view = sessions.view(sessions.session(own[0].0)).peekable();
-        for &(reader, key, source) in own {
-            progress.step()?;
+        for of_reader in own.chunk_by(|one, other| one.0 == other.0) {
+            let reader = of_reader[0].0;
             let own = sessions.session(reader);
             // In the view of a fork, nodes inherited from the parent session come before all of its own.
             while let Some(next) = view.next_if(|&next| next < reader || sessions.session(next) != own) {
                 see(sessions, next, sessions.reads(next), &mut newest);
             }
-            // Later reads of the same transaction say nothing about what this one had to show.
-            let reads = sessions.reads(reader);
-            let until = reads.iter().rposition(|read| *read == Read { key, source }).map_or(reads.len(), |at| at + 1);
             so_far.clone_from(&newest);
-            see(sessions, reader, &reads[..until], &mut so_far);
-            let seen = so_far.iter().flatten();
-            queries.extend(seen.map(|&(top, seen_by)| Query { top, seen_by, reader, key, source }));
-            if queries.len() >= BATCH {
-                if let Some(found) = answer(sessions, &mut queries, limits)? {
-                    return Ok(Some(found));
+            let (reads, mut done) = (sessions.reads(reader), 0);
+            for (until, key, source) in in_order_of(reads, of_reader) {
+                progress.step()?;
+                // Later reads of the same transaction say nothing about what this one had to show.
+                see(sessions, reader, &reads[done..until], &mut so_far);
+                done = until;
+                let seen = so_far.iter().flatten();
+                queries.extend(seen.map(|&(top, seen_by)| Query { top, seen_by, reader, key, source }));
+                if queries.len() >= BATCH {
+                    if let Some(found) = answer(sessions, &mut queries, limits)? {
+                        return Ok(Some(found));
+                    }
+                    queries.clear();
                 }
-                queries.clear();
             }
         }
     }
     answer(sessions, &mut queries, limits)
+}
+
+/// Sorts the suspects of one node. Each gets the number of its `reads` up to the last one with that key and source.
+fn in_order_of(reads: &[Read], suspects: &[(Node, u32, Node)]) -> Vec<(usize, u32, Node)> {
+    let ends: FxHashMap<(u32, Node), usize> = reads.iter().map(|read| (read.key, read.source)).zip(1..).collect();
+    let with_end =
+        |&(_, key, source): &(Node, u32, Node)| (*ends.get(&(key, source)).unwrap_or(&reads.len()), key, source);
+    let mut sorted: Vec<_> = suspects.iter().map(with_end).collect();
+    sorted.sort_unstable();
+    sorted
 }
 
 /// Adds reads of `node` to `newest`, which holds the newest seen write of each session, and the node that read it.

@@ -9,12 +9,15 @@
 //! marked reads as `final?`, only those count. Otherwise only the last round counts: the longest run of reads at the
 //! end in which no process reads twice, or the last read of each process if all of these agree.
 
+use std::collections::BTreeSet;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::History;
 use crate::convergence;
 use crate::history::{EventPosition, Operation, OperationId, Outcome, Value, ValueId};
 use crate::linearizability::had_done;
+use crate::model::set::elements;
 use crate::verdict::{Anomaly, Verdict};
 
 use super::subset::Subset;
@@ -33,7 +36,8 @@ pub(super) fn judge(history: &History, initial: Option<&Value>) -> Verdict {
     match verdict {
         Verdict::Valid => {
             let lost = reads.values().find_map(|reads| lost_write(history, reads, &early, initial));
-            lost.map_or(Verdict::Valid, |lost| Verdict::Invalid(vec![lost]))
+            let wrong = lost.or_else(|| never_added(history, &reads, initial));
+            wrong.map_or(Verdict::Valid, |wrong| Verdict::Invalid(vec![wrong]))
         }
         other => other,
     }
@@ -115,6 +119,46 @@ fn lost_write(
     let mut proof: Vec<OperationId> = counted.take(2).map(|read| read.id()).chain([write.id()]).collect();
     proof.sort_unstable();
     Some(Anomaly { name: "lost-write", proof, sentence, ..Anomaly::default() })
+}
+
+/// A last read of a set or a counter that no selection of the `add` operations explains.
+fn never_added(
+    history: &History,
+    reads: &FxHashMap<Option<ValueId>, Vec<Operation<'_>>>,
+    initial: Option<&Value>,
+) -> Option<Anomaly> {
+    // `None` for a key that other functions change.
+    let mut added: FxHashMap<Option<ValueId>, Option<Vec<&Value>>> = FxHashMap::default();
+    for change in history.operations().filter(|operation| !is_read(*operation)) {
+        match (added.entry(change.key_id()).or_insert(Some(Vec::new())), change.function(), change.outcome()) {
+            (Some(_), "add", Outcome::Fail) => {}
+            (Some(arguments), "add", _) => arguments.push(change.argument()),
+            (arguments, ..) => *arguments = None,
+        }
+    }
+    let invented = |read: &Operation<'_>| {
+        let added = added.get(&read.key_id())?.as_ref()?;
+        let Some(shown) = elements(read.result()) else { return outside_of_sums(read.result(), added, initial) };
+        let known: BTreeSet<&Value> =
+            added.iter().copied().chain(initial.and_then(elements).into_iter().flatten()).collect();
+        shown.into_iter().find(|element| !known.contains(element)).map(|element| format!("nobody had added {element}"))
+    };
+    let last = reads.values().filter_map(|reads| reads.last());
+    let (read, reason) =
+        last.filter_map(|read| Some((read, invented(read)?))).min_by_key(|(read, _)| read.completed())?;
+    let key = read.key().map_or("the object".to_owned(), |key| format!("key {key}"));
+    let sentence = format!("the last reads of {key} returned {}, although {reason}", read.result());
+    Some(Anomaly { name: "garbage-read", proof: vec![read.id()], sentence, ..Anomaly::default() })
+}
+
+/// Gives the bounds of a counter, if `value` lies outside them.
+fn outside_of_sums(value: &Value, added: &[&Value], initial: Option<&Value>) -> Option<String> {
+    let number = |value: &Value| if let Value::Int(number) = value { Some(i128::from(*number)) } else { None };
+    let start = initial.and_then(number).unwrap_or(0);
+    let (least, most) = added.iter().try_fold((start, start), |(least, most), delta| {
+        number(delta).map(|delta| (least + delta.min(0), most + delta.max(0)))
+    })?;
+    (!(least..=most).contains(&number(value)?)).then(|| format!("the additions allow only {least} to {most}"))
 }
 
 #[cfg(test)]

@@ -95,8 +95,9 @@ impl Words<'_, '_> {
         }
         (writer.invoked() > operation.completed()).then(|| {
             let began = writer.began();
+            let which = if writers.iter().all(|writer| real(&writer)) { "" } else { " that did not fail" };
             let message = format!(
-                "{did}, although the first write of {shown}, by process {}, began only {began}",
+                "{did}, although the first write of {shown}{which}, by process {}, began only {began}",
                 writer.client()
             );
             ("future-read", message)
@@ -124,16 +125,29 @@ impl Words<'_, '_> {
         {
             return Some(("stale-read", format!("{}, although {}", self.did(second), had_done(first))));
         }
+        let (earlier, later) = if first.completed() < second.completed() { (first, second) } else { (second, first) };
+        let message = format!("{}, although {}", self.did(later), had_done(earlier));
         if let (Effect::Cas(expected, _), Effect::Cas(same, _)) = (one, other)
             && expected == same
             && second.function() == "cas"
         {
-            let (earlier, later) =
-                if first.completed() < second.completed() { (first, second) } else { (second, first) };
-            let message = format!("{}, although {}", self.did(later), had_done(earlier));
             return Some(("lost-update", message));
         }
-        None
+        let rivals = self.rivals(one, other).or_else(|| self.rivals(other, one))?;
+        Some(("lost-update", format!("{message}: {rivals}")))
+    }
+
+    /// Describes two updates of one value, if `observer` saw the result of another `cas` from the value that `cas`
+    /// replaced. That other `cas` may still be running.
+    fn rivals(&self, cas: Effect, observer: Effect) -> Option<String> {
+        let (Effect::Cas(expected, new), Some(seen)) = (cas, observer.needs()) else { return None };
+        let writers = (self.case.writers)(seen);
+        let is_rival =
+            |id: &OperationId| matches!(self.case.effect(*id), Some(Effect::Cas(from, _)) if from == expected);
+        (seen != new && !writers.is_empty() && writers.iter().all(is_rival)).then(|| {
+            let [new, seen, expected] = [new, seen, expected].map(|state| self.case.automaton.describe(state));
+            format!("both {new} and {seen} replaced {expected}")
+        })
     }
 
     /// One value, another, and the first again without a new write of it.

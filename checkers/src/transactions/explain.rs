@@ -32,7 +32,9 @@ impl Explainer<'_, '_> {
         };
         let edges: Vec<Edge> = cycle.steps.iter().zip(&readers).map(edge).collect();
         let seers = readers.into_iter().filter(|reader| *reader != NONE).map(OperationId);
-        let mut proof: Vec<OperationId> = edges.iter().map(|edge| edge.from).chain(seers).collect();
+        let lacking = cycle.steps.iter().filter_map(|step| self.read_without(step));
+        let lacking = lacking.map(|at| OperationId(self.micro.row_of(at as u32)));
+        let mut proof: Vec<OperationId> = edges.iter().map(|edge| edge.from).chain(seers).chain(lacking).collect();
         proof.sort_unstable();
         proof.dedup();
         let reasons: Vec<&str> = edges.iter().map(|edge| edge.reason.as_str()).collect();
@@ -71,15 +73,23 @@ impl Explainer<'_, '_> {
             Kind::RealTime => format!("{from} had completed before {to} began"),
             Kind::WriteWrite => {
                 let (earlier, later) = (self.written(step.from, step.key), self.written(step.to, step.key));
-                format!("{from} {verb} {earlier} to key {}, and {to} {verb} {later} after it", key())
+                match self.read_without(step) {
+                    Some(at) => format!(
+                        "{} read {} from key {}, with {earlier} of {from} but without {later}, so {to} appended after it",
+                        self.name(self.micro.row_of(at as u32)),
+                        self.value_at(at),
+                        key()
+                    ),
+                    None => format!("{from} {verb} {earlier} to key {}, and {to} {verb} {later} after it", key()),
+                }
             }
             Kind::WriteRead => {
                 let written = self.written(step.from, step.key);
-                let read = self.value_read(step.to, step.key);
+                let read = self.value_read_where(step.to, step.key, |source| source == Some(step.from));
                 format!("{to} read {read} from key {}, after {from} {verb} {written}", key())
             }
             Kind::ReadWrite => {
-                let read = self.value_read(step.from, step.key);
+                let read = self.value_read_where(step.from, step.key, |source| source != Some(step.to));
                 let written = self.written(step.to, step.key);
                 format!("{from} read {read} from key {}, before {to} {verb} {written}", key())
             }
@@ -112,8 +122,31 @@ impl Explainer<'_, '_> {
 
     /// Formats the first value that a transaction read from a key.
     pub fn value_read(&self, row: u32, key: u32) -> String {
-        let is_it = |at: &usize| self.micro.key[*at] == key && self.micro.kind[*at] == micro::Kind::Read;
-        self.micro.of(row).find(is_it).map_or_else(|| "it".to_owned(), |at| self.value_at(at))
+        self.value_read_where(row, key, |_| true)
+    }
+
+    /// Like [`Self::value_read`], but prefers a read whose writer `is_meant` accepts. A transaction may read a key twice.
+    fn value_read_where(&self, row: u32, key: u32, is_meant: impl Fn(Option<u32>) -> bool) -> String {
+        let micro = self.micro;
+        let reads = || micro.of(row).filter(|at| micro.key[*at] == key && micro.kind[*at] == micro::Kind::Read);
+        let writer = |at: usize| Some(micro.source[at]).filter(|write| *write != NONE).map(|write| micro.row_of(write));
+        let meant = reads().find(|at| is_meant(writer(*at))).or_else(|| reads().next());
+        meant.map_or_else(|| "it".to_owned(), |at| self.value_at(at))
+    }
+
+    /// Returns the read behind a `ww` edge to an append that nobody saw: it has the earlier append, and lacks the later
+    /// one. Without that read, the appends could have either order.
+    fn read_without(&self, step: &Dependency) -> Option<usize> {
+        if step.kind != Kind::WriteWrite || self.workload != Workload::ListAppend {
+            return None;
+        }
+        let (micro, at) = (self.micro, self.micro.longest_read(step.key)?);
+        let shows = |row: u32| {
+            let write = |item| micro.writer(step.key, micro.elements.find_item(item)?.0);
+            let mut writes = micro.lists[micro.value[at] as usize].iter().filter_map(write);
+            writes.any(|write| micro.of(row).contains(&(write as usize)))
+        };
+        (shows(step.from) && !shows(step.to)).then_some(at)
     }
 
     /// Formats the value of a read.

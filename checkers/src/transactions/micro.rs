@@ -11,6 +11,8 @@
 //!
 //! A transaction that did not complete contributes only its writes, because the results of its reads are unknown.
 
+use std::sync::OnceLock;
+
 use crate::History;
 use crate::history::{Interner, Item, List, Operation, OperationId, Outcome, Value, ValueId};
 
@@ -46,6 +48,8 @@ pub(super) struct MicroOperations<'h> {
     repeated: ByVersion<Vec<u32>>,
     /// For each micro-operation: true if it is the last write of its transaction to its key.
     is_final: Vec<bool>,
+    /// For each key of a list: its first longest read, or [`NONE`]. Only explanations need it.
+    longest_reads: OnceLock<Vec<u32>>,
 }
 
 impl<'h> MicroOperations<'h> {
@@ -106,6 +110,7 @@ impl<'h> MicroOperations<'h> {
             writes: Writes::default(),
             repeated: ByVersion::default(),
             is_final: Vec::with_capacity(3 * rows),
+            longest_reads: OnceLock::new(),
         };
         // No value of a history is such a list, so it can represent nil among the elements.
         let nil = || Value::List(vec![Value::Nil; 3].into());
@@ -322,6 +327,22 @@ impl<'h> MicroOperations<'h> {
     /// True if any value was written to a key more than once.
     pub fn repeats(&self) -> bool {
         !self.repeated.is_empty()
+    }
+
+    /// Returns the first of the longest reads of a list.
+    pub fn longest_read(&self, key: u32) -> Option<usize> {
+        let longest_reads = self.longest_reads.get_or_init(|| {
+            let length = |at: u32| self.lists[self.value[at as usize] as usize].len();
+            let mut longest = vec![NONE; self.key_bound()];
+            for at in (0..self.kind.len() as u32).filter(|&at| self.kind[at as usize] == Kind::Read) {
+                let known = &mut longest[self.key[at as usize] as usize];
+                if *known == NONE || length(at) > length(*known) {
+                    *known = at;
+                }
+            }
+            longest
+        });
+        Some(longest_reads[key as usize]).filter(|at| *at != NONE).map(|at| at as usize)
     }
 
     /// True if the transaction does not write to this key again.

@@ -36,8 +36,9 @@ fn the_first_impossible_operation_of_a_register_is_blamed() {
         let Some(anomaly) = answer.verdict().anomalies().first() else { continue };
         let wrong = blamed(&history, anomaly);
         let shown = || format!("seed {seed}: {anomaly:#?}\n{ops:#?}");
-        assert!(!definition::is_linearizable(model, &until(&ops, wrong.completed())), "{}", shown());
-        assert!(definition::is_linearizable(model, &until(&ops, wrong.completed() - 1)), "{}", shown());
+        let completed = ops[wrong.id().row()].completed;
+        assert!(!definition::is_linearizable(model, &until(&ops, completed)), "{}", shown());
+        assert!(definition::is_linearizable(model, &until(&ops, completed - 1)), "{}", shown());
         let subject = anomaly.sentence.split(", ").next().expect("the sentence has a first clause");
         let is_about_it =
             subject.starts_with(&format!("process {} ", wrong.process())) && subject.ends_with(&wrong.ended());
@@ -121,4 +122,46 @@ fn a_list_that_shows_only_the_second_append_of_a_session_breaks_monotonic_writes
     let (history, answer) =
         judged(Subject::Transactions(Workload::ListAppend), Consistency::Level(Level::MonotonicWrites), events);
     assert_eq!(blamed(&history, &answer.verdict().anomalies()[0]).process(), 1);
+}
+
+#[test]
+fn the_read_that_lacks_an_append_is_blamed_for_its_loss() {
+    let events = r#"0 invoke txn [["append","x",1]]; 0 ok txn [["append","x",1]];
+                    1 invoke txn [["append","x",2]]; 1 ok txn [["append","x",2]];
+                    2 invoke txn [["r","x",null]]; 2 ok txn [["r","x",[2]]]"#;
+    let strict = Consistency::Level(Level::StrictSerializable);
+    let (history, answer) = judged(Subject::Transactions(Workload::ListAppend), strict, events);
+    for anomaly in answer.verdict().anomalies() {
+        assert_eq!(blamed(&history, anomaly).process(), 2, "{}", anomaly.sentence);
+    }
+    assert_eq!(answer.verdict().word(), "invalid");
+}
+
+#[test]
+fn a_cycle_quotes_the_read_that_makes_each_edge() {
+    let events = r#"0 invoke txn [["append","x",1]]; 1 invoke txn [["r","x",null],["r","x",null]];
+                    0 ok txn [["append","x",1]]; 1 ok txn [["r","x",[]],["r","x",[1]]]"#;
+    let serializable = Consistency::Level(Level::Serializable);
+    let (_, answer) = judged(Subject::Transactions(Workload::ListAppend), serializable, events);
+    let reasons: Vec<&String> = answer.verdict().anomalies().iter().flat_map(|anomaly| &anomaly.why).collect();
+    for quoted in ["read [] from key x, before", "read [1] from key x, after"] {
+        assert!(reasons.iter().any(|reason| reason.contains(quoted)), "{reasons:?}");
+    }
+}
+
+#[test]
+fn replicas_that_agree_on_an_invented_value_have_not_converged() {
+    let eventual = Consistency::Level(Level::Eventual);
+    for (model, last, word) in [
+        (ModelName::Set, "[7]", "invalid"),
+        (ModelName::Set, "[2]", "valid"),
+        (ModelName::Counter, "99", "invalid"),
+        (ModelName::Counter, "3", "valid"),
+    ] {
+        let events = format!(
+            "0 invoke add 1; 0 ok add 1; 0 invoke add 2; 0 ok add 2;
+             1 invoke read null; 1 ok read {last}; 2 invoke read null; 2 ok read {last}"
+        );
+        assert_eq!(judged(Subject::Objects(model), eventual, &events).1.verdict().word(), word, "{last}");
+    }
 }

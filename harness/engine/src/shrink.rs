@@ -43,6 +43,12 @@ pub struct Effort {
     pub interrupted: Option<&'static AtomicBool>,
 }
 
+impl Effort {
+    fn is_interrupted(&self) -> bool {
+        self.interrupted.is_some_and(|interrupted| interrupted.load(Ordering::Relaxed))
+    }
+}
+
 /// Shrinks the plan of a failing run. Returns the run of the smallest plan that fails in the same way, or nothing if
 /// the run does not fail.
 pub fn shrink(pairing: &dyn Pairing, failing: JudgedRun, effort: Effort) -> Option<JudgedRun> {
@@ -99,7 +105,10 @@ pub fn shrink_and_report(
         is_minimal,
         left_out,
     });
-    crate::explain::investigate(pairing, &mut shrunk, effort.threads);
+    match effort.is_interrupted() {
+        true => shrunk.explain(),
+        false => crate::explain::investigate(pairing, &mut shrunk, effort.threads),
+    }
     shrunk.set_original(Some(original));
     Some(shrunk)
 }
@@ -198,9 +207,7 @@ impl Search<'_> {
     }
 
     fn is_spent(&self) -> bool {
-        self.spent >= self.budget.runs
-            || self.budget.simulated_ms == 0
-            || self.effort.interrupted.is_some_and(|interrupted| interrupted.load(Ordering::Relaxed))
+        self.spent >= self.budget.runs || self.budget.simulated_ms == 0 || self.effort.is_interrupted()
     }
 
     /// Runs the candidates and accepts the first one in order that fails in the same way. Returns its position.

@@ -71,7 +71,7 @@ fn messages_show_the_faults_that_they_met() {
 fn a_service_with_json_lines_needs_no_description() {
     let pairing = pair_of(TcpStore { syncs: true }, &[Linearizable.into()], Kv::default());
     let (_, traffic) = record(&*pairing, &Scenario { nodes: Some(1), ..scenario(&*pairing, &["kill"]) });
-    assert!(has(&labels(&traffic), "write key=") && has(&labels(&traffic), "Ok "), "{:?}", labels(&traffic));
+    assert!(has(&labels(&traffic), "Write key=") && has(&labels(&traffic), "Ok "), "{:?}", labels(&traffic));
     assert!(traffic.messages.iter().any(|message| message.is_overhead && message.label.kind == "connect"));
     assert!(traffic.messages.iter().any(|message| message.from == "n1" && message.operation.is_some()));
     assert!(traffic.syncs.iter().any(|sync| sync.file.as_deref() == Some("log") && sync.ended.is_some()));

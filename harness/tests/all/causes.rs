@@ -25,7 +25,7 @@ fn the_terminal_shows_the_decisive_steps() {
         ("stale-read", "n2 answered as leader of term 1, although n1 had replaced it at 0.475 s"),
         ("stale-read", "The run passes without the partition (n2 (leader) | the others"),
         ("lease-outlived", "the clock-jump (n2 (leader), -5000 ms"),
-        ("lost-write", "although it had acknowledged index 5"),
+        ("lost-write", "although it had acknowledged index 4"),
         ("two-votes", "n3 voted for n4 in term 1"),
         ("half-committed", "n2 ended transaction T1: abort"),
         ("write-skew", "n1 gave away the lock of key 2"),
@@ -41,7 +41,7 @@ fn the_terminal_shows_the_decisive_steps() {
 fn a_violation_has_the_events_that_prove_it_as_data() {
     let run = explained("half-committed");
     let cause = &run.explanation().unwrap().cause;
-    assert_eq!(cause.title, "Half-committed transaction");
+    assert_eq!(cause.title, "Atomic commitment violated");
     assert_eq!(cause.trigger.as_ref().map(|event| &*event.event), Some("decided"));
     assert!(cause.evidence.iter().any(|event| event.node == "n2" && event.event == "ended"));
 }

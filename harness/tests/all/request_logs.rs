@@ -36,9 +36,11 @@ fn an_access_log_shows_whether_a_service_recovered() {
     assert_eq!((&json["verdict"], &json["anomalies"][0]["name"]), (&"invalid".into(), &"metastable-failure".into()));
     let (status, endless) = check("storm.log", &["--trigger", "10s.."]);
     assert!(status == Some(2) && endless.contains("the trigger never ends"), "{endless}");
-    let (status, early) = check("storm.log", &["--trigger", "10s..36s"]);
+    let (status, too_early) = check("storm.log", &["--trigger", "10s..36s"]);
+    assert!(status == Some(3) && !too_early.contains("--within"), "no shorter time decides this: {too_early}");
+    let (status, early) = check("storm.log", &["--trigger", "10s..34s"]);
     let early = early.replace("\n    ", " ");
-    assert!(status == Some(3) && early.contains("--within 2s asks for less time"), "{early}");
+    assert!(status == Some(3) && early.contains("--within 4s asks for less time"), "{early}");
     let (status, untold) = check("storm.log", &["--consistency", "recovers"]);
     assert!(status == Some(3) && untold.contains("depends on when the cause ended: --trigger 10.0s..END"), "{untold}");
 }

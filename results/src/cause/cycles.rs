@@ -10,6 +10,9 @@ const CYCLE: usize = 4;
 pub fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
     let edges = &anomaly.explanation.edges;
     let is_cycle = cycle::path(anomaly).is_some() && edges.len() > 1;
+    if let Some(lost) = lost_append(anomaly).filter(|_| is_cycle) {
+        return Some(lost);
+    }
     // A cycle begins with an operation that missed a change, if there is one.
     let first = edges.iter().position(|edge| edge.kind == "rw").filter(|_| is_cycle);
     let first = first.or_else(|| is_cycle.then_some(0))?;
@@ -41,6 +44,16 @@ pub fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
     }
     let others: Vec<String> = others.iter().map(|edge| relation(edge)).collect();
     Some(format!("{}, although {}", relation(missed), others.join(" and ")))
+}
+
+/// Describes a cycle whose only `ww` edge follows from a read outside it, which lacks the append at the edge's end.
+fn lost_append(anomaly: &AnomalyRecord) -> Option<String> {
+    let edges = &anomaly.explanation.edges;
+    let is_outside = |index: &&u64| edges.iter().all(|edge| edge.from != **index) && !anomaly.sources.contains(index);
+    let outside: Vec<&u64> = anomaly.operations.iter().filter(is_outside).collect();
+    let overwrites: Vec<&EdgeRecord> = edges.iter().filter(|edge| matches!(&*edge.kind, "ww" | "seen")).collect();
+    let ([reader], [EdgeRecord { from, to, kind, .. }]) = (&outside[..], &overwrites[..]) else { return None };
+    (kind == "ww").then(|| format!("#{reader} saw what #{from} appended, but not what #{to} had appended before"))
 }
 
 /// Says what an edge of a cycle means.

@@ -1,7 +1,7 @@
 //! The results of experiments in words. A fault is named only if the failure went away without it.
 
 use crate::explanation::{Change, Experiment, Trial};
-use crate::page::text::{clipped, counted, effects, listed, seconds};
+use crate::page::text::{clipped, counted, seconds};
 use crate::record::{FaultRecord, RunRecord};
 
 /// Returns a sentence for each conclusion from the experiments. Without experiments, nothing is said about faults.
@@ -19,8 +19,8 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> 
     };
     let (passed, changed) = (without(Trial::Passed), without(Trial::FailedOtherwise));
     let mut sentences = Vec::new();
-    sentences.extend(any_of(&passed).map(|faults| format!("The run passes without {faults}")));
-    sentences.extend(any_of(&changed).map(|faults| format!("The run fails in another way without {faults}")));
+    sentences.extend(without_each(&passed).map(|without| format!("The run passes {without}")));
+    sentences.extend(without_each(&changed).map(|without| format!("The run fails in another way {without}")));
     for experiment in experiments {
         let Change::Milder { fault, kind } = &experiment.change else { continue };
         let Some(fault) = passed.iter().chain(&changed).find(|needed| needed.id == *fault) else { continue };
@@ -43,8 +43,8 @@ fn milder(fault: &FaultRecord, kind: &str, result: Trial, is_only: bool) -> Opti
     };
     match result {
         Trial::Passed => {
-            let lost = fault.effects.get_key_value("bytes lost").filter(|(_, bytes)| **bytes > 0);
-            let detail = lost.map(|lost| format!(", so the {} before a sync matter", effects([lost])));
+            let lost = fault.effects.get("bytes lost").filter(|bytes| **bytes > 0).map(|bytes| counted(*bytes, "byte"));
+            let detail = lost.map(|lost| format!(": the failure needs the loss of unsynced data ({lost} in all)"));
             Some(format!("With a {kind} {place}, it passes too{}", detail.unwrap_or_default()))
         }
         Trial::Failed => Some(format!("With a {kind} {place}, it fails alike")),
@@ -68,13 +68,11 @@ fn fault_of(record: &RunRecord, id: u32) -> Option<&FaultRecord> {
     record.applied_faults.iter().find(|fault| fault.id == id)
 }
 
-fn any_of(faults: &[&FaultRecord]) -> Option<String> {
-    let names: Vec<String> = faults.iter().copied().map(named).collect();
-    match &names[..] {
-        [] => None,
-        [only] => Some(only.clone()),
-        _ => Some(format!("any one of {}", listed(&names))),
-    }
+/// Each fault was removed alone, so each gets a "without" of its own.
+fn without_each(faults: &[&FaultRecord]) -> Option<String> {
+    let parts: Vec<String> = faults.iter().map(|fault| format!("without {}", named(fault))).collect();
+    let (last, others) = parts.split_last()?;
+    Some(if others.is_empty() { last.clone() } else { format!("{}, or {last}", others.join(", ")) })
 }
 
 /// Example: `the kill (n2, 0.300..0.310 s)`.
@@ -84,5 +82,5 @@ fn named(fault: &FaultRecord) -> String {
         (began, Some(_)) => format!("at {} s", seconds(began)),
         (began, None) => format!("from {} s on", seconds(began)),
     };
-    format!("the {} ({}, {time})", clipped(&fault.kind, 40), clipped(&fault.description, 60))
+    format!("the {} ({}, {time})", clipped(&fault.kind, 40), clipped(&fault.description, 100))
 }

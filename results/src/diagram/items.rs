@@ -7,6 +7,7 @@ use shakedown_checkers::Outcome;
 use super::past::Past;
 use super::scene::{Actor, CLIENTS, Scene};
 use super::{Delivery, Kind};
+use crate::page::roles;
 use crate::page::witness::Proof;
 use crate::record::FaultRecord;
 use crate::trace::TraceLine;
@@ -169,17 +170,24 @@ pub fn is_takeover(scene: &Scene<'_>, line: &TraceLine) -> bool {
 
 /// Returns the messages, and the invocations and completions of the proof.
 fn exchanges<'a>(scene: &'a Scene<'a>, messages: &[&'a Message]) -> Vec<Item<'a>> {
-    let (mut requests, mut responses) = (HashMap::new(), HashMap::new());
+    let (mut requests, mut responses, mut believed) = (HashMap::new(), HashMap::new(), HashMap::new());
+    let answers = roles::answers(scene.trace);
     for (position, message) in messages.iter().enumerate() {
         let is_content = !message.is_overhead && !message.is_duplicate;
         let Some(proof) = scene.proof(message.operation).filter(|_| is_content) else { continue };
         let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
         if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= REQUEST_DELAY {
             requests.entry(proof.index).or_insert(position);
-        } else if message.to == CLIENTS && !message.is_late && delay == Some(0) && proof.outcome != Outcome::Info {
-            responses.insert(proof.index, position);
+        } else if message.to == CLIENTS && !message.is_late && proof.outcome != Outcome::Info {
+            // Of several responses, the client knows which one it believed.
+            if delay.is_some() && answers.get(&proof.index).is_some_and(|answer| answer.node == message.from) {
+                believed.insert(proof.index, position);
+            } else if delay == Some(0) {
+                responses.insert(proof.index, position);
+            }
         }
     }
+    responses.extend(believed);
     let mut remaining: Vec<Option<&Message>> = messages.iter().copied().map(Some).collect();
     let mut items = Vec::new();
     for proof in &scene.proofs {

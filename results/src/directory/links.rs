@@ -3,7 +3,8 @@
 //! The command that writes such a page records it here, and updates the page of the run. A page that the user has changed
 //! stays as it is.
 
-use std::path::{Component, Path, PathBuf};
+use std::ffi::OsStr;
+use std::path::{Component, Path};
 
 use super::{REPORT, WriteError, find, json_text, read_json, read_record};
 use crate::owned::{Folder, LIST, Origin};
@@ -38,7 +39,15 @@ pub fn link_reduction(original: &Path, reduced: &Path) -> Result<(), WriteError>
         links.original = relative(reduced, &original.join(REPORT));
         links.campaign = campaign;
     })?;
-    update(original, |links| links.reduced = relative(original, &reduced.join(REPORT)))
+    update(original, |links| {
+        // A campaign and `merge` find only a reduction that lies beside its run, so one elsewhere does not replace it.
+        let is_beside = |page: &Option<String>| page.as_deref().and_then(sibling).is_some();
+        let is_live = links.reduced.as_ref().is_some_and(|page| original.join(page).exists());
+        let page = relative(original, &reduced.join(REPORT));
+        if is_beside(&page) || !(is_live && is_beside(&links.reduced)) {
+            links.reduced = page;
+        }
+    })
 }
 
 /// Returns the reduction of a stored run, if it lies beside that run.
@@ -51,13 +60,17 @@ pub fn reduction_of(original: &RunRecord) -> Option<RunRecord> {
         let reduced = find(root, &format!("{}-shrunk", original.run), is_of_original)?;
         return read(Path::new(reduced.directory.as_ref()?)).is_none().then_some(reduced);
     };
-    let page = PathBuf::from(links.reduced?);
-    let [Component::ParentDir, Component::Normal(name), _] = page.components().collect::<Vec<_>>()[..] else {
-        return None;
-    };
-    let reduced = root.join(name);
+    let reduced = root.join(sibling(&links.reduced?)?);
     let record = read_record(&reduced).ok().filter(is_of_original)?;
     Some(RunRecord { directory: Some(reduced.display().to_string()), ..record })
+}
+
+/// Returns the directory of a linked page, if it lies beside the run's own.
+fn sibling(page: &str) -> Option<&OsStr> {
+    match Path::new(page).components().collect::<Vec<_>>()[..] {
+        [Component::ParentDir, Component::Normal(name), _] => Some(name),
+        _ => None,
+    }
 }
 
 pub(super) fn read(folder: &Path) -> Option<Links> {

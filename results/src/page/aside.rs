@@ -202,6 +202,7 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
     if record.verdict != VerdictWord::Invalid {
         return None;
     }
+    let have_others_held = held > 0 && held + broken.len() == record.claims.len();
     match &broken[..] {
         _ if explanation.is_some_and(|explanation| explanation.has_lost_harm(record)) => {
             Some("Clients saw harm in the original run. Reduction has kept only the violation inside the system.")
@@ -214,8 +215,8 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
         [_, ..] if broken.iter().all(|claim| is_at_risk(record, &claim.claim)) => {
             Some("At risk: a rule that protects this claim was broken, but no result of this run shows it.")
         }
-        [_, _, ..] if held > 0 => Some("Each broken claim makes the run invalid. The others held in this run."),
-        [_] if held > 0 => Some("One broken claim makes the run invalid. The others held in this run."),
+        [_, _, ..] if have_others_held => Some("Each broken claim makes the run invalid. The others held in this run."),
+        [_] if have_others_held => Some("One broken claim makes the run invalid. The others held in this run."),
         _ => None,
     }
 }

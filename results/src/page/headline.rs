@@ -4,6 +4,8 @@ use super::analysis::Analysis;
 use super::text::visible;
 use super::{sentences, verdict};
 use crate::cause::{capitalised, seen_by_clients};
+use crate::names::both_names;
+use crate::record::AnomalyRecord;
 
 /// The number of operations linked after the harm that clients saw.
 const LINKS: usize = 4;
@@ -39,7 +41,11 @@ impl Headline {
     pub fn of(analysis: &Analysis<'_>) -> Headline {
         let (record, failing, explanation) = (analysis.page.record, analysis.failing, analysis.explanation);
         let cause = explanation.map(|explanation| &explanation.cause);
-        let (word, line) = verdict::line(record);
+        let (word, mut line) = verdict::line(record);
+        // Without a cause, the line is the only place for the name of the anomaly.
+        let history = analysis.page.history;
+        let is_coded = |anomaly: &&AnomalyRecord| cause.is_none() && anomaly.name.starts_with(char::is_uppercase);
+        line.extend(failing.filter(is_coded).map(|anomaly| format!(": {}", both_names(anomaly, history))));
         let sentence = sentences::sentence(record, failing);
         let is_shortened =
             cause.zip(failing).is_some_and(|(cause, failing)| !cause.symptom.ends_with(&failing.sentence));

@@ -8,7 +8,7 @@ use super::analysis::Analysis;
 use super::picture;
 use super::text::{counted, grouped};
 
-/// The figure in which the record of a checked file has the total that the user gave.
+/// The figure in which the record of a checked file has the total that the user gave, cast to `u64`.
 pub const EXPECTED_TOTAL: &str = "expected-total";
 
 /// The section of the page that plots the total.
@@ -31,7 +31,7 @@ impl Totals {
         let reads = done(history, "read").filter(|read| read.key_id() == key);
         let totals: Vec<(u64, i64)> =
             reads.filter_map(|read| Some((read.completed_at()?, sum(read.result())?))).collect();
-        let given = record.figures.get(EXPECTED_TOTAL).and_then(|total| i64::try_from(*total).ok());
+        let given = record.figures.get(EXPECTED_TOTAL).map(|total| total.cast_signed());
         let given = given.or_else(|| sum(done(history, "open").find(|open| open.key_id() == key)?.argument()));
         let expected = given.or_else(|| most_common(&totals)).filter(|_| !totals.is_empty())?;
         let what = if given.is_some() { "the expected total" } else { "the most common total" };

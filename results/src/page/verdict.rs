@@ -29,7 +29,8 @@ pub fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
     let is_harm = |other: &AnomalyRecord| {
         other.claimed && other.breaks == anomaly.breaks && (!other.operations.is_empty() || other.name == other.breaks)
     };
-    anomaly.breaks != RECOVERS.name && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
+    let is_invariant = anomaly.breaks != RECOVERS.name && anomaly.breaks != "determinism";
+    is_invariant && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
 }
 
 /// Example: `raft-kv in mode log`. The mode is omitted in systems with a single one.

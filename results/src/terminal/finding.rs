@@ -68,7 +68,9 @@ pub(super) fn derived_explanation(
     events: Option<(&History, &[TraceLine])>,
 ) -> Explanation {
     let derived = events.and_then(|(history, trace)| Explanation::of_run(record, history, trace));
-    derived.unwrap_or_else(|| Explanation::new(Cause { symptom: anomaly.sentence.clone(), ..Cause::default() }))
+    let stored =
+        || Cause { symptom: anomaly.sentence.clone(), facts: Vec::from_iter(record.cause.clone()), ..Cause::default() };
+    derived.unwrap_or_else(|| Explanation::new(stored()))
 }
 
 /// The lines on the harm, the reason and the nearest run that passes.
@@ -80,7 +82,7 @@ fn reasons(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
     };
     let why = explanation.why(record);
     if !why.is_empty() {
-        lines.extend(labelled("Why", &format!("{}.", why.join(". ")), 6));
+        lines.extend(labelled("Why", &format!("{}.", why.join(". ")), usize::MAX));
     }
     for (at, line) in nearest(record, explanation).iter().enumerate() {
         let label = if at == 0 { "Nearest" } else { "" };
@@ -89,15 +91,18 @@ fn reasons(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
     lines
 }
 
-/// The change that makes the run pass, and the first action in which the two runs differ.
+/// The change that makes the run pass, the first difference between the two runs, and the one nearest to the failure.
 pub(super) fn nearest(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
     let Some(Nearest { change, differences }) = Nearest::of(record, explanation) else { return Vec::new() };
-    let Some(fork) = differences.first() else { return vec![change] };
-    let next = |rows: &[Row]| match rows.first() {
-        Some(row) => format!("{} s {} {}", row.time, fork.node, row.words),
-        None => format!("{} does nothing more", fork.node),
-    };
-    vec![change, format!("fails:  {}", next(&fork.failing)), format!("passes: {}", next(&fork.passing))]
+    let last = differences.last().filter(|_| differences.len() > 1);
+    let sides = differences.first().into_iter().chain(last).flat_map(|difference| {
+        let next = |rows: &[Row]| match rows.first() {
+            Some(row) => format!("{} s {} {}", row.time, difference.node, row.words),
+            None => format!("{} does nothing new", difference.node),
+        };
+        [format!("fails:  {}", next(&difference.failing)), format!("passes: {}", next(&difference.passing))]
+    });
+    [change].into_iter().chain(sides).collect()
 }
 
 /// Lists faults that were not tested: all of a reduced run, or else those at the time.

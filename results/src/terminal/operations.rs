@@ -151,6 +151,9 @@ fn phrase(operation: Operation<'_>, common: &[&Value]) -> String {
         ("cas", Value::List(pair)) if pair.len() == 2 => format!("{} -> {}", pair[0], pair[1]),
         ("read" | "get", value) => value.to_string(),
         (_, Value::Nil) => String::new(),
+        (_, value) if is_answered && ![value, &Value::Nil].contains(&operation.result()) => {
+            format!("{value} -> {}", operation.result())
+        }
         (_, value) => value.to_string(),
     };
     match operation.key() {

@@ -5,7 +5,7 @@ use crate::fixtures;
 use std::collections::BTreeSet;
 
 use crate::fixtures::Fixture;
-use shakedown_results::{AnomalyRecord, letter};
+use shakedown_results::AnomalyRecord;
 
 /// Returns every text between an opening and the next closing string.
 fn all_between<'a>(text: &'a str, opening: &str, closing: &str) -> Vec<&'a str> {
@@ -86,16 +86,14 @@ fn whole() -> impl Iterator<Item = (&'static str, Fixture)> {
     fixtures::edges::all().into_iter().filter(|(name, _)| *name != "hostile-edges")
 }
 
-/// Operations have letters, unless the sentences on the page name them by their numbers.
+/// Edges name operations by their numbers, so the chart does too.
 #[test]
 fn every_operation_is_drawn_once_with_its_name() {
     for (name, fixture) in whole() {
         let html = fixture.html();
         let bars: BTreeSet<(u64, String)> =
             drawn(&html).bars.iter().map(|bar| (bar.index, bar.letter.to_owned())).collect();
-        let is_numbered = shown(&fixture).explanation.edges.iter().any(|edge| edge.reason.contains('#'));
-        let name_of = |n, index: u64| if is_numbered { format!("#{index}") } else { letter(n) };
-        let expected = shown(&fixture).operations.iter().enumerate().map(|(n, index)| (*index, name_of(n, *index)));
+        let expected = shown(&fixture).operations.iter().map(|index| (*index, format!("#{index}")));
         assert_eq!(bars, expected.collect(), "{name}");
         assert_eq!(drawn(&html).bars.len(), bars.len(), "{name}");
     }

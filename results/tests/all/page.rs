@@ -393,7 +393,7 @@ fn an_invariant_that_protects_a_claim_is_no_lost_write() {
     let page = fixture.html();
     let first = first_screen(&page);
     assert!(
-        first.contains("violates its invariant “persistent state”: a restarted node must have its vote"),
+        first.contains("violates its invariant “persistent state”") && first.contains("n3 forgot its vote"),
         "{first}"
     );
     assert!(first.contains("✗ at risk") && !first.contains("✗ broken"), "{first}");

@@ -28,19 +28,23 @@ fn a_finding_names_the_anomaly_the_operations_and_the_replay_command() {
     let text = finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown");
     let expected = "\
 FOUND  stale read: raft-kv/leader-local is not linearizable
+        process 103 read 4 from key 7 at 1.204 s, although process 102 had
+        completed writing 5 over it at 0.902 s and nobody wrote 4 again
 
   0.622 s  p101  write key 7: 4  ok     n1, leader, term 2
   0.902 s  p102  write key 7: 5  ok     n2, leader, term 3
-  1.204 s  p103  read key 7: 4   STALE  n1, old leader, term 2
+  1.204 s  p103  read key 7: 4   STALE  n1, leader, term 2
 
-Why     process 103 read 4 from key 7 at 1.204 s, although process 102 had
-        completed writing 5 over it at 0.902 s and nobody wrote 4 again
+Why     n1 answered as leader of term 2, although n2 had replaced it at 0.809 s.
 Faults  partition n1 | n2 n3, 0.640..1.400 s; clock n1 -300 ms, 0.500..2.200 s
 Replay  shakedown replay results/runs/raft-kv-leader-local-kv-4711";
     assert_eq!(plain(&text), expected);
     let cause = Some("Stale read: n1, cut off and deposed, still answered as leader".to_owned());
     let text = finding(&RunRecord { cause, ..fixture.record }, None, "shakedown");
-    assert!(plain(&text).contains("\nWhy     n1, cut off and deposed, still answered as leader\n"), "{text}");
+    assert!(
+        plain(&text).contains("\nWhy     Stale read: n1, cut off and deposed, still answered as leader.\n"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use shakedown_system::{Glossary, Meaning};
 
-use crate::parts::glossary::{DISK, LOG};
+use crate::parts::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("prepared", "agreed to batch {sequence}"),
@@ -19,5 +19,5 @@ const INVARIANTS: &[Meaning] = &[
 ];
 
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS)
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
 }

@@ -2,7 +2,7 @@
 
 use shakedown_system::{Glossary, Meaning};
 
-use crate::parts::glossary::{DISK, LOG};
+use crate::parts::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("lock-asked", "asked for the lock"),
@@ -28,7 +28,7 @@ const INVARIANTS: &[Meaning] = &[
         "two nodes work with the same data at once, and can overwrite each other's changes",
     ),
     Meaning::new("fenced", "Former holder not stopped", "a former holder can overwrite what its successor has done"),
-    Meaning::new("tokens-grow", "Token given twice", "the data cannot tell a former holder from the current one"),
+    Meaning::new("tokens-grow", "Token did not grow", "the data cannot tell a former holder from the current one"),
     Meaning::new(
         "one-side-lives",
         "Both sides cut off",
@@ -37,5 +37,5 @@ const INVARIANTS: &[Meaning] = &[
 ];
 
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS)
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
 }

@@ -2,7 +2,7 @@
 
 use shakedown_system::{Glossary, Meaning};
 
-use crate::parts::glossary::{DISK, LOG};
+use crate::parts::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("write-stamped", "gave a write of key {key} the timestamp {time_}; the value before it had {replaced}"),
@@ -21,5 +21,5 @@ const INVARIANTS: &[Meaning] = &[
 ];
 
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS)
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
 }

@@ -1,4 +1,6 @@
-//! The words for events that several systems emit.
+//! The words for events and invariants that several systems have.
+
+use shakedown_system::Meaning;
 
 /// Events of a node's disk.
 pub const DISK: &[(&str, &str)] = &[
@@ -31,4 +33,30 @@ pub const ELECTIONS: &[(&str, &str)] = &[
     ("votes-for", "sent its vote to {candidate}[ in term {term}]"),
     ("elected", "won the election of term {term}"),
     ("leader-stepped-down", "stepped down as leader of term {term}"),
+];
+
+/// Invariants of replicated logs.
+pub const LOG_INVARIANTS: &[Meaning] = &[
+    Meaning::new("election-safety", "Two leaders", "both accept writes, and those of one of them are lost")
+        .with_rule("a term may have only one leader"),
+    Meaning::new(
+        "leader-completeness",
+        "Leader without committed data",
+        "a new leader replaces the logs of the others by its own, so the missing writes are lost",
+    )
+    .with_rule("a new leader must have all committed entries"),
+    Meaning::new("log-matching", "Logs differ", "from there on, these nodes can apply different changes")
+        .with_rule("two logs with the same entry must agree on everything before it"),
+    Meaning::new(
+        "persistent-state",
+        "Forgotten promise",
+        "others count on what a node has acknowledged, also after its restart",
+    )
+    .with_rule("a restarted node must have its vote and all entries that it acknowledged"),
+    Meaning::new("current-reads", "Stale read", "the client misses writes that had been acknowledged before it asked")
+        .with_rule("a read must wait for all entries applied before it arrived"),
+    Meaning::new("state-machine-safety", "Different changes applied", "the data of the nodes can now differ")
+        .with_rule("all nodes must apply the same entries in the same order"),
+    Meaning::new("applies-in-order", "Entry left out", "the entry that was left out is missing on this node only"),
+    Meaning::new("prefix-reads", "Read of a wrong state", "the client saw a state that never existed"),
 ];

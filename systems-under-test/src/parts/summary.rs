@@ -97,9 +97,9 @@ impl Summary {
     fn add(&mut self, name: &str, value: &Tree, rank: Rank) {
         match value {
             Tree::Flag(true) if !name.is_empty() => self.words.push((rank, name.to_owned())),
-            Tree::Flag(false) | Tree::None if rank == Rank::Field => self.push(Rank::Unset, name, &scalar(value)),
+            Tree::Flag(false) | Tree::None if rank == Rank::Field => self.push(Rank::Unset, name, &scalar(name, value)),
             Tree::Compound(compound) => self.add_compound(name, compound, rank),
-            _ => self.push(rank, name, &scalar(value)),
+            _ => self.push(rank, name, &scalar(name, value)),
         }
     }
 
@@ -180,14 +180,15 @@ fn are_numbers(fields: &[(&str, Tree)]) -> bool {
 }
 
 fn joined(fields: &[(&str, Tree)], separator: &str) -> String {
-    fields.iter().map(|(_, value)| scalar(value)).collect::<Vec<_>>().join(separator)
+    fields.iter().map(|(name, value)| scalar(name, value)).collect::<Vec<_>>().join(separator)
 }
 
-fn scalar(value: &Tree) -> String {
+fn scalar(name: &str, value: &Tree) -> String {
     match value {
         Tree::None | Tree::Compound(_) => "nil".to_owned(),
         Tree::Flag(flag) => flag.to_string(),
-        // Apart from bookkeeping and raw data, the only bytes in packets are of type `NodeId`.
+        Tree::Byte(depth) if name == "depth" => depth.to_string(),
+        // Apart from bookkeeping and raw data, the other bytes in packets are of type `NodeId`.
         Tree::Byte(node) => format!("n{}", u32::from(*node) + 1),
         Tree::Number(number) => number.to_string(),
         Tree::Text(text) => text.clone(),

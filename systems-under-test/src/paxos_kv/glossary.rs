@@ -2,7 +2,7 @@
 
 use shakedown_system::{Glossary, Meaning};
 
-use crate::parts::glossary::{DISK, ELECTIONS, LOG};
+use crate::parts::glossary::{DISK, ELECTIONS, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("members-changed", "learned of new members: {voters}"),
@@ -11,14 +11,15 @@ const EVENTS: &[(&str, &str)] = &[
     ("gap-filled", "filled entry {index}, for which nobody reported a value"),
 ];
 
-const INVARIANTS: &[Meaning] = &[
-    Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ"),
-    Meaning::new("current-reads", "Stale read", "the client misses writes that had been acknowledged before it asked")
-        .with_rule("a read must wait for all entries applied before it arrived"),
-    Meaning::new("applies-in-order", "Entry left out", "the entry that was left out is missing on this node only"),
-    Meaning::new("prefix-reads", "Read of a wrong state", "the client saw a state that never existed"),
-];
+const INVARIANTS: &[Meaning] =
+    &[Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ")];
 
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(ELECTIONS).events(LOG).invariants(INVARIANTS)
+    Glossary::default()
+        .events(EVENTS)
+        .events(DISK)
+        .events(ELECTIONS)
+        .events(LOG)
+        .invariants(INVARIANTS)
+        .invariants(LOG_INVARIANTS)
 }

@@ -2,7 +2,7 @@
 
 use shakedown_system::{Glossary, Meaning};
 
-use crate::parts::glossary::{DISK, LOG};
+use crate::parts::glossary::{DISK, LOG, LOG_INVARIANTS};
 
 const EVENTS: &[(&str, &str)] = &[
     ("promoted", "won the election of term {term}"),
@@ -33,9 +33,8 @@ const INVARIANTS: &[Meaning] = &[
         "clients were told that writes had succeeded, but the new primary lacks them",
     ),
     Meaning::new("writes-kept", "Lost writes", "clients had been told that the lost writes had succeeded"),
-    Meaning::new("prefix-reads", "Read of a wrong state", "the client saw a state that never existed"),
 ];
 
 pub(super) fn glossary() -> Glossary {
-    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS)
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
 }

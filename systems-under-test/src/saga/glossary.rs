@@ -12,7 +12,7 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] =
-    &[Meaning::new("sagas-whole", "Half-undone order", "the order is neither done nor cancelled")];
+    &[Meaning::new("sagas-whole", "Incomplete saga", "the order is neither done nor cancelled")];
 
 pub(super) fn glossary() -> Glossary {
     Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)

@@ -19,10 +19,10 @@ const INVARIANTS: &[Meaning] = &[
         .with_rule("a lock must be held until its transaction has ended"),
     Meaning::new(
         "atomic-commitment",
-        "Half-committed transaction",
-        "one part of the transaction took effect without the other",
+        "Atomic commitment violated",
+        "a transaction takes effect only in part, or keeps its locks for ever",
     )
-    .with_rule("all participants of a transaction must commit, or none"),
+    .with_rule("all participants of a transaction must end it, and in the same way"),
 ];
 
 pub(super) fn glossary() -> Glossary {

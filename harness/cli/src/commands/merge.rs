@@ -25,6 +25,10 @@ pub(super) struct MergeArguments {
     /// Report the changes since an earlier campaign: its directory, or a summary.json
     #[arg(long, value_name = "PATH")]
     against: Option<PathBuf>,
+    /// States that at least one run of any shard must have reached, comma-separated. If one was never reached, the exit
+    /// status is 3
+    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    require_reach: Vec<String>,
     /// Print a table of all modes
     #[arg(long, short)]
     verbose: bool,
@@ -52,7 +56,7 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
         took: begun.elapsed(),
         out: Some(&arguments.out),
         again: Again { command: command(), options: " …".to_owned() },
-        marks: &[],
+        marks: &arguments.require_reach,
         against: against.as_ref(),
         verbose: arguments.verbose,
         findings: &BTreeMap::new(),

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use shakedown_checkers::parallel;
+use shakedown_results::Place;
 use shakedown_results::directory::{self, Drawing};
 use shakedown_results::export::Reports;
 use shakedown_results::journal::Journal;
@@ -49,7 +50,7 @@ pub(super) enum Form {
     /// Throughput, errors, latency and saturation of each node over time, as OpenMetrics text for Prometheus
     #[value(name = "openmetrics")]
     OpenMetrics,
-    /// The failures of a campaign for code scanning, located at the lines of the suite file that requested them
+    /// The failures of a campaign for code scanning, located at their lines of the suite file, or else at their plans
     Sarif,
     /// The same as a GitLab code quality report
     Gitlab,
@@ -95,7 +96,11 @@ fn export_failures(folder: &Path, form: Form) -> Result<PathBuf, CliError> {
             "{folder} is not a campaign: expected the directory that `run` or `merge` wrote to"
         )));
     };
-    let runs = found(journal.runs, &journal.campaign, folder);
+    let mut runs = found(journal.runs, &journal.campaign, folder);
+    // Both formats need a file. Without a suite, that is the run's plan.
+    for run in runs.iter_mut().filter(|run| run.place.is_none()) {
+        run.place = run.directory.as_ref().map(|folder| Place { file: format!("{folder}/plan.json"), line: 1 });
+    }
     let reduced: Vec<_> = runs.iter().filter_map(stored_reduction).collect();
     let reports = Reports::new(&reduced, program());
     let (name, text) = match form {

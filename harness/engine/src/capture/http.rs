@@ -27,6 +27,7 @@ fn request(cursor: &mut Cursor<'_>) -> Option<Frame> {
     let start = cursor.offset;
     let head = Head::read(cursor)?;
     let (method, target) = head.line.strip_suffix(['0', '1'])?.strip_suffix(" HTTP/1.")?.split_once(' ')?;
+    let target = label::without_credentials(target);
     let detail = format!("{target} {}", head.detail(&head.body(cursor).unwrap_or_default()));
     Some(Frame::new(start..cursor.offset, label::with_detail_length(method, &detail, DETAIL_LENGTH)))
 }

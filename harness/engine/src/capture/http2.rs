@@ -135,7 +135,10 @@ impl Call {
         };
         match (self.header(":path"), self.header("grpc-status")) {
             (Some(path), _) if is_grpc => label::new(path.rsplit('.').next().unwrap_or(path).trim_matches('/'), &body),
-            (Some(path), _) => label::new(self.header(":method").unwrap_or("request"), &format!("{path} {body}")),
+            (Some(path), _) => {
+                let detail = format!("{} {body}", label::without_credentials(path));
+                label::new(self.header(":method").unwrap_or("request"), &detail)
+            }
             (None, Some(code)) => {
                 let status = code.parse().ok().and_then(|code| STATUSES.split(' ').nth(code)).unwrap_or(code);
                 let reason = self.header("grpc-message").unwrap_or_default().replace("%20", " ");

@@ -50,6 +50,7 @@ impl Summary {
     fn add(&mut self, name: &str, value: &Value) {
         match value {
             _ if self.words.len() >= FIELDS => {}
+            _ if label::is_credential(name) => self.words.push(format!("{name}={}", label::HIDDEN)),
             Value::Object(fields) if !fields.is_empty() => {
                 for (field, value) in fields {
                     let is_outermost = name.is_empty() && self.kind.is_none() && self.words.is_empty();

@@ -8,6 +8,39 @@ const KIND_LENGTH: usize = 40;
 /// The maximum number of characters of a detail.
 const DETAIL_LENGTH: usize = 64;
 
+/// Parts of the names of credentials. A bare `token` is missing, because it often is a fencing token.
+const CREDENTIALS: [&str; 10] = [
+    "password",
+    "passwd",
+    "secret",
+    "authorization",
+    "cookie",
+    "apikey",
+    "privatekey",
+    "accesstoken",
+    "authtoken",
+    "refreshtoken",
+];
+/// Stands for the value of a credential.
+pub const HIDDEN: &str = "***";
+
+/// True if a field, a parameter or a header with this name probably holds a credential.
+pub fn is_credential(name: &str) -> bool {
+    let letters: String = name.chars().filter(char::is_ascii_alphabetic).map(|c| c.to_ascii_lowercase()).collect();
+    letters == "auth" || CREDENTIALS.iter().any(|credential| letters.contains(credential))
+}
+
+/// Hides the values of credentials in the target of a request or in a form: `/login?user=ann&password=***`.
+pub fn without_credentials(parameters: &str) -> String {
+    let shown = |part: &str| match part.split_once('=') {
+        Some((name, _)) if is_credential(name) => {
+            format!("{name}={HIDDEN}{}", if part.ends_with('&') { "&" } else { "" })
+        }
+        _ => part.to_owned(),
+    };
+    parameters.split_inclusive(['?', '&']).map(shown).collect()
+}
+
 pub fn new(kind: &str, detail: &str) -> Label {
     with_detail_length(kind, detail, DETAIL_LENGTH)
 }

@@ -23,6 +23,9 @@ pub fn label(bytes: &[u8]) -> Label {
     }
     let Some(text) = label::text(bytes).map(str::trim).filter(|text| !text.is_empty()) else { return binary(bytes) };
     let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+    if label::is_credential(first) {
+        return label::new(first.split([':', '=']).next().unwrap_or_default(), label::HIDDEN);
+    }
     let is_name =
         first.starts_with(char::is_alphabetic) && first.chars().all(|c| c.is_alphanumeric() || "_-".contains(c));
     if is_name { label::new(first, rest) } else { label::new("text", text) }
@@ -30,7 +33,7 @@ pub fn label(bytes: &[u8]) -> Label {
 
 /// The content of a body, such as that of an HTTP request.
 pub fn excerpt(bytes: &[u8]) -> String {
-    json::excerpt(bytes).unwrap_or_else(|| label::value(bytes))
+    json::excerpt(bytes).unwrap_or_else(|| label::without_credentials(&label::value(bytes)))
 }
 
 /// The size, with the first words or else the first bytes.

@@ -2,17 +2,18 @@
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome, Value};
+use shakedown_results::cause::wrong_operation;
 
 use crate::catalogue::JudgedRun;
 use crate::shrink::Failure;
 
-/// The operations that prove the failure, in the order of completion. The last one is the wrong one.
+/// The operations that prove the failure, in the order of completion, except that the wrong one comes last.
 pub fn proof<'a>(failure: &Failure, failing: &'a JudgedRun) -> Vec<Operation<'a>> {
     let Some(anomaly) = failure.harm_in(failing) else { return Vec::new() };
     let operations = failing.execution.history.operations();
     let mut proof: Vec<_> = operations.filter(|operation| anomaly.operations.contains(&operation.index())).collect();
-    // An operation without a known outcome cannot be wrong.
-    proof.shared_sort_by_key(|operation| (operation.outcome() != Outcome::Info, operation.completed()));
+    let wrong = wrong_operation(anomaly, &failing.execution.history).map(|wrong| wrong.index());
+    proof.shared_sort_by_key(|operation| (Some(operation.index()) == wrong, operation.completed()));
     proof
 }
 

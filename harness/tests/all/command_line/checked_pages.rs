@@ -24,7 +24,7 @@ const STALE: &str = r#"{"process":0,"type":"invoke","f":"write","value":1,"node"
 fn faults_and_nodes_of_a_file_are_shown() {
     let (terminal, page) = checked(STALE, &[]);
     assert!(terminal.contains("no field ignored"), "{terminal}");
-    assert!(terminal.contains("during partition west, from 3.000 s to 6.000 s"), "{terminal}");
+    assert!(terminal.contains("meanwhile: partition west, from 3.000 s to 6.000 s"), "{terminal}");
     let nodes: Vec<&str> = terminal.lines().filter_map(|line| Some(line.split_once("  by ")?.1)).collect();
     assert_eq!(nodes, ["east", "west"]);
     assert!(page.contains("<title>west 3.000..6.000 s</title>") && page.contains("<td>west</td>"));

@@ -181,8 +181,8 @@ impl FileResult {
             terminal::wrapped(&format!("{label} {}{more}", words.join("; ")))
         };
         match begun().max_by_key(|fault| fault.events().1) {
-            Some(_) if !during.is_empty() => lines.push(last("during", &during)),
-            Some(before) => lines.push(last("during no fault; the last before it was", &[before])),
+            Some(_) if !during.is_empty() => lines.push(last("meanwhile:", &during)),
+            Some(before) => lines.push(last("after", &[before])),
             None if !faults.is_empty() => lines.push(terminal::wrapped("before the first fault")),
             None => {}
         }

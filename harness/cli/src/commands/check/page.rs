@@ -64,7 +64,7 @@ fn record(result: &FileResult, name: &str) -> RunRecord {
         judge::proved(anomaly, breaks.unwrap_or_default(), true, history)
     };
     let anomalies = verdict.anomalies().iter().map(proved).collect();
-    let total = result.total.and_then(|total| Some((EXPECTED_TOTAL.to_owned(), u64::try_from(total).ok()?)));
+    let total = result.total.map(|total| (EXPECTED_TOTAL.to_owned(), total.cast_unsigned()));
     let applied_faults = nemesis::records(history);
     let [ok, fail, info] = history.outcomes();
     RunRecord {
