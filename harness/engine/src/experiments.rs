@@ -10,8 +10,8 @@ mod changes;
 mod differences;
 mod operations;
 
-use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
+use shakedown_checkers::{Outcome, parallel};
 use shakedown_results::explanation::{Change, Experiment, NearestPass, Trial};
 use shakedown_results::traffic::Traffic;
 use shakedown_results::{FaultRecord, VerdictWord};
@@ -52,18 +52,26 @@ pub fn run(
     let Some(failure) = Failure::with_harm(failing).filter(|_| faults.len() <= most_faults) else {
         return (Vec::new(), None);
     };
-    let test = |change: &Change| {
+    let test = |change: &Change, is_wanted: &(dyn Fn(&JudgedRun) -> bool + Sync)| {
         let run = replay(pairing, failing, change);
         let result = run.as_ref().map_or(Trial::Undecided, |run| result(&failure, run));
-        (Experiment { change: change.clone(), result }, run.filter(|_| result == Trial::Passed).map(|run| run.plan))
+        let passing = run.filter(|run| result == Trial::Passed && is_wanted(run));
+        (Experiment { change: change.clone(), result }, passing.map(|run| run.plan))
     };
     let changes: Vec<Change> = faults.iter().flat_map(|fault| changes_of_fault(pairing, failing, fault.id)).collect();
-    let tested = parallel::map_until(threads, &changes, test, |_| false);
+    let tested = parallel::map_until(threads, &changes, |change| test(change, &|_| true), |_| false);
     let experiments = tested.iter().map(|(experiment, _)| experiment.clone()).collect();
     // The last change that passes concerns the latest fault, and is its milder kind if that passes.
     let passed = tested.into_iter().rfind(|(_, passing)| passing.is_some()).or_else(|| {
         let changes = if is_long { Vec::new() } else { other_changes(failing, &failure, &faults) };
-        parallel::map_until(threads, &changes, test, |(_, passing)| passing.is_some()).pop()
+        // A run that passes because the wrong operation timed out has no correct result to show.
+        let wrong = operations::proof(&failure, failing).pop().filter(|wrong| wrong.outcome() != Outcome::Info);
+        let is_answered = |run: &JudgedRun| {
+            let counterpart = wrong.and_then(|wrong| operations::counterpart(wrong, failing, run));
+            counterpart.is_none_or(|counterpart| counterpart.outcome() != Outcome::Info)
+        };
+        parallel::map_until(threads, &changes, |change| test(change, &is_answered), |(_, passing)| passing.is_some())
+            .pop()
     });
     let nearest = passed.and_then(|(Experiment { change, .. }, plan)| {
         let (passing, passing_traffic) = capture::run(pairing, plan?).ok()?;

@@ -198,3 +198,25 @@ fn hunt_results_are_json_lines_that_can_be_scored() {
     let table = output(folder.path(), &["hunt", "--score", "ours.jsonl"]);
     assert!(text(&table.stdout).contains("all: 2 of 2 found, 2 within 10 CPU s"), "{}", text(&table.stdout));
 }
+
+#[test]
+fn merge_requires_a_state_of_any_shard() {
+    let folder = tempfile::tempdir().unwrap();
+    for (out, shard) in [("a", "1/2"), ("b", "2/2")] {
+        assert_eq!(output(folder.path(), &campaign(out, &["--shard", shard])).status.code(), Some(0));
+    }
+    let merged = output(folder.path(), &["merge", "a", "b", "--require-reach", "leader-removed"]);
+    assert_eq!(merged.status.code(), Some(3), "{}", text(&merged.stdout));
+    assert!(text(&merged.stderr).contains("no run reached leader-removed"));
+}
+
+#[test]
+fn sarif_points_at_the_plan_of_a_run_without_a_suite() {
+    let folder = tempfile::tempdir().unwrap();
+    output(folder.path(), &["run", "--defect", "read-without-quorum", "--stop-after", "1", "--out", "runs"]);
+    assert_eq!(output(folder.path(), &["report", "runs", "--as", "sarif"]).status.code(), Some(0));
+    let sarif: serde_json::Value =
+        serde_json::from_slice(&fs::read(folder.path().join("runs/shakedown.sarif")).unwrap()).unwrap();
+    let file = sarif.pointer("/runs/0/results/0/locations/0/physicalLocation/artifactLocation/uri").unwrap();
+    assert!(file.as_str().is_some_and(|file| file.ends_with("plan.json") && folder.path().join(file).is_file()));
+}

@@ -3,7 +3,7 @@
 //! ```text
 //!   0.300 s  fault        partition n2 | the others (until 0.677)
 //!   0.310 s  n2 -x n1 n3  Append term=1 (lost, ×34 until 0.670)
-//!   0.676 s  n2 -> p3     B WRONG ok: read 1=nil (as leader, term 1)
+//!   0.676 s  n2 -> p3     B WRONG ok: read 1=nil (leader, term 1)
 //! ```
 
 use super::view::{View, columns, fitted};
@@ -52,5 +52,5 @@ fn label(diagram: &Diagram, row: &Row, width: usize) -> String {
 fn answering_role(diagram: &Diagram, row: &Row) -> Option<String> {
     let node = &row.arrows.first().filter(|_| row.kind == Kind::Completion)?.from;
     let state = diagram.lanes.iter().find(|lane| lane.name == *node)?.state_at(row.at)?;
-    (!state.words.is_empty()).then(|| format!("as {}", state.words))
+    (!state.words.is_empty()).then(|| state.words.clone())
 }

@@ -3,16 +3,20 @@
 //! An item earns points for its kind, for the operation that it served, for being rare in the run, and for being close
 //! to the failure. Each further item of the same name earns less, so that a short diagram shows many different steps.
 
+use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
 use super::items::{Item, Source, is_takeover};
 use super::scene::{Actor, Scene};
 use super::{Delivery, Kind};
+use crate::page::witness::Proof;
 use crate::trace::TraceLine;
 use crate::traffic::DiskSync;
 
 /// The points of the failure itself, which no other item reaches.
 const FAILURE: i64 = 1_000;
+/// The number of operations whose own rows rank above messages. With more, a long proof would leave no room for those.
+const LEADING: usize = 3;
 
 /// Returns the items in their order, each with its rank.
 pub fn ranked<'a>(scene: &'a Scene<'a>, items: Vec<Item<'a>>) -> Vec<(usize, Item<'a>)> {
@@ -44,7 +48,7 @@ pub fn ranked<'a>(scene: &'a Scene<'a>, items: Vec<Item<'a>>) -> Vec<(usize, Ite
 /// Returns the positions in `points`, highest first. Among equals, the later item comes first.
 fn best_first(points: &[i64]) -> Vec<usize> {
     let mut positions: Vec<usize> = (0..points.len()).collect();
-    positions.sort_unstable_by_key(|&position| std::cmp::Reverse((points[position], position)));
+    positions.sort_unstable_by_key(|&position| Reverse((points[position], position)));
     positions
 }
 
@@ -66,6 +70,8 @@ struct Scorer<'a> {
     sends: HashMap<&'a str, Vec<u64>>,
     /// The machines that answered the wrong operation, or at which the failure was detected.
     suspects: HashSet<Actor<'a>>,
+    /// The operations of the proof that ended last.
+    leading: Vec<u64>,
 }
 
 impl<'a> Scorer<'a> {
@@ -92,8 +98,11 @@ impl<'a> Scorer<'a> {
         let starts = items.iter().filter(|item| matches!(item.kind(), Kind::Fault | Kind::Invocation));
         let onset = starts.map(|item| item.at).min().unwrap_or_default();
         let takeovers = scene.trace.iter().filter(|line| (onset..=scene.end).contains(&line.time));
+        let mut proofs: Vec<&Proof> = scene.proofs.iter().collect();
+        proofs.sort_by_key(|proof| Reverse(proof.to.unwrap_or(proof.from)));
         Scorer {
             scene,
+            leading: proofs.iter().take(LEADING).map(|proof| proof.index).collect(),
             last_takeover: takeovers.filter(|line| is_takeover(scene, line)).map(|line| line.time).max(),
             frequencies,
             times: items.iter().map(|item| item.at).collect(),
@@ -112,6 +121,9 @@ impl<'a> Scorer<'a> {
             Source::Failure => return FAILURE,
             Source::Completion(..) if is_wrong => return FAILURE,
             Source::Invocation(..) if is_wrong => return 140,
+            Source::Completion(proof, _) | Source::Invocation(proof, _) if !self.leading.contains(&proof.index) => {
+                return 60;
+            }
             Source::Completion(..) => return if is_source { 125 } else { 170 },
             Source::Invocation(proof, _) if proof.to.is_none() => return 150,
             Source::Invocation(..) => return if is_source { 70 } else { 115 },
@@ -148,7 +160,8 @@ impl<'a> Scorer<'a> {
         match scene.proof(item.operation) {
             Some(proof) if scene.anomaly.sources.contains(&proof.index) => 20,
             Some(proof) if scene.wrong == Some(proof.index) => 40,
-            Some(_) => 32,
+            Some(proof) if self.leading.contains(&proof.index) => 32,
+            Some(_) => 10,
             // Reduction has removed the planned operations that the failure doesn't need.
             None if scene.record.is_reduced() && operation.invoked_at() < Some(scene.record.phases.healed) => 20,
             None => 0,

@@ -63,7 +63,7 @@ fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> 
             (scene.operations.get(&proof.index).copied().map(invocation_words).unwrap_or_default(), label(request))
         }
         Source::Completion(proof, response) => {
-            row.is_wrong = scene.wrong == Some(proof.index);
+            row.is_wrong = scene.wrong == Some(proof.index) && proof.outcome != Outcome::Info;
             (completion_words(proof), label(response))
         }
         Source::Failure => {

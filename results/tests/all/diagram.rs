@@ -102,7 +102,7 @@ fn the_wrong_read_is_shown_with_the_write_that_it_missed() {
         "0.873 s n2 -> n3, -x n1 [B] Copy 7=5",
         "0.902 s n2 -> p102 B ok: write 7=5",
         "1.201 s p103 -> n1 C read 7",
-        "1.204 s n1 -> p103 C WRONG ok: read 7=4 (as leader, term 2)",
+        "1.204 s n1 -> p103 C WRONG ok: read 7=4 (leader, term 2)",
     ];
     assert_eq!(lines(&diagram(&fixture, &traffic)), expected);
 }

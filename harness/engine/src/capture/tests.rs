@@ -49,6 +49,14 @@ fn http_requests_and_responses_are_joined() {
 }
 
 #[test]
+fn credentials_are_hidden() {
+    let request =
+        b"POST /login?api_key=k1&user=ann HTTP/1.1\r\ncontent-length: 27\r\n\r\n{\"password\":\"k2\",\"token\":7}";
+    assert_eq!(labels(&[(Client, request)]), ["POST|/login?api_key=***&user=ann password=*** token=7"]);
+    assert_eq!(labels(&[(Client, b"AUTH k3\nCookie: k4\n")]), ["AUTH|***", "Cookie|***"]);
+}
+
+#[test]
 fn hpack_decodes_the_examples_of_its_rfc() {
     let mut decoder = Decoder::default();
     let mut values =
