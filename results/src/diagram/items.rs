@@ -200,7 +200,12 @@ fn exchanges<'a>(scene: &'a Scene<'a>, messages: &[&'a Message]) -> Vec<Item<'a>
         items.push(item(Source::Invocation(proof, request), proof.from, request));
         items.extend(proof.to.map(|to| item(Source::Completion(proof, response), to, response)));
     }
-    items.extend(remaining.into_iter().flatten().map(|message| {
+    // Connections of unknown clients would add a lane for nothing but `connect` and `close`.
+    let is_routine = |message: &Message| {
+        let (from, to) = scene.ends(message);
+        message.is_overhead && message.arrived.is_some() && [from, to].contains(&Actor::Machine(CLIENTS))
+    };
+    items.extend(remaining.into_iter().flatten().filter(|message| !is_routine(message)).map(|message| {
         // A late message or a duplicate has its effect when it arrives.
         let arrival =
             message.arrived.filter(|arrived| *arrived <= scene.end && (message.is_late || message.is_duplicate));

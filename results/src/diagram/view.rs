@@ -2,7 +2,7 @@
 
 use shakedown_checkers::sorting::SharedSort;
 
-use super::{Delivery, Diagram, Kind, Lane, LaneState, Row};
+use super::{Condition, Delivery, Diagram, Kind, Lane, LaneState, Row};
 use crate::page::text::{counted, grouped, seconds, visible};
 
 pub struct View<'a> {
@@ -44,6 +44,13 @@ impl<'a> View<'a> {
 impl Lane {
     pub fn state_at(&self, time: u64) -> Option<&LaneState> {
         self.states.iter().take_while(|state| state.from <= time).last()
+    }
+
+    /// The state for the lane's heading: the first from `time` on in which the node runs, if there is one.
+    pub fn running_from(&self, time: u64) -> Option<&LaneState> {
+        let current = self.state_at(time)?;
+        let mut onwards = self.states.iter().filter(|state| state.from >= current.from);
+        onwards.find(|state| state.condition != Condition::Down).or(Some(current))
     }
 }
 

@@ -165,11 +165,11 @@ fn recovery(record: &RunRecord) -> Fact {
         _ if record.anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure") => {
             "only after the load had ended".to_owned()
         }
+        _ if !record.recovered => "no".to_owned(),
         Some(recovered) => {
             format!("{} s after the faults ended", seconds(recovered.saturating_sub(record.phases.healed)))
         }
-        None if record.recovered => "yes".to_owned(),
-        None => "no".to_owned(),
+        None => "yes".to_owned(),
     };
     Fact::new("recovered", after)
 }
@@ -208,7 +208,7 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
             Some("Clients saw harm in the original run. Reduction has kept only the violation inside the system.")
         }
         [] if held > 0 => Some(match record.anomalies.iter().find(|anomaly| anomaly.claimed)?.name.as_str() {
-            "no-recovery" => "Invalid all the same: clients got no answers after the faults. Those before were right.",
+            "no-recovery" => "Invalid all the same: after the faults, a client got no answer. All answers were right.",
             "panic" | "failure" => "Invalid all the same: a node crashed. What clients were told was right.",
             _ => "Invalid all the same: the failure is inside the system, and no result of this run shows it.",
         }),

@@ -65,7 +65,7 @@ impl<'a> Columns<'a> {
             let (name, state) = match lane {
                 None => ("other", "clients"),
                 Some(lane) if lane.is_client => (lane.name.as_str(), "client"),
-                Some(lane) => (lane.name.as_str(), lane.state_at(time).map_or("", |state| &state.words)),
+                Some(lane) => (lane.name.as_str(), lane.running_from(time).map_or("", |state| &state.words)),
             };
             let title = visible(format!("{name} {state}").trim_end());
             Heading { x, name: fitted(name, room), state: fitted(state, room), title }
