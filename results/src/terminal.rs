@@ -204,7 +204,7 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
     let shown = history.operations().filter(|operation| wanted.contains(&operation.index()));
     let mut lines = Vec::new();
     for (at, shown) in shown.take(OPERATIONS).enumerate() {
-        let answered = trace.iter().find(|line| {
+        let answered = trace.iter().rfind(|line| {
             line.event == "answered" && line.fields.get("operation").and_then(|o| o.as_u64()) == Some(shown.index())
         });
         lines.push(operation(&letter_of(at), shown, answered, anomaly.sources.contains(&shown.index())));

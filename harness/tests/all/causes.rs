@@ -22,13 +22,14 @@ fn explained(name: &str) -> JudgedRun {
 #[test]
 fn the_terminal_shows_the_decisive_steps() {
     let steps = [
-        ("stale-read", "n2 answered as leader of term 1, although n1 had replaced it at 0.475 s"),
+        ("stale-read", "n2 answered as leader of term 1, although n3 had replaced it at 0.501 s"),
         ("stale-read", "The run passes without the partition (n2 (leader) | the others"),
-        ("lease-outlived", "the clock-jump (n2 (leader), -5000 ms"),
-        ("lost-write", "although it had acknowledged index 4"),
+        ("lease-outlived", "the clock-jump (n3 (leader), -5000 ms"),
+        ("lost-write", "although it had acknowledged index 3"),
         ("two-votes", "n3 voted for n4 in term 1"),
-        ("half-committed", "n2 ended transaction T1: abort"),
-        ("write-skew", "n1 gave away the lock of key 2"),
+        ("half-committed", "n2 ended transaction T3: abort"),
+        ("in-doubt", "1.859 s FAILED: atomic commitment"),
+        ("write-skew", "n2 gave away the lock of key 1"),
     ];
     for (name, step) in steps {
         let text = explained(name).finding("shakedown");
