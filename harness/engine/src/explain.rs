@@ -95,10 +95,7 @@ impl JudgedRun {
         let is_exit = |line: &&TraceLine| line.event == "stopped" && line.fields.contains_key("how");
         match self.execution.exit(anomaly) {
             Some(_) => events.iter().filter(|line| Some(line.time) >= anomaly.at).find(is_exit),
-            // An invariant that is checked at the end of the run has evidence, but no event broke it.
-            None if anomaly.operations.is_empty() => {
-                events.get(self.execution.evidence(&anomaly.name).max()?).filter(|line| Some(line.time) >= anomaly.at)
-            }
+            None if anomaly.operations.is_empty() => events.get(self.execution.evidence(&anomaly.name).max()?),
             None => None,
         }
     }

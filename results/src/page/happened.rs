@@ -65,9 +65,12 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
 pub fn words(line: &TraceLine, transactions: &[Transaction<'_>]) -> String {
     described(line, DESCRIPTIONS, transactions).unwrap_or_else(|| {
         let mut fields = line.fields.clone();
+        if let Some(transaction) = transactions.iter().find(|known| Some(known.id) == line.number("transaction")) {
+            fields.insert("transaction".to_owned(), transaction.name().into());
+        }
         match fields.shift_remove(MESSAGE) {
             Some(Json::String(message)) => format!("{message} {}", text::fields(&fields)),
-            _ => format!("{} {}", line.event.replace('-', " "), text::fields(&line.fields)),
+            _ => format!("{} {}", line.event.replace('-', " "), text::fields(&fields)),
         }
         .trim_end()
         .to_owned()

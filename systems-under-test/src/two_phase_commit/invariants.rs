@@ -66,8 +66,6 @@ struct Transaction {
 struct Doubt {
     /// The time at which the current process became in doubt.
     since: u64,
-    /// The position of that event in the run.
-    position: usize,
     /// The total of earlier processes.
     before: u64,
 }
@@ -195,7 +193,7 @@ impl Invariant for AtomicCommitment {
                 let vote = seen.text("vote");
                 transaction.latest.insert(node, seen.position());
                 if vote == Some("yes") {
-                    transaction.in_doubt.insert(node, Doubt { since: at, position: seen.position(), before: 0 });
+                    transaction.in_doubt.insert(node, Doubt { since: at, before: 0 });
                 }
                 let event = CommitmentEvent::Voted { transaction: id, participant: node, yes: vote != Some("no") };
                 transaction.entries.push(Entry { at, event });
@@ -203,7 +201,7 @@ impl Invariant for AtomicCommitment {
             "recovered-prepared" => {
                 let before = self.before_restart.remove(&(id, node)).unwrap_or(0);
                 let transaction = self.open.entry(id).or_default();
-                transaction.in_doubt.insert(node, Doubt { since: at, position: seen.position(), before });
+                transaction.in_doubt.insert(node, Doubt { since: at, before });
                 let event = CommitmentEvent::Voted { transaction: id, participant: node, yes: true };
                 transaction.entries.push(Entry { at, event });
             }
@@ -232,7 +230,6 @@ impl Invariant for AtomicCommitment {
     fn finish(&mut self) -> Result<(), Violation> {
         let Some((node, doubt)) = self.blocked() else { return Ok(()) };
         let (name, waited) = (self.name_of(node), (self.now - doubt.since) as f64 / 1e9);
-        self.evidence = vec![doubt.position];
         Err(Violation(format!(
             "{name} voted yes and still has no decision after {waited:.1} s, although all faults have ended (AC5)"
         )))
