@@ -111,7 +111,8 @@ pub use shakedown_results::{self as results, RunRecord};
 #[doc(hidden)]
 pub use shakedown_system as door;
 pub use shakedown_system::{
-    self as system, Client, Defect, FaultName, Invariant, Mode, Node, Observation, System, SystemWithModes, Violation,
+    self as system, Client, Defect, FaultName, Glossary, Invariant, Meaning, Mode, Node, Observation, System,
+    SystemWithModes, Violation,
 };
 pub use shakedown_workloads::{
     self as workloads, Append, Bank, Cart, Check, Comments, Counter, FinalRead, Invocation, Invoke, Kv, ListAppend,
@@ -133,5 +134,6 @@ pub use shakedown_built_in::explore;
 pub use shakedown_cli::{self as cli, compare, turning};
 #[doc(hidden)]
 pub use shakedown_engine::{
-    campaign, chance, clients, determinism, judge, nemesis, runner, shrink, simulation, untyped,
+    campaign, capture, chance, clients, determinism, experiments, explain, judge, nemesis, runner, shrink, simulation,
+    untyped,
 };

@@ -18,6 +18,7 @@ use shakedown_checkers::history::read_file;
 use shakedown_checkers::history::write_json_lines;
 use thiserror::Error;
 
+use crate::explanation::Explanation;
 use crate::owned::{self, Folder, Origin};
 use crate::page::{self, RunPage};
 use crate::record::RunRecord;
@@ -26,10 +27,13 @@ use crate::trace::{MessageLine, TraceLine};
 
 #[cfg(feature = "exports")]
 mod drawing;
+mod links;
 mod places;
 
 #[cfg(feature = "exports")]
 pub use drawing::{Drawing, draw, trace_of};
+#[doc(hidden)]
+pub use links::{link_campaign, link_comparison, link_reduction, reduction_of};
 pub use places::{copy, copy_as, find, place};
 
 /// A file that couldn't be written.
@@ -93,6 +97,9 @@ pub fn prepare(root: &Path) -> Result<Root, WriteError> {
 }
 
 const MESSAGES: &str = "messages.jsonl.gz";
+const EXPLANATION: &str = "explanation.json";
+const PASSING: &str = "passing.json";
+const REPORT: &str = "report.html";
 const SPANS: &str = "spans.jsonl.gz";
 const VERDICT: &str = "verdict.json";
 /// The end of the name of a file with the trace of a run that has not ended.
@@ -111,6 +118,17 @@ pub fn write(root: &Path, run: &Run<'_>) -> Result<PathBuf, WriteError> {
 /// # Errors
 /// If it can't be written. No partial directory is left behind.
 pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Result<PathBuf, WriteError> {
+    write_explained(root, run, spans, None)
+}
+
+/// Like [`write_with_spans`], with the explanation of a failure.
+#[doc(hidden)]
+pub fn write_explained(
+    root: &Path,
+    run: &Run<'_>,
+    spans: &[SpanLine],
+    explanation: Option<&Explanation>,
+) -> Result<PathBuf, WriteError> {
     let target = place(root, &run.record.run);
     let part = owned::new_folder(root).map_err(WriteError::at(root))?;
     let file = |name: &str, fill: &dyn Fn(&mut BufWriter<File>) -> io::Result<()>| {
@@ -127,10 +145,16 @@ pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Resul
     file("trace.jsonl", &|out| write_lines(run.trace, out))?;
     file(MESSAGES, &|out| write_packed(run.messages, out))?;
     file(SPANS, &|out| write_packed(spans, out))?;
-    file(VERDICT, &|out| out.write_all(record_text(run.record).as_bytes()))?;
+    file(VERDICT, &|out| out.write_all(json_text(run.record).as_bytes()))?;
+    if let Some(explanation) = explanation {
+        file(EXPLANATION, &|out| out.write_all(json_text(explanation).as_bytes()))?;
+        if let Some(plan) = explanation.nearest.as_ref().and_then(|nearest| nearest.plan.as_ref()) {
+            file(PASSING, &|out| out.write_all(plan.as_bytes()))?;
+        }
+    }
     let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;
-    let page = page::render(&RunPage { record, history, trace, messages, plan: &plan });
+    let page = page::render_explained(&RunPage { record, history, trace, messages, plan: &plan }, explanation);
     file("report.html", &|out| out.write_all(page.as_bytes()))?;
     owned::adopt(part.path()).map_err(WriteError::at(&target))?;
     Folder::lock(root)?.replace_folder(part, &target)?;
@@ -143,6 +167,28 @@ pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Resul
 /// If `verdict.json` can't be read or parsed.
 pub fn read_record(folder: &Path) -> Result<RunRecord, ReadError> {
     read_json(&folder.join(VERDICT))
+}
+
+/// Reads the explanation of a failure. Passing runs have none, nor have those of earlier releases.
+///
+/// # Errors
+/// If `explanation.json` is damaged.
+#[doc(hidden)]
+pub fn read_explanation(folder: &Path) -> Result<Option<Explanation>, ReadError> {
+    let path = folder.join(EXPLANATION);
+    path.exists().then(|| read_json(&path)).transpose()
+}
+
+/// Returns the text that the terminal shows for a failing run, with the details from its directory if that was kept.
+/// `program` is the command that calls Shakedown.
+#[cfg(feature = "exports")]
+#[doc(hidden)]
+pub fn finding(record: &RunRecord, program: &str) -> String {
+    let folder = record.directory.as_deref().map(Path::new);
+    let events = folder.and_then(|folder| read_events(folder).ok());
+    let explanation = folder.and_then(|folder| read_explanation(folder).ok().flatten());
+    let events = events.as_ref().map(|(history, trace)| (history, &trace[..]));
+    crate::terminal::explained_finding(record, events, explanation.as_ref(), program)
 }
 
 /// Reads the history and the trace of a run.
@@ -166,7 +212,7 @@ pub fn read_events(folder: &Path) -> Result<(History, Vec<TraceLine>), ReadError
 /// If they can't be written, or were edited.
 pub fn amend(folder: &Path, record: &RunRecord) -> Result<(), WriteError> {
     release_record(folder)?;
-    write_file(folder, VERDICT, &record_text(record)).map(drop)
+    write_file(folder, VERDICT, &json_text(record)).map(drop)
 }
 
 /// Prepares for [`amend`]: renames results that an earlier release wrote, and returns their new path.
@@ -181,7 +227,7 @@ pub fn release_record(folder: &Path) -> Result<Option<PathBuf>, WriteError> {
     }
 }
 
-fn record_text(record: &RunRecord) -> String {
+fn json_text(record: &impl Serialize) -> String {
     let text = serde_json::to_string_pretty(record).expect("a record can be serialized");
     text + "\n"
 }

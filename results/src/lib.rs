@@ -16,18 +16,29 @@
 
 #![cfg_attr(not(feature = "exports"), allow(dead_code, reason = "only exports use some functions"))]
 
+#[cfg(feature = "exports")]
 mod bound;
 pub mod cause;
 #[cfg(feature = "exports")]
 pub mod comparison;
+#[doc(hidden)]
+pub mod diagram;
 pub mod directory;
+#[doc(hidden)]
+pub mod explanation;
 #[cfg(feature = "exports")]
 pub mod export;
+#[cfg(feature = "exports")]
+mod failures;
 #[cfg(feature = "exports")]
 pub mod index;
 #[cfg(feature = "exports")]
 pub mod jepsen;
 pub mod journal;
+#[doc(hidden)]
+pub mod names;
+#[doc(hidden)]
+pub mod nemesis;
 #[cfg(feature = "exports")]
 pub mod openmetrics;
 #[cfg(feature = "exports")]
@@ -45,12 +56,18 @@ pub mod spans;
 pub mod tally;
 pub mod terminal;
 pub mod trace;
+#[doc(hidden)]
+pub mod traffic;
 mod transactions;
 mod versions;
 
 #[doc(hidden)]
+pub use page::happened::{describe_events, event_words};
+#[doc(hidden)]
 pub use page::text::plural;
 pub use page::text::visible;
+#[doc(hidden)]
+pub use page::totals::EXPECTED_TOTAL;
 pub use page::witness::letter;
 pub use record::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, OrderRecord, Outcomes,

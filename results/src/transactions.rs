@@ -87,6 +87,12 @@ pub(crate) fn transactions(trace: &[TraceLine]) -> Vec<Transaction<'_>> {
     found
 }
 
+/// Returns the transaction that an event is about.
+pub(crate) fn transaction_of<'t, 'a>(line: &TraceLine, all: &'t [Transaction<'a>]) -> Option<&'t Transaction<'a>> {
+    let id = line.number("transaction")?;
+    all.iter().find(|transaction| transaction.id == id)
+}
+
 /// A transaction whose participants waited for a stopped coordinator.
 pub(crate) struct Blocked<'t, 'a> {
     pub transaction: &'t Transaction<'a>,
@@ -147,11 +153,6 @@ impl<'a> Transaction<'a> {
         let [first, last] = [self.steps.first(), self.steps.last()].map(|step| step.map_or(0, |step| step.time));
         let end = at.unwrap_or(last).max(first);
         (first, end + (end - first) / 5)
-    }
-
-    /// Returns the first step of a kind that a node took.
-    pub fn first(&self, node: &str, kind: StepKind) -> Option<Step<'a>> {
-        self.steps.iter().copied().find(|step| step.node == node && step.kind == kind)
     }
 
     /// Returns the nodes that took a step, without repetitions.

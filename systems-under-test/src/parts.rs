@@ -10,6 +10,7 @@ pub(crate) mod checksum;
 pub(crate) mod defects;
 pub mod epoch;
 pub(crate) mod events;
+pub(crate) mod glossary;
 pub mod journal;
 pub mod link;
 pub(crate) mod node_set;
@@ -19,6 +20,7 @@ pub mod read_ages;
 pub mod replicated_log;
 pub mod route;
 pub mod store;
+pub(crate) mod summary;
 pub mod twins;
 
 /// The number of requests that a node works on at a time. It leaves room for 2,000 concurrent clients and a retry of each.

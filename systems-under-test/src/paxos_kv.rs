@@ -13,6 +13,7 @@
 //! `invariants` checks that a slot has one chosen value, that this value was proposed, and that no later ballot
 //! proposes another.
 
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -29,12 +30,14 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
+use crate::parts::summary;
 use crate::parts::twins::OfTrustingNodes;
 use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use invariants::Agreement;
@@ -173,8 +176,16 @@ impl System for PaxosKv {
         packet::decode::<Packet>(datagram)?.kind()
     }
 
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+    }
+
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate::<Packet>(client, command)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -44,6 +44,7 @@ pub mod defects;
 pub mod deletions;
 pub mod epoch;
 pub mod explored;
+mod glossary;
 pub mod hints;
 pub mod merkle;
 pub mod message;
@@ -68,8 +69,10 @@ use strum::VariantNames;
 use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -332,8 +335,16 @@ impl System for QuorumCache {
         packet::decode::<Packet>(datagram)?.kind()
     }
 
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+    }
+
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate(client, command, self.settings)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -24,6 +24,7 @@
 
 pub mod defects;
 pub mod explored;
+mod glossary;
 pub mod invariants;
 pub mod message;
 pub mod node;
@@ -38,8 +39,10 @@ use strum::VariantNames;
 
 use crate::parts::boxed::boxed;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use crate::parts::packet;
@@ -262,8 +265,16 @@ impl System for RaftKv {
         packet::decode::<Packet>(datagram)?.kind()
     }
 
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+    }
+
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate::<Packet>(client, command)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

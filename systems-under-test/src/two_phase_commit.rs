@@ -38,6 +38,7 @@ pub mod client;
 pub mod coordinator;
 pub mod defects;
 pub mod explored;
+mod glossary;
 pub mod invariants;
 pub mod locks;
 pub mod message;
@@ -60,9 +61,11 @@ use strum::VariantNames;
 use crate::parts::boxed::boxed;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
+use crate::parts::summary;
 use crate::raft;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Client, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::TwoPhaseCommitClient;
@@ -154,6 +157,14 @@ impl System for TwoPhaseCommit {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(|packet| packet.kind())
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -6,15 +6,15 @@ use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
-use shakedown_results::{RunRecord, VerdictWord, cause, terminal};
+use shakedown_results::{RunRecord, terminal};
 use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
-use crate::judge;
 use crate::plan::{Plan, PlanError, invalid_at};
 use crate::runner::{self, Execution, Options};
 use crate::scenario::Scenario;
 use crate::simulation::machine::{self, Schedules};
+use crate::{capture, judge};
 use fit::{check_load, check_scenario, mode_of, planted_bug};
 
 mod deployed;
@@ -92,19 +92,22 @@ pub struct JudgedRun {
 impl JudgedRun {
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
     pub fn block(&self, program: &str) -> String {
-        terminal::failure(&self.record, Some((&self.execution.history, &self.trace())), program)
-    }
-
-    /// Adds the cause of a failure to the record, once the rest of the record is complete.
-    pub fn explain(&mut self) {
-        if self.record.verdict == VerdictWord::Invalid {
-            self.record.cause = cause::sentence(&self.record, &self.execution.history, &self.trace());
-        }
+        terminal::explained_failure(
+            &self.record,
+            Some((&self.execution.history, &self.trace())),
+            self.explanation(),
+            program,
+        )
     }
 
     /// Like [`JudgedRun::block`], but only a few lines of 80 columns.
     pub fn finding(&self, program: &str) -> String {
-        terminal::finding(&self.record, Some((&self.execution.history, &self.trace())), program)
+        terminal::explained_finding(
+            &self.record,
+            Some((&self.execution.history, &self.trace())),
+            self.explanation(),
+            program,
+        )
     }
 
     /// Records the directory of the run and the command that replays it.
@@ -133,7 +136,7 @@ impl JudgedRun {
         let trace = &self.read_trace().map_err(|source| WriteError { path: out.join(&record.run), source })?;
         let messages = &self.messages();
         let run = Run { record, history: &execution.history, trace, messages, plan: &plan };
-        directory::write_with_spans(out, &run, &self.spans())
+        directory::write_explained(out, &run, &self.spans(), self.explanation())
     }
 }
 
@@ -294,13 +297,13 @@ where
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         let plan_hash = &plan.content_hash();
-        self.run_with(plan, Options { plan_hash, traces: None })
+        self.run_with(plan, Options { plan_hash, traces: None, depth: capture::requested() })
     }
 
     fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
         debug_assert!(!plan.is_edited());
         let plan_hash = &plan.hash.clone();
-        self.run_with(plan, Options { plan_hash, traces })
+        self.run_with(plan, Options { plan_hash, traces, depth: capture::requested() })
     }
 
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {
@@ -323,9 +326,17 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
         Ok(self.judged(plan, options.plan_hash, &mode, &workload, execution))
     }
 
-    fn judged(&self, plan: Plan, plan_hash: &str, mode: &ModeInfo, workload: &W, execution: Execution) -> JudgedRun {
+    fn judged(
+        &self,
+        plan: Plan,
+        plan_hash: &str,
+        mode: &ModeInfo,
+        workload: &W,
+        mut execution: Execution,
+    ) -> JudgedRun {
         let mut record = judge::judge_hashed(&plan, plan_hash.to_owned(), mode, workload, &execution);
         record.planted_bug = planted_bug(&plan, &self.info);
+        execution.glossary = self.source.build(&plan.mode, None).glossary();
         JudgedRun { plan, record, execution }
     }
 

@@ -1,5 +1,6 @@
 //! Executes a plan in the simulated cluster and records what happened. The result is a pure function of the plan.
 
+mod content;
 mod digest;
 mod execution;
 mod hosts;
@@ -31,15 +32,17 @@ use crate::simulation::engine::{self, Engine, SharedHost, StepError, Turmoil};
 use crate::simulation::fabric::Fabric;
 pub use crate::simulation::fabric::Passage;
 use crate::simulation::files::mount::{Mounted, mount};
-use crate::simulation::host::{Exit, Host};
+use crate::simulation::host::{Exit, Host, without_numbers};
 pub use crate::simulation::host_context::TraceEvent;
 use crate::simulation::host_context::{self, FieldValue, Recording};
 use crate::simulation::machine;
 use crate::simulation::mailboxes::Mailboxes;
 use crate::simulation::shared;
 use crate::simulation::spans;
+use crate::simulation::tap::{Cut, Depth};
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
+use execution::ExitFacts;
 use execution::landmarks;
 use hosts::Machine;
 use observers::Observers;
@@ -62,7 +65,7 @@ where
     W: Workload,
     S::Client: Invoke<W>,
 {
-    run_with(plan, workload, system, Options { plan_hash: &plan.content_hash(), traces: None })
+    run_with(plan, workload, system, Options { plan_hash: &plan.content_hash(), traces: None, depth: None })
 }
 
 /// The inputs of a run that do not affect what happens in it.
@@ -72,6 +75,8 @@ pub(crate) struct Options<'a> {
     pub plan_hash: &'a str,
     /// The directory to which a long trace is written while it grows. Without one, it stays in memory.
     pub traces: Option<&'a Path>,
+    /// The content to record in addition to the trace.
+    pub depth: Option<Depth>,
 }
 
 /// Like [`run`], with options.
@@ -151,10 +156,12 @@ fn execute(
         clients: plan.clients.len(),
         may_block: cluster.may_block(),
         step: 0,
+        has_stepped: false,
         trace: Vec::new(),
         trace_file: None,
         traces: options.traces.map(|directory| (directory.to_owned(), plan.name.clone())),
         findings: Vec::new(),
+        exits: Vec::new(),
         reach: FxHashMap::default(),
         digest: Digest::default(),
         broken: false,
@@ -163,13 +170,16 @@ fn execute(
     let expected = (ITEMS_PER_OPERATION * planned).min(trace_file::BATCH);
     run.trace.reserve(expected);
     run.fabric.passages.reserve(expected);
+    if let Some(depth) = options.depth {
+        run.record_content(depth);
+    }
     let timetable = Timetable::of(plan, has_setup);
     let all_phases = async move { (run.through_all_phases(timetable).await, run) };
     let ((phases, quiet), run) = match driver {
         Some(driver) => driver.complete(all_phases),
         None => engine::at_once(all_phases),
     };
-    run.finish(phases, quiet)
+    run.finish(phases, quiet, &**cluster)
 }
 
 struct Run {
@@ -188,12 +198,15 @@ struct Run {
     may_block: bool,
     /// The current step: simulated milliseconds since the start.
     step: u64,
+    /// True once the hosts have run in the current step.
+    has_stepped: bool,
     /// The events that have not been moved to `trace_file`.
     trace: Vec<TraceEvent>,
     trace_file: Option<TraceFile>,
     /// The directory for `trace_file` and the name of the run. `None` if the trace stays in memory.
     traces: Option<(PathBuf, String)>,
     findings: Vec<Finding>,
+    exits: Vec<ExitFacts>,
     reach: FxHashMap<&'static str, u64>,
     digest: Digest,
     /// True if the simulation itself failed, which ends the run.
@@ -219,6 +232,7 @@ impl Run {
             }
             Err(StepError::Panicked(panicked)) => self.fails(&host_context::message_of(panicked.as_ref())),
         }
+        self.has_stepped = true;
         self.take_events();
         if self.shared.phase.get() != Phase::Setup && !self.broken {
             let actions = self.nemesis.follow_at_once();
@@ -232,6 +246,7 @@ impl Run {
                 self.nemesis.count_disk_effect(node, fault, effect, times);
             }
         }
+        self.collect_syncs();
         if !self.broken {
             self.engine.carry(&mut self.fabric, &mut self.nemesis, self.step);
             self.mailboxes.carry(&mut self.fabric, &mut self.nemesis, self.step);
@@ -241,6 +256,7 @@ impl Run {
             self.write_trace();
         }
         self.step += 1;
+        self.has_stepped = false;
     }
 
     /// Moves the events in memory to the file. If that fails, the rest of the trace stays in memory.
@@ -270,7 +286,9 @@ impl Run {
     /// Ends a run whose simulation failed.
     fn fails(&mut self, error: &str) {
         self.broken = true;
-        self.find("panic", format!("the simulation failed: {error}"));
+        let sentence = format!("the simulation failed: {error}");
+        self.exits.push(ExitFacts { sentence: sentence.clone(), reason: without_numbers(error), place: None });
+        self.find("panic", sentence);
     }
 
     fn perform(&mut self, actions: Vec<Action>) {
@@ -328,6 +346,7 @@ impl Run {
                     self.shared.commands.push(FaultCommand { fault, command, ends_fault });
                 }
                 Action::Reset { hosts, fault } => {
+                    hosts.iter().for_each(|host| self.record_cut(*host, Cut::Reset));
                     let connections = self.engine.reset(&hosts);
                     self.nemesis.count_effect(fault, "connections reset", connections);
                 }
@@ -339,6 +358,7 @@ impl Run {
     }
 
     fn stop(&mut self, node: Host, sudden: bool) {
+        self.record_cut(node, Cut::Stop);
         if sudden {
             self.mailboxes.drop_sent(node);
         }
@@ -370,6 +390,11 @@ impl Run {
             let is_excused =
                 may_be_excused && exit.host < self.nodes.len() && self.nemesis.gave_up(exit.host, is_disk_error);
             if !is_excused {
+                self.exits.push(ExitFacts {
+                    sentence: sentence.clone(),
+                    reason: exit.reason(),
+                    place: exit.place.clone(),
+                });
                 self.findings.push(Finding { name: exit.how.name(), claim: None, sentence, at: exit.time });
             }
             if exit.host < self.nodes.len() {
@@ -404,7 +429,8 @@ impl Run {
         }
     }
 
-    fn finish(self, phases: Phases, quiet: Option<EventPosition>) -> Execution {
+    fn finish(mut self, phases: Phases, quiet: Option<EventPosition>, cluster: &dyn Cluster) -> Execution {
+        let tap = self.take_content(cluster);
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
         let history = self.shared.history.take().finish();
@@ -414,6 +440,7 @@ impl Run {
             trace: self.trace,
             trace_file: self.trace_file.map(Arc::new),
             findings: self.findings,
+            exits: self.exits,
             judged_inside: self.observers.judged(),
             figures: self.observers.figures(),
             faults: self.nemesis.records(),
@@ -424,6 +451,10 @@ impl Run {
             spans: spans::take(),
             reach: self.reach.into_iter().collect(),
             hash,
+            evidence: self.observers.evidence,
+            glossary: Default::default(),
+            tap,
+            explanation: None,
         }
     }
 }

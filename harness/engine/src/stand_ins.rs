@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Properties, System};
+use shakedown_system::{
+    Client, Command, Failure, Glossary, Invariant, Local, MessageSummary, Node, Properties, System,
+};
 
 /// A dependency of the service under test. Add it with [`Test::with`](crate::Test::with).
 ///
@@ -78,11 +80,19 @@ impl<S: System> System for Surrounded<S> {
         self.system.message_kind(datagram)
     }
 
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        self.versions.iter().chain([&self.system]).find_map(|version| version.describe_message(datagram))
+    }
+
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         self.system.operate(self.outside(client), command)
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         self.system.invariants()
+    }
+
+    fn glossary(&self) -> Glossary {
+        self.system.glossary()
     }
 }

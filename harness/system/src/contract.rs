@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Client, Command, FaultName, Invariant, Node, Properties};
+use super::{Client, Command, FaultName, Glossary, Invariant, MessageSummary, Node, Properties};
 
 /// The error with which a node's process ended.
 pub type Failure = Box<dyn Error>;
@@ -53,8 +53,8 @@ pub type Failure = Box<dyn Error>;
 /// # Events worth emitting
 ///
 /// Events that nodes and clients emit through `tracing` at level `INFO` with a field `event` form the run's trace.
-/// Events without that field are recorded, as `log`, only if they are warnings or errors. None is required. The
-/// following are recognised; they improve the targeting of faults and the reports:
+/// Events without that field are recorded, as `log`, only if they are warnings or errors; the diagram of a failure also
+/// shows less severe ones. No event is required. The following are the most useful; `docs/explanations.md` lists all:
 ///
 /// | event | emitted by | effect |
 /// | --- | --- | --- |
@@ -119,6 +119,13 @@ pub trait System: 'static {
         None
     }
 
+    /// Describes a datagram for the message diagram of a failure. Without a description, the diagram shows the main
+    /// fields of JSON, or the first printable bytes.
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        let _ = datagram;
+        None
+    }
+
     /// Executes an administrative command. If a command that ends a fault fails, such as `add` after `remove`, it is
     /// retried once after all nodes are healed and have recovered. The failed attempt may have taken effect.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
@@ -129,6 +136,11 @@ pub trait System: 'static {
     /// The invariants of the system's internal state. Each observes the whole run.
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         Vec::new()
+    }
+
+    /// The words in which reports describe the system's events and invariants.
+    fn glossary(&self) -> Glossary {
+        Glossary::default()
     }
 
     /// Use [`Properties::roles`].
@@ -260,6 +272,10 @@ impl<S: System> System for Arc<S> {
         S::message_kind(self, datagram)
     }
 
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        S::describe_message(self, datagram)
+    }
+
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         S::operate(self, client, command)
     }
@@ -268,6 +284,7 @@ impl<S: System> System for Arc<S> {
         name: String,
         properties: Properties,
         invariants: Vec<Box<dyn Invariant>>,
+        glossary: Glossary,
         roles: &'static [&'static str],
         moments: &'static [&'static str],
         frequent_moments: &'static [&'static str],

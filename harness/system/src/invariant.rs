@@ -16,6 +16,10 @@ pub trait Observation {
     fn number(&self, field: &str) -> Option<u64>;
     /// Returns a text field.
     fn text(&self, field: &str) -> Option<&str>;
+    /// The number of earlier events in the run, for [`Invariant::evidence`].
+    fn position(&self) -> usize {
+        0
+    }
 }
 
 /// A property of a system that is checked at every event.
@@ -52,6 +56,15 @@ pub trait Invariant {
     /// If something that must eventually happen has not.
     fn finish(&mut self) -> Result<(), Violation> {
         Ok(())
+    }
+
+    /// The [`position`](Observation::position)s of the earlier events that prove the violation, such as the first of
+    /// two votes. Called after a violation.
+    ///
+    /// The diagram of the failure shows these events. If [`finish`](Invariant::finish) reported the violation, the
+    /// diagram ends at the last of them.
+    fn evidence(&self) -> Vec<usize> {
+        Vec::new()
     }
 }
 

@@ -2,15 +2,15 @@
 
 #![allow(clippy::unwrap_used, reason = "what is missing from a page fails its test")]
 
+mod campaigns;
 mod cause;
 mod comparison;
+mod diagram;
 mod edges;
 mod exports;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
 mod journal;
-mod logs;
-mod mistakes;
 mod owned;
 mod page;
 mod schema;

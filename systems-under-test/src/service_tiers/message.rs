@@ -7,6 +7,8 @@ use strum::{IntoStaticStr, VariantNames};
 
 pub use shakedown_workloads::requests::Class;
 
+use crate::parts::summary::FieldNames;
+
 /// A user's request, passed on from tier to tier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Request {
@@ -64,3 +66,15 @@ pub enum Packet {
     /// An operator turns the new features on or off. The answer is [`Packet::Ready`].
     Flag(bool),
 }
+
+/// The names under which message diagrams show fields.
+pub(crate) const FIELD_NAMES: FieldNames = &[
+    ("Ask", "_"),
+    ("AskPlain", "_"),
+    ("Answer", "_"),
+    ("Request", "request _ object . writes _"),
+    ("Done", "attempts"),
+    ("Balance", "_ object"),
+    ("Booked", "_ charges"),
+    ("Runs", "version"),
+];

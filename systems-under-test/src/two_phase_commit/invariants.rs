@@ -39,12 +39,18 @@ pub struct AtomicCommitment {
     lost_undecided: u64,
     reasons: BTreeMap<&'static str, u64>,
     now: u64,
+    /// The position of the latest event.
+    position: usize,
+    /// The positions of the events that prove the violation.
+    evidence: Vec<usize>,
 }
 
 /// The events of one transaction so far.
 #[derive(Default)]
 struct Transaction {
     entries: Vec<Entry>,
+    /// For each node, the position of its latest vote or decision in the run.
+    latest: LiteMap<u32, usize>,
     participants: BTreeSet<u32>,
     /// Participants that voted yes and don't know the decision.
     in_doubt: LiteMap<u32, Doubt>,
@@ -89,6 +95,7 @@ impl AtomicCommitment {
         transaction
             .entries
             .push(Entry { at, event: CommitmentEvent::Decided { transaction: id, participant: who, commit } });
+        transaction.latest.insert(who, self.position);
         if transaction.first == Some(commit) {
             return Ok(());
         }
@@ -96,10 +103,12 @@ impl AtomicCommitment {
             self.ended[usize::from(!commit)] += 1;
         }
         transaction.first = Some(commit);
-        match atomic_commitment::first_breach_so_far(&transaction.entries) {
-            Some(breach) => Err(Violation(format!("{}: {}", breach.rule, self.with_names(breach.sentence)))),
-            None => Ok(()),
-        }
+        let transaction = &self.open[&id];
+        let Some(breach) = atomic_commitment::first_breach_among(&transaction.entries, &|who| self.name_of(who)) else {
+            return Ok(());
+        };
+        self.evidence = transaction.latest.values().copied().collect();
+        Err(Violation(format!("{} ({})", breach.sentence, breach.rule)))
     }
 
     /// Takes in the events that are not about a single transaction.
@@ -136,14 +145,19 @@ impl AtomicCommitment {
         open.for_each(|open| open.entries.push(Entry { at, event: CommitmentEvent::Failed }));
     }
 
-    /// Replaces the numbers of nodes by their names.
-    fn with_names(&self, mut sentence: String) -> String {
-        for (name, number) in &self.nodes {
-            sentence = sentence
-                .replace(&format!("participant {} ", number + COORDINATOR), &format!("the coordinator {name} "));
-            sentence = sentence.replace(&format!("participant {number} "), &format!("{name} "));
+    /// The name of a shard or a coordinator, by its number in the entries.
+    fn name_of(&self, who: u32) -> String {
+        let named = |wanted: u32| self.nodes.iter().find(|(_, number)| **number == wanted).map(|(name, _)| name);
+        match who.checked_sub(COORDINATOR).and_then(named) {
+            Some(coordinator) => format!("the coordinator {coordinator}"),
+            None => named(who).map_or_else(|| "a shard".to_owned(), String::clone),
         }
-        sentence
+    }
+
+    /// A shard that has been in doubt for too long, if there is one.
+    fn blocked(&self) -> Option<(u32, &Doubt)> {
+        let mut doubts = self.open.values().flat_map(|transaction| transaction.in_doubt.iter());
+        doubts.find(|(_, doubt)| self.now.saturating_sub(doubt.since) > FOR_EVER).map(|(node, doubt)| (*node, doubt))
     }
 }
 
@@ -161,7 +175,7 @@ impl Invariant for AtomicCommitment {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        self.now = seen.at();
+        (self.now, self.position) = (seen.at(), seen.position());
         self.count(seen);
         let Some(id) = seen.number("transaction") else { return Ok(()) };
         let (node, at) = (self.node(seen.node()), self.now);
@@ -177,6 +191,7 @@ impl Invariant for AtomicCommitment {
             "voted" => {
                 let transaction = self.open.entry(id).or_default();
                 let vote = seen.text("vote");
+                transaction.latest.insert(node, seen.position());
                 if vote == Some("yes") {
                     transaction.in_doubt.insert(node, Doubt { since: at, before: 0 });
                 }
@@ -213,18 +228,15 @@ impl Invariant for AtomicCommitment {
 
     /// AC5: if all failures are repaired and no new ones occur for long enough, every process decides.
     fn finish(&mut self) -> Result<(), Violation> {
-        let now = self.now;
-        for (id, transaction) in &self.open {
-            let has_waited = |doubt: &Doubt| now.saturating_sub(doubt.since) > FOR_EVER;
-            if let Some((node, doubt)) = transaction.in_doubt.iter().find(|(_, doubt)| has_waited(doubt)) {
-                let name = self.nodes.iter().find(|(_, number)| *number == node).map_or("a shard", |(name, _)| name);
-                let waited = (now - doubt.since) as f64 / 1e9;
-                return Err(Violation(format!(
-                    "AC5: transaction {id}: {name} voted yes and still has no decision after {waited:.1} s, although all faults have ended"
-                )));
-            }
-        }
-        Ok(())
+        let Some((node, doubt)) = self.blocked() else { return Ok(()) };
+        let (name, waited) = (self.name_of(node), (self.now - doubt.since) as f64 / 1e9);
+        Err(Violation(format!(
+            "{name} voted yes and still has no decision after {waited:.1} s, although all faults have ended (AC5)"
+        )))
+    }
+
+    fn evidence(&self) -> Vec<usize> {
+        self.evidence.clone()
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {
@@ -258,9 +270,9 @@ impl Invariant for LocksKept {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        match numbers_of(seen, "lock-broken", ["key", "prepared"]) {
-            Some([key, prepared]) => Err(Violation(format!(
-                "{} granted the lock of key {key}, which prepared transaction {prepared} still has to write",
+        match numbers_of(seen, "lock-broken", ["key"]) {
+            Some([key]) => Err(Violation(format!(
+                "{} granted the lock of key {key}, which a prepared transaction still has to write",
                 seen.node()
             ))),
             None => Ok(()),

@@ -6,8 +6,10 @@ use clap::Args;
 use serde_json::json;
 use shakedown_built_in::pairings_with;
 use shakedown_checkers::history::write_json_lines;
+use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::explain::investigate;
 use shakedown_engine::plan::{Moment, Plan};
 use shakedown_results::directory::{self, write_lines};
 use shakedown_results::terminal::still_overloaded;
@@ -28,7 +30,7 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     let (file, plan, pairing) = find(&arguments.run, &arguments.out)?;
     let is_edited = plan.is_edited();
     // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
-    let is_recorded = |folder: &PathBuf| !is_edited && folder.join("history.jsonl").is_file();
+    let is_recorded = |folder: &PathBuf| plan.is_recorded_in(folder);
     let own = file.parent().map(Path::to_owned).filter(is_recorded);
     let own = own.or_else(|| run_of(&plan, &arguments.out).filter(is_recorded));
     let own = own.as_deref();
@@ -40,7 +42,8 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
     };
     // The plan alone does not say whether the failure needs all of its faults.
     judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
-    judged.explain();
+    investigate(&*pairing, &mut judged, parallel::cores());
+    judged.set_original(own.and_then(|folder| directory::read_explanation(folder).ok()??.original));
     let folder = match own {
         Some(folder) => {
             judged.settle(folder, campaign::replay(folder));

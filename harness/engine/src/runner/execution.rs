@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History};
-use shakedown_results::{FaultRecord, Messages, Phases, TraceLine};
-use shakedown_system::Invariant;
+use shakedown_results::explanation::Explanation;
+use shakedown_results::{AnomalyRecord, FaultRecord, Messages, Phases, TraceLine};
+use shakedown_system::{Glossary, Invariant};
 
 use super::observers::Observers;
 use super::trace_file::TraceFile;
@@ -15,6 +16,7 @@ use super::trace_line::Line;
 use super::{Passage, TraceEvent};
 use crate::plan::Plan;
 use crate::simulation::spans::Span;
+use crate::simulation::tap::Tap;
 
 /// The recording of a run.
 #[derive(Clone, Debug)]
@@ -26,6 +28,7 @@ pub struct Execution {
     pub(super) trace_file: Option<Arc<TraceFile>>,
     /// Failures inside the system: panics, exits, broken invariants, no recovery.
     pub findings: Vec<Finding>,
+    pub(super) exits: Vec<ExitFacts>,
     /// The state and the effects of each fault.
     pub faults: Vec<FaultRecord>,
     /// The claims that the system's own invariants checked.
@@ -46,6 +49,12 @@ pub struct Execution {
     pub reach: BTreeMap<&'static str, u64>,
     /// A digest of everything that happened, in order.
     pub hash: u64,
+    /// The positions of the events that prove each violation, with the name of its invariant.
+    pub(super) evidence: Vec<(&'static str, usize)>,
+    pub(crate) glossary: Glossary,
+    /// The content of the messages, if the run recorded it.
+    pub(crate) tap: Option<Box<Tap>>,
+    pub(crate) explanation: Option<Box<Explanation>>,
 }
 
 /// The events that are still in memory, in order. They include all `role` and `installed` events of the run.
@@ -62,6 +71,21 @@ impl Execution {
         let mut lines = self.trace_file.as_deref().map_or(Ok(Vec::new()), TraceFile::lines)?;
         lines.extend(self.trace.iter().map(|event| TraceLine::from(Line { event, nodes })));
         Ok(lines)
+    }
+
+    /// The positions of the events that prove the violation of an invariant.
+    pub(crate) fn evidence(&self, invariant: &str) -> impl Iterator<Item = usize> {
+        self.evidence.iter().filter(move |(name, _)| *name == invariant).map(|(_, position)| *position)
+    }
+
+    /// The facts behind an anomaly that is a panic or an exit.
+    pub(crate) fn exit(&self, anomaly: &AnomalyRecord) -> Option<&ExitFacts> {
+        self.exits.iter().find(|exit| exit.sentence == anomaly.sentence)
+    }
+
+    /// The log lines that the trace leaves out, if the run recorded them.
+    pub(crate) fn logs(&self, nodes: &[String]) -> Vec<TraceLine> {
+        self.tap.iter().flat_map(|tap| &tap.logs).map(|event| TraceLine::from(Line { event, nodes })).collect()
     }
 
     /// The events in which a node got another version.
@@ -84,6 +108,7 @@ impl Execution {
             observers.finish(self.phases.ended, &mut self.findings);
         }
         (self.judged_inside, self.figures) = (observers.judged(), observers.figures());
+        self.evidence = observers.evidence;
     }
 
     /// True if all nodes were healed and the run reached its end.
@@ -103,4 +128,15 @@ pub struct Finding {
     pub sentence: String,
     /// In simulated nanoseconds.
     pub at: u64,
+}
+
+/// The fields of a panic or an exit that a [`Finding`] has only in its sentence.
+#[derive(Clone, Debug)]
+pub(crate) struct ExitFacts {
+    /// The sentence of the finding, which identifies it.
+    pub sentence: String,
+    /// The part of the message that stays the same in smaller plans.
+    pub reason: String,
+    /// The file and line of a panic.
+    pub place: Option<String>,
 }

@@ -4,8 +4,8 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::catalogue::JudgedRun;
-use crate::faults::{THERE, largest_minority};
-use crate::plan::{ClientPlan, LASTING_MS, Moment, Plan};
+use crate::faults::THERE;
+use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use crate::runner::MILLISECOND;
 use crate::scenario::is_damaging;
 
@@ -18,7 +18,7 @@ impl Search<'_> {
     /// Removes everything after the time of the failure, which cannot have caused it. Also skips the final reads until
     /// the last rounds.
     pub fn cut_after_failure(&mut self) {
-        let Some(at) = self.failure.shown_by(&self.best.record).and_then(|anomaly| anomaly.at) else { return };
+        let Some(at) = self.failure.complete_at(&self.best) else { return };
         if at >= self.best.record.phases.healed {
             return;
         }
@@ -34,9 +34,8 @@ impl Search<'_> {
             let kept = times.iter().take_while(|invoked| invoked.at_ms <= at_ms).count();
             client.operations.truncate(kept.max(1));
         }
-        if self.take_first(vec![plan]).is_none() {
-            self.best.plan.quiet_ms = 0;
-        }
+        // Some anomalies are proven by early operations, but found only with the final reads.
+        self.take_first(vec![plan, Plan { quiet_ms: 0, ..self.best.plan.clone() }]);
     }
 
     /// Replaces the event that starts a fault by a fixed time, because the event may not occur in a smaller plan. Keeps
@@ -67,10 +66,7 @@ impl Search<'_> {
     /// Tries to keep only the operations that prove the failure, or only those on the same keys. Also keeps the very
     /// last operation for now, because the faults end when that operation does.
     pub fn keep_proof(&mut self) {
-        let Some(anomaly) = self.failure.shown_by(&self.best.record) else { return };
-        if anomaly.operations.is_empty() {
-            return;
-        }
+        let Some(anomaly) = self.failure.harm_in(&self.best) else { return };
         let (plan, times) = (&self.best.plan, invocations(&self.best));
         let all = || (0..times.len()).flat_map(|client| (0..times[client].len()).map(move |nth| (client, nth)));
         let last = all().max_by_key(|(client, nth)| times[*client][*nth].at_ms);
@@ -131,6 +127,22 @@ impl Search<'_> {
                 plan
             },
         );
+    }
+
+    /// Replaces a fault by a waiting client, if the fault only keeps the clients busy until a later one is due.
+    pub fn cut_delaying_faults(&mut self) {
+        let Plan { faults, .. } = &self.best.plan;
+        let healed_ms = self.best.record.phases.healed / MILLISECOND;
+        let without = |at: usize| {
+            let mut plan = self.best.plan.clone();
+            plan.faults.remove(at);
+            // The clients cannot finish before their pauses have passed.
+            let pauses = |client: &ClientPlan| client.operations.iter().map(|step| step.after_ms).sum::<u64>();
+            let busy_ms = plan.clients.iter().map(pauses).max()?;
+            let is_late = |fault: &Fault| matches!(fault.begins, Moment::At { at_ms } if at_ms > busy_ms);
+            plan.faults.iter().any(is_late).then(|| lasting_until(plan, healed_ms))?
+        };
+        self.take_first((0..faults.len()).filter_map(without).collect());
     }
 
     /// Empties clients, then removes the empty ones.
@@ -230,7 +242,7 @@ impl Search<'_> {
                 .filter(|fault| is_damaging(fault.fault.name()))
                 .flat_map(|fault| fault.fault.groups().into_iter().flatten())
                 .collect();
-            let survives = |plan: &Plan| damaged.is_empty() || damaged.len() <= largest_minority(&plan.nodes);
+            let survives = |plan: &Plan| damaged.is_empty() || 2 * damaged.len() < plan.nodes.len();
             let unnamed = plan.nodes.iter().rev().filter(|node| !is_named(node) && !is_stand_in(plan, node));
             let candidates = unnamed.map(without).filter(survives).collect();
             if self.take_first(candidates).is_none() {
@@ -255,6 +267,22 @@ impl Search<'_> {
             }
         }
     }
+}
+
+/// The plan of a run without the planned operation that has this index in the history.
+pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<Plan> {
+    let (mut plan, times) = (run.plan.clone(), invocations(run));
+    let is_it = |client: usize, nth: usize| times[client].get(nth).is_some_and(|invoked| invoked.index == index);
+    keep_operations(&mut plan, &times, begun_ms(run), |client, nth| !is_it(client, nth));
+    (plan.operations() < run.plan.operations()).then_some(plan)
+}
+
+/// Adds an operation that is due too late to be invoked. Its client waits for it until `stop_ms`.
+pub(crate) fn lasting_until(mut plan: Plan, stop_ms: u64) -> Option<Plan> {
+    let client = plan.clients.iter_mut().find(|client| !client.operations.is_empty())?;
+    let operation = client.operations.last()?.operation.clone();
+    client.operations.push(Step { after_ms: stop_ms, operation });
+    Some(Plan { stop_ms, ..plan }.sealed())
 }
 
 /// The clients that have operations, each with the lowest free number of its region.

@@ -73,6 +73,20 @@ pub struct ProcessExit {
     pub how: Exit,
     /// The message of the panic or error, with its location.
     pub message: String,
+    /// The file and line of a panic.
+    pub place: Option<String>,
+}
+
+impl ProcessExit {
+    /// The part that stays the same in smaller plans: the place, or else the message without its numbers, which may be
+    /// node numbers or values.
+    pub fn reason(&self) -> String {
+        self.place.clone().unwrap_or_else(|| without_numbers(&self.message))
+    }
+}
+
+pub fn without_numbers(message: &str) -> String {
+    message.replace(|c: char| c.is_ascii_digit(), "")
 }
 
 /// The message of the errors that the blocking tasks of a killed process get.
@@ -93,5 +107,22 @@ impl Exit {
             Exit::Panic => "panic",
             Exit::Failure => "failure",
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exit_for_another_reason_is_another_failure() {
+        let reason = |message: &str, place: Option<&str>| {
+            let (message, place) = (message.to_owned(), place.map(str::to_owned));
+            ProcessExit { time: 0, host: 0, how: Exit::Failure, message, place }.reason()
+        };
+        assert_eq!(reason("no entry 12", None), reason("no entry 7", None));
+        assert_ne!(reason("no entry 12", None), reason("a cluster needs two nodes", None));
+        assert_eq!(reason("left 1", Some("log.rs:7")), reason("left x", Some("log.rs:7")));
+        assert_ne!(reason("left 1", Some("log.rs:7")), reason("left 1", Some("log.rs:9")));
     }
 }

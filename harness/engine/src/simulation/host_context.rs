@@ -32,9 +32,13 @@ pub use super::event::{FieldValue, TraceEvent};
 #[derive(Default)]
 struct Recorder {
     events: Vec<TraceEvent>,
+    /// The events that the trace leaves out, if [`Recording::keep_logs`] was called.
+    logs: Vec<TraceEvent>,
     exits: Vec<ProcessExit>,
     /// The number of events at the time when a spawned task panicked.
     panicked_at: Option<usize>,
+    /// The number of log lines at that time.
+    logs_at_panic: Option<usize>,
     /// The names of all hosts.
     hosts: Vec<Arc<str>>,
 }
@@ -47,7 +51,9 @@ thread_local! {
     static ACTIVITY: Cell<u32> = const { Cell::new(0) };
     /// For each host, the waker of its process.
     static PROCESSES: RefCell<BTreeMap<Host, Waker>> = const { RefCell::new(BTreeMap::new()) };
-    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+    static KEEPS_LOGS: Cell<bool> = const { Cell::new(false) };
+    /// The message of the latest panic, and its file and line.
+    static PANIC: RefCell<Option<(String, Option<String>)>> = const { RefCell::new(None) };
     static LISTENER: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
 }
 
@@ -72,6 +78,16 @@ impl Recording {
         Recording(())
     }
 
+    /// Also records the log lines that the trace leaves out.
+    pub fn keep_logs(&self) {
+        KEEPS_LOGS.set(true);
+    }
+
+    /// Returns the log lines that were recorded since [`Recording::keep_logs`].
+    pub fn take_logs(&self) -> Vec<TraceEvent> {
+        record(|recorder| std::mem::take(&mut recorder.logs)).unwrap_or_default()
+    }
+
     /// Sets the time of the following events, in simulated nanoseconds.
     pub fn set_time(&self, time: u64) {
         ACTIVITY.set(0);
@@ -93,6 +109,8 @@ impl Recording {
         record(|recorder| {
             let from = recorder.panicked_at.take().unwrap_or(recorder.events.len()).min(recorder.events.len());
             recorder.events[from..].shared_sort_by_key(TraceEvent::order);
+            let from = recorder.logs_at_panic.take().unwrap_or(recorder.logs.len());
+            recorder.logs[from..].shared_sort_by_key(TraceEvent::order);
         });
     }
 
@@ -104,6 +122,7 @@ impl Recording {
 
 impl Drop for Recording {
     fn drop(&mut self) {
+        KEEPS_LOGS.set(false);
         SUSPENDED.take();
         PROCESSES.take();
         RECORDER.set(None);
@@ -147,13 +166,14 @@ pub fn exited(exit: ProcessExit) {
 
 /// Drops the tasks of a host. Sorts the events that they emit, because their order is not deterministic.
 pub fn drop_on<R>(host: Host, act: impl FnOnce() -> R) -> R {
-    let already = record(|recorder| recorder.events.len()).unwrap_or(0);
+    let (events, logs) = record(|recorder| (recorder.events.len(), recorder.logs.len())).unwrap_or_default();
     let before = CURRENT.replace((host, None));
     let done = shakedown_machine::close_in_order(|| drop_tasks(act));
     shakedown_machine::end_threads(host);
     CURRENT.set(before);
     record(|recorder| {
-        recorder.events[already..].shared_sort_by_key(TraceEvent::order);
+        recorder.events[events..].shared_sort_by_key(TraceEvent::order);
+        recorder.logs[logs..].shared_sort_by_key(TraceEvent::order);
     });
     done
 }
@@ -226,8 +246,8 @@ impl<F: Future> Future for OnHost<F> {
         CURRENT.set(before);
         polled.unwrap_or_else(|panicked| {
             self.dead = true;
-            let message = message_of(panicked.as_ref());
-            exited(ProcessExit { time: now(), host: self.host, how: Exit::Panic, message });
+            let (message, place) = message_and_place(panicked.as_ref());
+            exited(ProcessExit { time: now(), host: self.host, how: Exit::Panic, message, place });
             Poll::Pending
         })
     }
@@ -246,9 +266,13 @@ fn is_suspended(host: Host, context: &Context<'_>) -> bool {
 
 /// The message and location of a caught panic.
 pub fn message_of(panicked: &(dyn Any + Send)) -> String {
-    PANIC.take().unwrap_or_else(|| match panicked.downcast_ref::<&str>() {
-        Some(message) => (*message).to_owned(),
-        None => panicked.downcast_ref::<String>().cloned().unwrap_or_else(|| "a panic without a message".to_owned()),
+    message_and_place(panicked).0
+}
+
+fn message_and_place(panicked: &(dyn Any + Send)) -> (String, Option<String>) {
+    PANIC.take().unwrap_or_else(|| {
+        let text = panicked.downcast_ref::<&str>().copied().or(panicked.downcast_ref::<String>().map(String::as_str));
+        (text.unwrap_or("a panic without a message").to_owned(), None)
     })
 }
 
@@ -265,7 +289,7 @@ fn catch_panics() {
                 }
                 return;
             }
-            let place = panicked.location().map(|place| format!(" ({}:{})", file_name(place.file()), place.line()));
+            let place = panicked.location().map(|place| format!("{}:{}", file_name(place.file()), place.line()));
             let message = panicked.payload_as_str().unwrap_or("a panic without a message");
             // tokio's own message proposes a change of the runtime, which belongs to the simulation.
             let message = match message.contains("but IO is disabled") {
@@ -273,19 +297,21 @@ fn catch_panics() {
                 true => NO_NETWORK,
                 false => message,
             };
-            let message = format!("{message}{}", place.unwrap_or_default());
+            let message = place.as_ref().map_or_else(|| message.to_owned(), |place| format!("{message} ({place})"));
             // tokio catches panics of directly spawned tasks itself, and then ends the whole process.
             if CURRENT.get().0 == NOBODY && STEPPED.get() != NOBODY {
                 let host = STEPPED.get();
-                let exit = ProcessExit { time: now(), host, how: Exit::Panic, message: message.clone() };
+                let exit =
+                    ProcessExit { time: now(), host, how: Exit::Panic, message: message.clone(), place: place.clone() };
                 record(|recorder| {
                     if recorder.exits.iter().all(|known| known.host != host) {
                         recorder.exits.push(exit);
                         recorder.panicked_at = Some(recorder.events.len());
+                        recorder.logs_at_panic = Some(recorder.logs.len());
                     }
                 });
             }
-            PANIC.set(Some(message));
+            PANIC.set(Some((message, place)));
         }));
     });
 }

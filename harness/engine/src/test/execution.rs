@@ -15,6 +15,7 @@ use shakedown_results::{RunRecord, VerdictWord, directory};
 use crate::campaign::{Campaign, Job};
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::determinism::{self, Recorded};
+use crate::explain::investigate;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 use crate::shell::quoted;
@@ -117,7 +118,11 @@ impl ErasedTest<'_> {
         let threads = parallel::cores();
         let runs = if self.pairing.has_open_load() { SMALLER_PLANS_UNDER_LOAD } else { SMALLER_PLANS };
         let mut shrunk = shrink(self.pairing, failing, Effort { runs, threads, interrupted: None })?;
-        self.keep(&mut shrunk, &self.out).ok()?;
+        let reduced = shrunk.save(&self.out, &|folder| self.again(folder)).ok()?;
+        if let Some(original) = &record.directory {
+            // The report below names both directories, so it is complete without the links.
+            _ = directory::link_reduction(Path::new(original), &reduced);
+        }
         let whole = record.directory.as_ref().map(|folder| format!("  original {folder}\n")).unwrap_or_default();
         Some(format!("{}{whole}", self.block(&shrunk)))
     }
@@ -132,12 +137,13 @@ impl ErasedTest<'_> {
             // The parent process wants this run only, not the remaining tests.
             std::process::exit(0);
         }
-        let is_edited = plan.is_edited();
         let mut judged = self.pairing.run(plan.clone()).map_err(test_failure)?;
         let folder = file.parent().unwrap_or(Path::new("."));
+        investigate(self.pairing, &mut judged, parallel::cores());
+        judged.set_original(directory::read_explanation(folder).ok().flatten().and_then(|stored| stored.original));
         let mut differs = None;
         let mut note = "there is no recorded run to compare with\n".to_owned();
-        if is_edited || !folder.join("history.jsonl").is_file() {
+        if !plan.is_recorded_in(folder) {
             let _root = directory::prepare(&self.out).map_err(test_failure)?;
             self.keep(&mut judged, &self.out)?;
         } else {
@@ -150,7 +156,6 @@ impl ErasedTest<'_> {
             };
         }
         if judged.record.verdict != VerdictWord::Valid {
-            judged.explain();
             return Err(TestFailure(format!("\n{}{note}", self.block(&judged))));
         }
         if differs.is_some() {

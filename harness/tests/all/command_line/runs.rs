@@ -1,6 +1,9 @@
 //! Tests of the commands that run systems, and of `shakedown list`.
 
+use std::collections::BTreeSet;
 use std::fs;
+
+use shakedown_results::{RunRecord, VerdictWord};
 
 use super::{folder, shakedown, text, trouble};
 
@@ -12,7 +15,7 @@ fn a_run_writes_its_directory_and_replays_byte_for_byte() {
     let run = ["run", "raft-kv", "--mode", "log", "--workload", "kv", "--seed", "1"];
     let output = shakedown(folder.path(), &[&run[..], &SHORT[..]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-    assert!(text(&output.stdout).starts_with("1 run of raft-kv/log: every claim held\n"));
+    assert!(text(&output.stdout).starts_with("PASSED  1 run of raft-kv/log: every claim held\n"));
     let directory = folder.path().join("results/runs/raft-kv-log-kv-1-c5-o40-2s");
     for file in ["plan.json", "history.jsonl", "trace.jsonl", "verdict.json", "report.html"] {
         assert!(directory.join(file).metadata().unwrap().len() > 100, "{file}");
@@ -70,11 +73,29 @@ fn options_appear_in_run_names_and_the_index_covers_one_campaign() {
     assert!(runs.join("raft-kv-log-kv-1-c5-o40-2s").exists());
     assert!(runs.join("raft-kv-log-kv-1-n3-c5-o40-2s-no-faults").exists());
     let page = fs::read_to_string(runs.join("index.html")).unwrap();
-    assert!(page.contains("1 run, and every claim held"));
+    assert!(page.contains("Passed: every claim held in 1 run"));
     assert!(page.contains("--seed 1 --operations 40 --clients 5 --time 2s --faults none --nodes 3</code>"));
     assert!(page.contains(
         "--workload WORKLOAD --nodes 3 --clients 5 --operations 40 --time 2000ms --faults none --keep all --seed SEED"
     ));
+}
+
+#[test]
+fn the_default_suite_keeps_one_passing_run_for_each_system() {
+    let folder = folder();
+    let run = "run --seed 0 --time 100ms --operations 3 --clients 2 --faults none --format json";
+    let output = shakedown(folder.path(), &Vec::from_iter(run.split(' ')));
+    let runs: Vec<RunRecord> =
+        text(&output.stdout).lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let mut systems = BTreeSet::new();
+    for run in &runs {
+        let is_first = systems.insert(run.system.as_str());
+        // Without faults, some modes of service-tiers are undecided, and are kept for that reason.
+        if run.verdict == VerdictWord::Valid {
+            assert_eq!(run.directory.is_some(), is_first, "{}", run.run);
+        }
+    }
+    assert!(runs.len() > 2 * systems.len(), "{}", text(&output.stderr));
 }
 
 #[test]
@@ -157,9 +178,9 @@ fn a_failure_is_printed_once_on_one_screen() {
     let stdout = text(&output.stdout);
     let lines: Vec<&str> = stdout.lines().collect();
     assert_eq!(lines[0], "FOUND  stale read: raft-kv/read-index is not linearizable (planted bug)", "{stdout}");
-    assert!(lines.len() <= 20 && lines.iter().all(|line| line.chars().count() <= 80), "{stdout}");
+    assert!(lines.len() <= 34 && lines.iter().all(|line| line.chars().count() <= 80), "{stdout}");
     assert_eq!(stdout.matches("FOUND").count(), 1, "{stdout}");
-    assert!(stdout.contains("STALE") && lines.last() == Some(&"Report  results/runs/index.html"), "{stdout}");
+    assert!(stdout.contains("WRONG ok: read") && lines.last() == Some(&"Report  results/runs/index.html"), "{stdout}");
     let replay = lines.iter().find_map(|line| line.strip_prefix("Replay  shakedown replay ")).expect("a command");
     let output = shakedown(folder.path(), &["replay", replay]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
@@ -311,4 +332,17 @@ fn a_defect_that_needs_a_larger_cluster_gets_one() {
     assert!(names.iter().any(|name| name.contains("-n5-")), "{names:?}");
     let refused = trouble(folder.path(), &[&run[..], &["--nodes", "4"]].concat());
     assert!(refused.contains("expected --nodes 5 or more"), "{refused}");
+}
+
+#[test]
+fn the_nearest_passing_plan_replays_as_a_run_of_its_own() {
+    let folder = folder();
+    let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/gallery/stale-read/plan.json");
+    let mut plan = shakedown::plan::Plan::read(plan.as_ref()).unwrap();
+    plan.name = "mine".to_owned();
+    std::fs::write(folder.path().join("mine.json"), serde_json::to_string(&plan.sealed()).unwrap()).unwrap();
+    assert_eq!(shakedown(folder.path(), &["replay", "mine.json"]).status.code(), Some(1));
+    let passing = shakedown(folder.path(), &["replay", "results/runs/mine/passing.json"]);
+    assert_eq!(passing.status.code(), Some(0), "{}{}", text(&passing.stdout), text(&passing.stderr));
+    assert!(folder.path().join("results/runs/mine-changed/report.html").is_file());
 }

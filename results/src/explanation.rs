@@ -1,0 +1,163 @@
+//! The explanation of a failure: `explanation.json`.
+//!
+//! Runs are deterministic, so a cause can be tested: the engine changes one part of the failing plan, and runs it again.
+
+use serde::{Deserialize, Serialize};
+use shakedown_checkers::History;
+
+use crate::cause::{Cause, harm_in, seen_by_clients};
+use crate::diagram::Diagram;
+use crate::record::{RunRecord, VerdictWord};
+use crate::trace::TraceLine;
+
+/// The schema of [`Explanation`].
+pub const EXPLANATION_SCHEMA: &str = "shakedown/explanation/1";
+
+/// Everything that is known about a failure beyond its verdict.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Explanation {
+    /// [`EXPLANATION_SCHEMA`].
+    pub schema: String,
+    /// The facts that the failing run gives.
+    pub cause: Cause,
+    /// The run before reduction.
+    pub original: Option<Original>,
+    /// The variants of the plan that were run, in the order of the faults' starts.
+    pub experiments: Vec<Experiment>,
+    /// The passing run whose plan differs least.
+    pub nearest: Option<NearestPass>,
+    /// The messages that led to the failure.
+    pub diagram: Option<Diagram>,
+}
+
+impl Explanation {
+    /// An explanation without experiments.
+    pub fn new(cause: Cause) -> Explanation {
+        Explanation { schema: EXPLANATION_SCHEMA.to_owned(), cause, ..Explanation::default() }
+    }
+
+    /// Explains a failure from its files alone, for runs that were stored without an explanation.
+    pub fn of_run(record: &RunRecord, history: &History, trace: &[TraceLine]) -> Option<Explanation> {
+        Cause::of(record, history, trace, None).map(Explanation::new)
+    }
+
+    /// True if clients saw harm in the original run, but not in this reduced one.
+    pub fn has_lost_harm(&self, record: &RunRecord) -> bool {
+        self.original.as_ref().is_some_and(|original| original.harm.is_some()) && seen_by_clients(record).is_none()
+    }
+
+    /// True if a claim was broken before reduction.
+    pub fn was_broken(&self, claim: &str) -> bool {
+        self.original.as_ref().is_some_and(|original| original.broken.iter().any(|broken| broken == claim))
+    }
+}
+
+/// The failure of a run before it was reduced. Reduction keeps one violation, and may lose its consequences.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Original {
+    /// The sentence of the first anomaly that clients saw.
+    pub harm: Option<String>,
+    /// The broken claims.
+    pub broken: Vec<String>,
+}
+
+impl Original {
+    /// Takes the facts from the record of the unreduced run.
+    pub fn of(record: &RunRecord) -> Original {
+        let broken = record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Invalid);
+        Original { harm: harm_in(record), broken: broken.map(|claim| claim.claim.clone()).collect() }
+    }
+}
+
+/// A run of the failing plan with one change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Experiment {
+    /// The change of the plan.
+    #[serde(flatten)]
+    pub change: Change,
+    /// The result of the changed plan.
+    pub result: Trial,
+}
+
+/// A change of a plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "change", rename_all = "kebab-case")]
+pub enum Change {
+    /// The fault is left out.
+    Without {
+        /// The `id` of the fault.
+        fault: u32,
+    },
+    /// The fault is replaced by one of a milder kind, such as `kill` for `power-loss`.
+    Milder {
+        /// The `id` of the fault.
+        fault: u32,
+        /// The new kind.
+        kind: String,
+    },
+    /// The fault ends sooner.
+    Shorter {
+        /// The `id` of the fault.
+        fault: u32,
+        /// The new duration.
+        lasts_ms: u64,
+    },
+    /// Messages have other latencies.
+    Retimed {
+        /// The seed of the new latencies.
+        seed: u64,
+    },
+    /// An operation is left out.
+    WithoutOperation {
+        /// The index of its invocation in the failing run.
+        operation: u64,
+    },
+}
+
+/// The result of an experiment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Trial {
+    /// Every claim held.
+    Passed,
+    /// The run failed in the same way.
+    Failed,
+    /// The run failed, but in another way.
+    FailedOtherwise,
+    /// The run has no verdict, or its plan is invalid.
+    Undecided,
+}
+
+/// A passing run beside the failing one.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NearestPass {
+    /// The difference between the plans.
+    #[serde(flatten)]
+    pub change: Change,
+    /// The points at which the runs diverge, earliest first.
+    pub differences: Vec<Difference>,
+    /// The text of the passing plan, which is stored as `passing.json`.
+    #[serde(skip)]
+    pub plan: Option<String>,
+}
+
+/// The first point at which a node or a client acts differently in the two runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Difference {
+    /// The node, or a client.
+    pub node: String,
+    /// Its next actions in the failing run. Empty if it only repeats earlier actions, or does nothing.
+    pub failing: Vec<Action>,
+    /// Its next actions in the passing run.
+    pub passing: Vec<Action>,
+}
+
+/// An action of a node or a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Action {
+    /// In simulated nanoseconds.
+    pub at: u64,
+    /// Example: `sent Vote term=2 to n3`.
+    pub words: String,
+}

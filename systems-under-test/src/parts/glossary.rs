@@ -1,0 +1,62 @@
+//! The words for events and invariants that several systems have.
+
+use shakedown_system::Meaning;
+
+/// Events of a node's disk.
+pub const DISK: &[(&str, &str)] = &[
+    ("recovered-from-disk", "found entries up to {entries} on its disk"),
+    ("recovered-from-disk", "found {records|record} on its disk"),
+    ("torn-record-found", "found a record on its disk that had only been written in part"),
+    ("corruption-found", "found damaged data on its disk"),
+];
+
+/// Events of a replicated log, and of reads from it.
+pub const LOG: &[(&str, &str)] = &[
+    ("appended", "added entry {index} of term {term} to its log"),
+    ("acknowledged", "acknowledged entry {index}[ of term {term}]"),
+    ("log-truncated", "removed its log from entry {from} on"),
+    ("snapshot-installed", "replaced its data by a snapshot up to entry {index}"),
+    ("snapshot-taken", "took a snapshot up to entry {index}"),
+    ("snapshot-sent", "sent a snapshot to {to}"),
+    ("read-begun", "received a read"),
+    ("read-confirmed", "answered a read from the state after entry {index}"),
+    ("read-locally", "answered a read of key {key} from its own copy: {value}"),
+    ("read-locally", "answered a read of key {key} from its own copy: nothing"),
+    ("retry-answered-from-session", "answered a repeated request without applying it again"),
+    ("request-refused", "refused a request, because too many were waiting"),
+    ("applied", "applied entry {index}[: key {key} = {value}]"),
+];
+
+/// Events of elections.
+pub const ELECTIONS: &[(&str, &str)] = &[
+    ("voted", "voted for {candidate}[ in term {term}]"),
+    ("votes-for", "sent its vote to {candidate}[ in term {term}]"),
+    ("elected", "won the election of term {term}"),
+    ("leader-stepped-down", "stepped down as leader of term {term}"),
+];
+
+/// Invariants of replicated logs.
+pub const LOG_INVARIANTS: &[Meaning] = &[
+    Meaning::new("election-safety", "Two leaders", "both accept writes, and those of one of them are lost")
+        .with_rule("a term may have only one leader"),
+    Meaning::new(
+        "leader-completeness",
+        "Leader without committed data",
+        "a new leader replaces the logs of the others by its own, so the missing writes are lost",
+    )
+    .with_rule("a new leader must have all committed entries"),
+    Meaning::new("log-matching", "Logs differ", "from there on, these nodes can apply different changes")
+        .with_rule("two logs with the same entry must agree on everything before it"),
+    Meaning::new(
+        "persistent-state",
+        "Forgotten promise",
+        "others count on what a node has acknowledged, also after its restart",
+    )
+    .with_rule("a restarted node must have its vote and all entries that it acknowledged"),
+    Meaning::new("current-reads", "Stale read", "the client misses writes that had been acknowledged before it asked")
+        .with_rule("a read must wait for all entries applied before it arrived"),
+    Meaning::new("state-machine-safety", "Different changes applied", "the data of the nodes can now differ")
+        .with_rule("all nodes must apply the same entries in the same order"),
+    Meaning::new("applies-in-order", "Entry left out", "the entry that was left out is missing on this node only"),
+    Meaning::new("prefix-reads", "Read of a wrong state", "the client saw a state that never existed"),
+];
