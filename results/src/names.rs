@@ -20,7 +20,7 @@ use crate::record::{AnomalyRecord, EdgeRecord};
 
 /// Returns the common name of an anomaly, if its edges alone prove it.
 ///
-/// Edges have no keys, and only keys tell a write skew from a lost update. [`common_name_in`] tells them apart.
+/// A write skew and a lost update differ only in their keys, which edges lack. [`common_name_in`] names those too.
 pub fn common_name(anomaly: &AnomalyRecord) -> Option<&'static str> {
     match &*anomaly.name {
         "G1a" | "G1b" => return Some("dirty read"),

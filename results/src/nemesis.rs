@@ -60,14 +60,14 @@ enum Meaning<'a> {
 /// Returns the faults of a history in the order of their start. A fault whose nodes came back at different times is
 /// listed once for each time.
 pub fn faults(history: &History) -> Vec<RecordedFault<'_>> {
-    let mut pairing = Pairing::of(history.nemesis());
+    let mut tracker = FaultTracker::of(history.nemesis());
     for action in actions(history.nemesis()) {
-        match pairing.meaning(action.event) {
-            Meaning::Begins { kind, lasts } => pairing.begin(&action, kind, lasts),
-            ending => pairing.end(&action, ending),
+        match tracker.meaning(action.event) {
+            Meaning::Begins { kind, lasts } => tracker.begin(&action, kind, lasts),
+            ending => tracker.end(&action, ending),
         }
     }
-    let mut faults = [pairing.closed, pairing.open].concat();
+    let mut faults = [tracker.closed, tracker.open].concat();
     for fault in faults.iter_mut().filter(|fault| !fault.lasts) {
         fault.ended.get_or_insert(fault.began);
     }
@@ -87,7 +87,7 @@ fn actions(events: &[NemesisEvent]) -> Vec<Action<'_>> {
 
 /// The faults up to some event, and the facts about the whole history that decide what an event means.
 #[derive(Default)]
-struct Pairing<'a> {
+struct FaultTracker<'a> {
     open: Vec<RecordedFault<'a>>,
     closed: Vec<RecordedFault<'a>>,
     functions: HashSet<&'a str>,
@@ -97,15 +97,15 @@ struct Pairing<'a> {
     has_kills: bool,
 }
 
-impl<'a> Pairing<'a> {
-    fn of(events: &'a [NemesisEvent]) -> Pairing<'a> {
+impl<'a> FaultTracker<'a> {
+    fn of(events: &'a [NemesisEvent]) -> FaultTracker<'a> {
         let functions: HashSet<&str> = events.iter().map(|event| &*event.function).collect();
-        Pairing {
+        FaultTracker {
             ended_kinds: functions.iter().filter_map(|function| kind_beside(function, &ENDS)).collect(),
             last_stop: events.iter().rfind(|event| event.function == "stop").map(|event| event.position),
             has_kills: functions.iter().any(|function| *function != "stop" && is_of(function, &DOWN)),
             functions,
-            ..Pairing::default()
+            ..FaultTracker::default()
         }
     }
 
@@ -160,7 +160,7 @@ impl<'a> Pairing<'a> {
         let is_selection = matches!(&action.event.value, Value::Text(word) if &**word != "all");
         let value = action.result.filter(|_| is_per_node && is_selection).unwrap_or(&action.event.value);
         let named = nodes(value);
-        // Overlapping faults of one kind are told apart by their values.
+        // If several faults of this kind are open, the event ends the one that began with the same value.
         let is_same = |fault: &RecordedFault<'a>| {
             !is_per_node && *value != Value::Nil && self.is_ended_by(fault, meaning) && fault.began.value == *value
         };

@@ -4,7 +4,7 @@ use crate::explanation::{Change, Experiment, Trial};
 use crate::page::text::{clipped, counted, seconds};
 use crate::record::{FaultRecord, RunRecord};
 
-/// Returns a sentence for each conclusion from the experiments. Without experiments, nothing is said about faults.
+/// Returns a sentence for each conclusion from the experiments. Without experiments, it names no fault.
 pub fn sentences(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
     if record.applied_faults.iter().all(|fault| fault.began.is_none()) {
         return vec!["No fault is needed".to_owned()];

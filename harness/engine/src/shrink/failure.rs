@@ -18,7 +18,7 @@ struct Symptom {
     breaks: String,
     /// The name of a failure inside the system. `None` for violations that clients observed, whose anomaly may change.
     name: Option<String>,
-    /// The reason for a panic or an exit. The name alone does not tell two of them apart.
+    /// The reason for a panic or an exit. Different panics have the same anomaly name.
     reason: Option<String>,
 }
 
