@@ -1,11 +1,11 @@
-//! Measures a run and compares it with turmoil alone with as many hosts, steps and messages.
+//! Measures a run on both networks, and compares it with turmoil alone with as many hosts, steps and messages.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use shakedown::catalogue::pairings;
-use shakedown::plan::Plan;
+use shakedown::plan::{Network, Plan};
 use shakedown::runner;
 use shakedown::scenario::Scenario;
 use shakedown::{Kv, SystemWithModes, Workload};
@@ -14,11 +14,14 @@ use shakedown_systems::raft_kv::{Reads, Settings};
 
 /// Takes ten seeds in turn, so that no single schedule dominates.
 const SEEDS: u64 = 10;
+const NODES: u32 = 5;
+/// The clients share one host.
+const HOSTS: u64 = NODES as u64 + 1;
 
 fn runs(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("raft-kv, 5 nodes, 2400 operations, 6 simulated seconds");
     group.sample_size(10).measurement_time(Duration::from_secs(12));
-    let scenario = Scenario::new("raft-kv", "log");
+    let scenario = Scenario { nodes: Some(NODES), ..Scenario::new("raft-kv", "log") };
     let pairings = pairings();
     let kv = pairings.iter().find(|pairing| pairing.workload() == "kv").expect("it is listed");
     let mut seed = 0;
@@ -34,33 +37,42 @@ fn runs(criterion: &mut Criterion) {
         (plan, workload)
     };
     let plans: Vec<_> = (0..SEEDS).map(plan).collect();
-    let run = |seed: u64| {
-        let (plan, workload) = &plans[seed as usize];
-        runner::run(plan, workload, RaftKv::new(Settings::reading(Reads::Log), None)).expect("it makes sense")
-    };
     let (mut steps, mut messages) = (0, 0);
-    for seed in 0..SEEDS {
-        let execution = run(seed);
+    for execution in plans.iter().map(run) {
         steps += execution.phases.ended / 1_000_000 / SEEDS;
         messages += execution.messages.sent / SEEDS;
     }
-    group.bench_function("run alone", |bencher| {
-        bencher.iter(|| {
-            seed = (seed + 1) % SEEDS;
-            run(seed)
+    for (name, network) in [("direct", Network::Direct), ("turmoil", Network::Turmoil)] {
+        let plans: Vec<_> = plans.iter().map(|plan| on(network, plan)).collect();
+        group.bench_function(format!("run alone, network {name}"), |bencher| {
+            bencher.iter(|| {
+                seed = (seed + 1) % SEEDS;
+                run(&plans[seed as usize])
+            });
         });
-    });
-    let (idle, workload) = without_load(&plans[0], steps);
-    group.bench_function("run alone, as many steps, only heartbeats", |bencher| {
-        bencher.iter(|| runner::run(&idle, &workload, RaftKv::new(Settings::reading(Reads::Log), None)));
-    });
+        let idle = without_load(&plans[0], steps);
+        group.bench_function(format!("only heartbeats, network {name}"), |bencher| bencher.iter(|| run(&idle)));
+    }
     group.bench_function("bare turmoil, as many hosts and steps, idle", |bencher| {
-        bencher.iter(|| bare(6, steps, 0));
+        bencher.iter(|| bare(HOSTS, steps, 0));
     });
     group.bench_function("bare turmoil, as many hosts, steps and messages", |bencher| {
-        bencher.iter(|| bare(6, steps, messages));
+        bencher.iter(|| bare(HOSTS, steps, messages));
     });
     group.finish();
+}
+
+fn run((plan, workload): &(Plan, Kv)) -> runner::Execution {
+    runner::run(plan, workload, RaftKv::new(Settings::reading(Reads::Log), None)).expect("it makes sense")
+}
+
+/// The same plan on another network.
+fn on(network: Network, (plan, workload): &(Plan, Kv)) -> (Plan, Kv) {
+    let mut plan = plan.clone();
+    let mut simulation = plan.simulation();
+    simulation.network = network;
+    plan.set_simulation(simulation).expect("the parameters are an object");
+    (plan, workload.clone())
 }
 
 /// A plan without operations and faults, in which the cluster rests for this many steps.

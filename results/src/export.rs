@@ -120,6 +120,7 @@ impl<'a> Reports<'a> {
         let (failed, undecided) = (tally.with_verdict(VerdictWord::Invalid), tally.with_verdict(VerdictWord::Unknown));
         let runs = plural(tally.totals().runs, "run");
         let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided\n\n");
+        text.extend(tally.unexercised_note().map(|note| in_markdown(&note) + "\n\n"));
         let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
         for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict != VerdictWord::Valid) {
             groups.entry(identity(record)).or_default().0.push((record, runs));

@@ -127,6 +127,12 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    /// The claims that had no occasion to fail in this run. Their verdict is `unknown`, although the run was decided.
+    pub fn unexercised(&self) -> impl Iterator<Item = &str> {
+        let is_idle = |claim: &&ClaimRecord| claim.verdict == VerdictWord::Unknown && self.undecided.is_none();
+        self.claims.iter().filter(is_idle).map(|claim| claim.claim.as_str())
+    }
+
     /// Returns true if shrinking has removed the faults and operations that the failure doesn't need. A shrunk plan keeps
     /// its name when it's replayed elsewhere, but not the record of how it was shrunk.
     pub fn is_reduced(&self) -> bool {

@@ -23,6 +23,8 @@ pub struct Tally {
     /// For each kind: the position of its first run, and the number of its listed runs.
     kinds: BTreeMap<Kind, (usize, usize)>,
     reach: BTreeMap<Setup, BTreeMap<String, Reached>>,
+    /// For each system and mode, its claims, each with true if some run exercised it.
+    claims: BTreeMap<(String, String), BTreeMap<String, bool>>,
     states: States,
     totals: Totals,
     systems: BTreeMap<String, Totals>,
@@ -89,6 +91,12 @@ impl Tally {
         self.totals.add(run);
         self.systems.entry(run.system.clone()).or_default().add(run);
         self.states.add(run);
+        let claims = self.claims.entry((run.system.clone(), run.mode.clone())).or_default();
+        // An undecided run does not tell which claims it exercised.
+        for claim in run.claims.iter().filter(|claim| run.undecided.is_none() || claim.verdict != VerdictWord::Unknown)
+        {
+            *claims.entry(claim.claim.clone()).or_default() |= run.unexercised().all(|idle| idle != claim.claim);
+        }
         let reach = self.reach.entry(setup(run)).or_default();
         for (mark, &times) in &run.reach {
             reach.entry(mark.clone()).or_default().add(Reached { runs: u64::from(times > 0), times });
@@ -141,6 +149,20 @@ impl Tally {
     /// The states of all runs with the same system, mode, workload and defect as this one.
     pub(crate) fn reach_like(&self, run: &RunRecord) -> impl Iterator<Item = Reached> {
         self.reach.get(&setup(run)).into_iter().flat_map(|marks| marks.values().copied())
+    }
+
+    /// The claims that no run exercised: system, mode and claim.
+    pub fn unexercised(&self) -> impl Iterator<Item = [&str; 3]> {
+        self.claims.iter().flat_map(|((system, mode), claims)| {
+            claims.iter().filter(|(_, is_exercised)| !**is_exercised).map(move |(claim, _)| [&**system, mode, claim])
+        })
+    }
+
+    /// A sentence that names the claims that no run exercised, if there are any.
+    pub fn unexercised_note(&self) -> Option<String> {
+        let claims: Vec<String> =
+            self.unexercised().map(|[system, mode, claim]| format!("{claim} of {system}/{mode}")).collect();
+        (!claims.is_empty()).then(|| format!("No run exercised {}.", claims.join(", ")))
     }
 
     /// Estimates what further runs would find. `None` if there are too few runs.

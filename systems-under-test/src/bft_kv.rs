@@ -8,19 +8,23 @@
 //! ```
 //!
 //! **Assumptions.** The network guarantees the sender of a message, as authenticated channels do. Certificates that
-//! pass through other nodes list their signers; a real system needs unforgeable signatures there. Clients are correct.
+//! pass through other nodes list their signers, and so do requests. A real system needs signatures there; here, no node
+//! signs with another's name. Clients are correct.
 //!
 //! Only agreement differs from raft-kv: the state machine, its sessions and the client's retries are the same.
 //!
 //! ```text
 //!   store       that state machine as a service of `pbft`
 //!   client      counts equal answers (§4.1, §5.1.3)
+//!   liar        the lies of a faulty node
 //!   invariants  correct nodes execute the same batches, and only requests of clients; no view loses a committed batch
 //! ```
 
 pub mod client;
+pub mod explored;
 mod glossary;
 pub mod invariants;
+mod liar;
 pub mod message;
 pub mod node;
 pub mod store;
@@ -65,6 +69,12 @@ defects! {
         "votes count even if they are for another batch, which a contradictory primary has proposed" ("hyperledger/fabric-x-orderer#1035");
     FewAnswersToWrites, "few-answers-to-writes" in "direct-reads", 4:
         "a write is reported after f + 1 equal answers, although reads are not ordered" ("bft-smart/library#91; Berger et al., SRDS 2021");
+    AnswersCountedByName, "answers-counted-by-name" in "ordered", 2:
+        "a client counts answers by the name in them, so one node can answer for all" ("rule of the paper's §4.1; found in this system");
+    RequestsUnverified, "requests-unverified" in "ordered", 2:
+        "nodes order a request without checking the client's signature" ("rule of the paper's §4.2; found in this system");
+    ProposalsBelowBase, "proposals-below-base" in "ordered", 5:
+        "a node that lags behind accepts proposals below the checkpoint with which the view began" ("rule of the paper's §4.4; found in this system");
 }
 
 impl Bug {
@@ -74,6 +84,7 @@ impl Bug {
             Bug::SmallQuorum => Some(pbft::Bug::SmallQuorum),
             Bug::PreparedNotCarried => Some(pbft::Bug::PreparedNotCarried),
             Bug::DigestIgnored => Some(pbft::Bug::DigestIgnored),
+            Bug::ProposalsBelowBase => Some(pbft::Bug::ProposalsBelowBase),
             _ => None,
         }
     }
@@ -127,6 +138,11 @@ impl SystemWithModes for BftKv {
     }
 }
 
+/// A read that falls back to the order needs a session, too.
+fn client_options() -> Options {
+    Options { logs_reads: true, ..Options::default() }
+}
+
 impl System for BftKv {
     type Client = StoreClient<Packet, EqualAnswers>;
 
@@ -137,8 +153,7 @@ impl System for BftKv {
     fn client(&self, client: Client) -> StoreClient<Packet, EqualAnswers> {
         let nodes = client.cluster.len() as NodeId;
         let answers = EqualAnswers::new(Size(nodes), self.reads, self.bug);
-        // A read that falls back to the order needs a session, too.
-        StoreClient::with_trust(client, nodes, Options { logs_reads: true, ..Options::default() }, answers)
+        StoreClient::with_trust(client, nodes, client_options(), answers)
     }
 
     fn name(&self) -> String {
@@ -203,6 +218,7 @@ const MARKS: &[(&str, &str)] = &[
     ("view-change", "a node suspected the primary and asked for the next view"),
     ("view-entered", "a node entered a new view"),
     ("equivocation-seen", "a primary made two proposals with the same number"),
+    ("forgery-refused", "a node refused a request that no client had signed"),
     ("checkpoint-stable", "a quorum had the same state, and a node cut its log"),
     ("state-fetched", "a node replaced its state by that of a stable checkpoint"),
     ("retry-answered-from-session", "a retried operation was answered without being applied again"),

@@ -12,12 +12,16 @@
 //! known in every mode.
 
 pub mod client;
+pub mod explored;
 mod glossary;
+mod gossip;
 pub mod invariants;
 pub mod message;
 pub mod node;
 pub mod stamp;
 pub mod store;
+
+use std::time::Duration;
 
 use std::future::Future;
 
@@ -49,11 +53,15 @@ defects! {
         "a restarted node counts its events from the beginning again" ("basho/riak_kv#679");
     BoundMissing, "bound-missing" in "hybrid", 3:
         "one clock that is far ahead takes all others along" ("NodeDB-Lab/nodedb#264");
+    GossipInStep, "gossip-in-step" in "wall", 3:
+        "all nodes repeat their values to the same node in turn, so a large cluster converges slowly" ("Demers et al., PODC 1987; found in this system");
 }
 
-/// The faults that can move a clock by more than [`stamp::MAX_AHEAD`].
-const CLOCK_FAULTS: [FaultName; 4] =
-    [FaultName::ClockJump, FaultName::ClockDrift, FaultName::ClockStrobe, FaultName::ClockFreeze];
+/// The last one concerns only hybrid clocks.
+const TIMEOUTS: [Duration; 3] = [node::REPEAT, client::PATIENCE, Duration::from_millis(stamp::MAX_AHEAD)];
+
+/// The faults that can set a clock ahead by more than [`stamp::MAX_AHEAD`]. A stopped clock only falls behind.
+const CLOCKS_AHEAD: [FaultName; 3] = [FaultName::ClockJump, FaultName::ClockDrift, FaultName::ClockStrobe];
 
 /// The store in one mode, optionally with a planted defect.
 #[derive(Clone, Copy, Debug)]
@@ -128,12 +136,12 @@ impl System for Clocks {
             copies: Some(usize::MAX),
             client_waits: Some(client::PATIENCE),
             compared_under: ComparedUnder::WrongClocks,
-            timeouts: &[node::REPEAT, client::PATIENCE],
+            timeouts: if self.kind == Kind::Hybrid { &TIMEOUTS } else { &TIMEOUTS[..2] },
             // Every datagram has a checksum.
             endures: vec![FaultName::Corrupt],
             never_meets: vec![FaultName::Stall, FaultName::Reset],
             // A node refuses the values of a clock that is too far ahead, until its own has caught up.
-            excludes: if self.kind == Kind::Hybrid { CLOCK_FAULTS.to_vec() } else { Vec::new() },
+            excludes: if self.kind == Kind::Hybrid { CLOCKS_AHEAD.to_vec() } else { Vec::new() },
             most_nodes: MOST_NODES,
             shares_runtime: true,
             ..Properties::default()

@@ -15,11 +15,13 @@
 //!
 //! The last node is also the lock server, unless the cluster has a node named [`LOCK_SERVER`].
 //!
-//! These are pure state machines, and [`node`] drives them. `policy` holds the differences between the modes.
+//! These are pure state machines. `server` combines them, and [`node`] drives it. `policy` holds the differences between the modes.
 //! `invariants` turns the trace into a log of holders, and judges it with the checkers' rules for locks.
 
+pub mod call;
 pub mod candidate;
 pub mod client;
+pub mod explored;
 pub mod fence;
 mod glossary;
 pub mod invariants;
@@ -28,6 +30,7 @@ pub mod message;
 pub mod node;
 pub mod policy;
 pub mod resource;
+mod server;
 pub mod voter;
 pub mod worker;
 
@@ -103,6 +106,8 @@ defects! {
         "a voter that has missed the renewals of a lease revokes it at all voters" ("etcd-io/etcd#12528, #15247");
     MinorityKeepsLock, "minority-keeps-lock" in "redlock", 2:
         "a holder that cannot renew its lease keeps the lock until it hears of another holder" ("Redis Sentinel, aphyr.com 283");
+    RejoinsWhileAsking, "rejoins-while-asking" in "stonith", 5:
+        "a process that was cut off wins the lock under its old identity, and works under its new one" ("found in this system");
 }
 
 /// The lock and its resource in one mode, optionally with a planted defect.

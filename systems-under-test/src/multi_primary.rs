@@ -24,6 +24,7 @@
 pub mod asynchronous;
 pub mod certifying;
 pub mod clients;
+pub mod explored;
 mod glossary;
 pub mod invariants;
 pub mod message;
@@ -68,6 +69,8 @@ defects! {
         "a write is applied before the writes that its client had seen" ("temporalio/temporal#3381");
     ReadsNotCertified, "reads-not-certified" in "certify", 1:
         "a transaction is checked only against writes that were applied after it ended, not after it began" ("Jepsen: MariaDB Galera Cluster 12.1.2; galera#336");
+    HalfCheckpointKept, "half-checkpoint-kept" in "crdt", 5:
+        "recovery uses a checkpoint that a power loss has cut short, and forgets writes that other nodes still lack" ("Pillai et al., OSDI 2014; found in this system");
 }
 
 /// The way in which concurrent writes are resolved.
@@ -132,6 +135,14 @@ impl SystemWithModes for MultiPrimary {
     }
 }
 
+impl MultiPrimary {
+    fn client_options(&self) -> Options {
+        let holds = if self.policy == Policy::Merge { Holds::Merged } else { Holds::Register };
+        // Another primary may lack what the client has seen.
+        Options { holds, reads_one_copy: true, stays_home: self.policy == Policy::Causal }
+    }
+}
+
 impl System for MultiPrimary {
     type Client = CellClient<Packet>;
 
@@ -140,10 +151,7 @@ impl System for MultiPrimary {
     }
 
     fn client(&self, client: Client) -> CellClient<Packet> {
-        let holds = if self.policy == Policy::Merge { Holds::Merged } else { Holds::Register };
-        // Another primary may lack what the client has seen.
-        let stays_home = self.policy == Policy::Causal;
-        CellClient::new(client, Options { holds, reads_one_copy: true, stays_home })
+        CellClient::new(client, self.client_options())
     }
 
     fn name(&self) -> String {

@@ -10,6 +10,7 @@ pub(crate) mod checksum;
 pub(crate) mod defects;
 pub mod epoch;
 pub(crate) mod events;
+pub(crate) mod explored;
 pub(crate) mod glossary;
 pub mod journal;
 pub mod link;
@@ -22,6 +23,7 @@ pub mod route;
 pub mod store;
 pub(crate) mod summary;
 pub mod twins;
+pub(crate) mod unhashed;
 
 /// The number of requests that a node works on at a time. It leaves room for 2,000 concurrent clients and a retry of each.
 pub(crate) const MAX_PENDING: usize = 4_096;

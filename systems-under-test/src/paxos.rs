@@ -72,7 +72,7 @@ pub struct Start<C> {
     pub seed: u64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 enum Role<C> {
     /// Takes part in the ballot of another node, which is the leader once it has proposed something.
     Follower { leader: Option<NodeId> },
@@ -83,7 +83,7 @@ enum Role<C> {
 }
 
 /// A node, which is proposer, acceptor and learner at once (PMS §2.5).
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Paxos<C> {
     me: NodeId,
     nodes: NodeId,

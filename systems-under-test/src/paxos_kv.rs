@@ -13,6 +13,7 @@
 //! `invariants` checks that a slot has one chosen value, that this value was proposed, and that no later ballot
 //! proposes another.
 
+pub mod explored;
 mod glossary;
 pub mod invariants;
 pub mod message;
@@ -122,6 +123,10 @@ impl SystemWithModes for PaxosKv {
     }
 }
 
+fn client_options() -> Options {
+    Options { logs_reads: true, ..Options::default() }
+}
+
 impl System for PaxosKv {
     type Client = StoreClient<Packet>;
 
@@ -131,7 +136,7 @@ impl System for PaxosKv {
 
     fn client(&self, client: Client) -> StoreClient<Packet> {
         let nodes = client.cluster.len() as NodeId;
-        StoreClient::new(client, nodes, Options { logs_reads: true, ..Options::default() })
+        StoreClient::new(client, nodes, client_options())
     }
 
     fn name(&self) -> String {

@@ -51,6 +51,12 @@ pub trait Service {
     /// A request of a client.
     type Request: Clone + PartialEq + Serialize;
 
+    /// True if a request has the signature of a client (§4.1).
+    fn is_authentic(&self, request: &Self::Request) -> bool {
+        _ = request;
+        true
+    }
+
     /// Executes the requests of a batch in order.
     fn execute(&mut self, view: View, batch: &Batch<Self::Request>);
 
@@ -94,7 +100,7 @@ pub struct Start {
 }
 
 /// A replica of a service.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Replica<S: Service> {
     me: NodeId,
     size: Size,
@@ -223,11 +229,7 @@ impl<S: Service> Replica<S> {
         self.now = now;
         match message {
             Message::Relay(request) => self.request(request, now, out),
-            Message::PrePrepare(proposal) => {
-                if from == self.size.primary(proposal.view) && proposal.view == self.view && self.is_active {
-                    self.accept(proposal, out);
-                }
-            }
+            Message::PrePrepare(proposal) => self.pre_prepare(from, proposal, out),
             Message::Prepare(vote) => self.count(vote, out, |slot| &mut slot.prepares, from),
             Message::Commit(vote) => self.count(vote, out, |slot| &mut slot.commits, from),
             Message::Committed(certificate) => self.learn(certificate, out),

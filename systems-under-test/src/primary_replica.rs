@@ -18,13 +18,16 @@
 //!   replica/snapshots  cuts the log, and sends the state to replicas that need entries which are cut off
 //!   leading            the progress of the replicas, and the timeout of semi-synchronous replication
 //!   invariants         the acknowledged writes that each new primary lacks, and acknowledgements by older ones
+//!   lost_writes        the acknowledged writes that later reads of clients miss
 //! ```
 //!
 //! A restarted primary needs a new epoch, because it may have lost entries that replicas already have.
 
+pub mod explored;
 mod glossary;
 pub mod invariants;
 pub mod leading;
+mod lost_writes;
 pub mod message;
 pub mod node;
 pub mod policy;
@@ -75,6 +78,10 @@ defects! {
         "the witness counts as a copy of every write, although it stores no data" ("MongoDB with a primary, a secondary and an arbiter: w=majority needs nodes with data");
     ProgressKept, "progress-kept-after-rollback" in "quorum-epoch", 5:
         "a primary counts copies that a replica had confirmed earlier and has removed since" ("SERVER-16570");
+    LatePieceInstalled, "late-piece-installed" in "semi-sync-after-sync", 5:
+        "a restarted replica replaces its log by an old snapshot that arrives late" ("found in this system");
+    ReplyOutlivesLease, "reply-outlives-lease" in "async", 4:
+        "an acknowledgement waits for the disk, and is sent although the lease has ended meanwhile" ("found in this system");
 }
 
 /// The number of nodes with data: all but the witness.
@@ -156,6 +163,12 @@ impl SystemWithModes for PrimaryReplica {
     }
 }
 
+impl PrimaryReplica {
+    fn client_options(&self) -> Options {
+        Options { logs_reads: self.policy.reads == Reads::Log, ..Options::default() }
+    }
+}
+
 impl System for PrimaryReplica {
     type Client = StoreClient<Packet>;
 
@@ -165,7 +178,7 @@ impl System for PrimaryReplica {
 
     fn client(&self, client: Client) -> StoreClient<Packet> {
         let nodes = data_nodes(&client.cluster);
-        StoreClient::new(client, nodes, Options { logs_reads: self.policy.reads == Reads::Log, ..Options::default() })
+        StoreClient::new(client, nodes, self.client_options())
     }
 
     fn name(&self) -> String {

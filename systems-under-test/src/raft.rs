@@ -24,12 +24,13 @@
 //! reports with [`Raft::synced`]. Only then does the leader count its own copy.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
 use rand::SeedableRng;
 use rand_xoshiro::Xoshiro256PlusPlus;
+
+use crate::parts::unhashed::Unhashed;
 use serde::Serialize;
 
 mod bug;
@@ -173,22 +174,17 @@ pub struct Raft<C> {
     decided: Vec<(u64, Option<Index>)>,
     lease: bool,
     time: Time,
-    chance: Chance,
+    chance: Unhashed<Chance>,
     bug: Option<Bug>,
 }
 
-/// The random choices of a process. Their hash is empty, so that a search over states merges those that differ only in
-/// them.
+/// The random choices of a process.
 #[derive(Clone, Debug)]
 struct Chance {
     /// The source of random election timeouts.
     timeouts: Xoshiro256PlusPlus,
     /// See [`Raft::compacts_eagerly`].
     is_eager: bool,
-}
-
-impl Hash for Chance {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 impl<C: Command> Raft<C> {
@@ -230,7 +226,7 @@ impl<C: Command> Raft<C> {
             decided: Vec::new(),
             lease,
             time,
-            chance: Chance { timeouts: Xoshiro256PlusPlus::seed_from_u64(seed), is_eager: seed % 3 == 2 },
+            chance: Unhashed(Chance { timeouts: Xoshiro256PlusPlus::seed_from_u64(seed), is_eager: seed % 3 == 2 }),
             bug,
         };
         raft.reset_election_timer();
@@ -255,7 +251,7 @@ impl<C: Command> Raft<C> {
     /// Returns true if this process keeps few entries before a snapshot, and should take snapshots often. A third of all
     /// processes do, so that followers need snapshots even in short runs.
     pub fn compacts_eagerly(&self) -> bool {
-        self.chance.is_eager
+        self.chance.0.is_eager
     }
 
     /// The index up to which the node knows the log to be committed.

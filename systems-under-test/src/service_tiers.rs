@@ -191,6 +191,21 @@ impl SystemWithModes for ServiceTiers {
     }
 }
 
+/// The faults that a mode's design cannot tolerate.
+fn excluded(policy: Policy) -> Vec<FaultName> {
+    // An empty disk has no charges.
+    let mut faults = vec![FaultName::Wipe];
+    // Deadlines travel as wall-clock times.
+    if policy.has_deadlines {
+        faults.extend([FaultName::ClockJump, FaultName::ClockStrobe]);
+    }
+    // A breaker promises to stay open for a time, which it measures on its own clock.
+    if policy.has_deadlines || policy.has_breaker {
+        faults.extend([FaultName::ClockDrift, FaultName::ClockFreeze]);
+    }
+    faults
+}
+
 impl System for ServiceTiers {
     type Client = User;
 
@@ -224,14 +239,7 @@ impl System for ServiceTiers {
             // Every datagram carries a checksum.
             endures: vec![FaultName::Corrupt],
             never_meets: vec![FaultName::Stall, FaultName::Reset],
-            // Deadlines are wall-clock times, and an empty disk has no charges.
-            excludes: vec![
-                FaultName::ClockJump,
-                FaultName::ClockDrift,
-                FaultName::ClockStrobe,
-                FaultName::ClockFreeze,
-                FaultName::Wipe,
-            ],
+            excludes: excluded(self.policy),
             operator: operator::COMMANDS,
             versions: 2,
             most_nodes: MOST_NODES,

@@ -13,7 +13,7 @@
 //! ```text
 //!   locks              shared and exclusive locks, upgrades, fair queues, wait-die (§3; Rosenkrantz et al. 1978)
 //!   participant        a shard: steps, votes, decisions (§7.3)
-//!   participant/doubt  termination of in-doubt transactions (§7.4; Skeen 1981)
+//!   participant/doubt  termination of in-doubt transactions (§7.4), also in three-phase commit (§7.5; Skeen 1981)
 //!   coordinator        client requests, votes, decisions resent until acknowledged
 //!                      (§7.3; Mohan, Lindsay & Obermarck 1986)
 //!   presumption        which records are forced, what is acknowledged, what may be forgotten; a test counts forced

@@ -74,7 +74,7 @@ impl Workload for Append {
     }
 
     fn with_parameters(&self, parameters: &serde_json::Value) -> Result<Append, String> {
-        let Parameters { keys } = Parameters::deserialize(parameters).map_err(|error| error.to_string())?;
+        let Parameters { keys } = crate::parameters::read::<Parameters>(parameters)?;
         if keys == 0 { Err("expected `keys` from 1".to_owned()) } else { Ok(Append { keys }) }
     }
 

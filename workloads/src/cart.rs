@@ -105,7 +105,7 @@ impl Workload for Cart {
         struct Parameters {
             carts: u32,
         }
-        match Parameters::deserialize(parameters).map_err(|error| error.to_string())? {
+        match crate::parameters::read::<Parameters>(parameters)? {
             Parameters { carts: 0 } => Err("expected `carts` from 1".to_owned()),
             Parameters { carts } => Ok(Cart { carts }),
         }

@@ -89,7 +89,7 @@ impl Workload for Comments {
         struct Parameters {
             threads: u32,
         }
-        match Parameters::deserialize(parameters).map_err(|error| error.to_string())? {
+        match crate::parameters::read::<Parameters>(parameters)? {
             Parameters { threads: 0 } => Err("expected `threads` from 1".to_owned()),
             Parameters { threads } => Ok(Comments { threads }),
         }

@@ -70,7 +70,7 @@ impl Workload for Counter {
         struct Parameters {
             keys: u32,
         }
-        match Parameters::deserialize(parameters).map_err(|error| error.to_string())? {
+        match crate::parameters::read::<Parameters>(parameters)? {
             Parameters { keys: 0 } => Err("expected `keys` from 1".to_owned()),
             Parameters { keys } => Ok(Counter { keys }),
         }

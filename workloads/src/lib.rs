@@ -20,6 +20,7 @@ pub mod counter;
 mod final_state;
 pub mod kv;
 pub mod long_fork;
+mod parameters;
 pub mod registers;
 pub mod requests;
 pub mod saga;
@@ -41,6 +42,8 @@ pub use comments::Comments;
 pub use counter::{Counter, CounterOperation};
 pub use kv::{Kv, KvOperation};
 pub use long_fork::LongFork;
+#[doc(hidden)]
+pub use parameters::own_parameters;
 pub use registers::{Registers, RegistersOperation};
 pub use requests::{RequestOperation, Requests};
 pub use saga::{Saga, SagaAnswer, SagaOperation};

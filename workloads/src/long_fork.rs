@@ -68,7 +68,7 @@ impl Workload for LongFork {
             keys: u32,
             group: u32,
         }
-        match Parameters::deserialize(parameters).map_err(|error| error.to_string())? {
+        match crate::parameters::read::<Parameters>(parameters)? {
             Parameters { keys: 0, .. } | Parameters { group: 0..2, .. } => {
                 Err("expected `keys` from 1, and `group` from 2".to_owned())
             }

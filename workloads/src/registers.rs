@@ -93,7 +93,7 @@ impl Workload for Registers {
         struct Parameters {
             keys: u32,
         }
-        match Parameters::deserialize(parameters).map_err(|error| error.to_string())? {
+        match crate::parameters::read::<Parameters>(parameters)? {
             Parameters { keys: 0 } => Err("expected `keys` from 1".to_owned()),
             Parameters { keys } => Ok(Registers { keys: Some(keys), ..*self }),
         }

@@ -130,7 +130,7 @@ impl Workload for Saga {
         struct Parameters {
             orders: u32,
         }
-        match Parameters::deserialize(parameters).map_err(|error| error.to_string())? {
+        match crate::parameters::read::<Parameters>(parameters)? {
             Parameters { orders: 0 } => Err("expected `orders` from 1".to_owned()),
             Parameters { orders } => Ok(Saga { orders }),
         }

@@ -146,7 +146,11 @@ pub trait Workload: Clone + Send + Sync + 'static {
     /// # Errors
     /// If the parameters are invalid.
     fn with_parameters(&self, parameters: &serde_json::Value) -> Result<Self, String> {
-        if parameters.is_null() { Ok(self.clone()) } else { Err(format!("{} has no parameters", self.name())) }
+        if crate::own_parameters(parameters).is_null() {
+            Ok(self.clone())
+        } else {
+            Err(format!("{} has no parameters", self.name()))
+        }
     }
 
     /// The rate at which operations arrive, if they do not wait for each other. By default, each client waits for an

@@ -130,7 +130,7 @@ impl Workload for WriteSkew {
         struct Parameters {
             pairs: u32,
         }
-        match Parameters::deserialize(parameters).map_err(|error| error.to_string())? {
+        match crate::parameters::read::<Parameters>(parameters)? {
             Parameters { pairs: 0 } => Err("expected `pairs` from 1".to_owned()),
             Parameters { pairs } => Ok(WriteSkew { pairs }),
         }

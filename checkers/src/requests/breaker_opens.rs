@@ -54,7 +54,13 @@ pub fn breaker_opens(attempts: &[Attempt], options: &BreakerOptions) -> Judgemen
     let mut first: Option<(u64, Judgement)> = None;
     for ((caller, callee), mut events) in events_by_pair(attempts) {
         let has_failed = |event: &Event| !event.is_start && attempts[event.index].outcome != AttemptOutcome::Ok;
-        events.sort_unstable_by_key(|event| (event.at, event.is_start, has_failed(event), event.index));
+        // Other attempts of the same time may have followed an instant success, but must have preceded an instant failure.
+        let place = |event: &Event| match &attempts[event.index] {
+            attempt if !is_instant(attempt) => 1,
+            attempt if matches!(attempt.outcome, AttemptOutcome::Ok | AttemptOutcome::Refused) => 0,
+            _ => 2,
+        };
+        events.sort_unstable_by_key(|event| (event.at, event.is_start, has_failed(event), place(event), event.index));
         let mut possible = vec![Breaker::new(options)];
         for together in events.chunk_by(|one, other| (one.at, one.is_start) == (other.at, other.is_start)) {
             let successes = together.partition_point(|event| !has_failed(event));
@@ -108,13 +114,18 @@ fn events_by_pair(attempts: &[Attempt]) -> Vec<((&str, &str), Vec<Event>)> {
         let events = pairs.entry((&attempt.caller, &attempt.callee)).or_default();
         events.push(Event { at: attempt.start, is_start: true, index });
         // A refused attempt tells the caller nothing about the callee.
-        if let Some(at) = attempt.end.filter(|_| attempt.outcome != AttemptOutcome::Refused) {
+        if let Some(at) = attempt.end.filter(|_| attempt.outcome != AttemptOutcome::Refused && !is_instant(attempt)) {
             events.push(Event { at, is_start: false, index });
         }
     }
     let mut pairs: Vec<_> = pairs.into_iter().collect();
     pairs.sort_unstable_by_key(|(names, _)| *names);
     pairs
+}
+
+/// True if an attempt ended at the time of its start. Its end has no event of its own, which would come before the start.
+fn is_instant(attempt: &Attempt) -> bool {
+    attempt.end == Some(attempt.start)
 }
 
 /// The greatest number of states in which a breaker may be.
@@ -211,7 +222,13 @@ impl Breaker<'_> {
     fn observe(&mut self, attempts: &[Attempt], event: Event) -> Result<(), Breach> {
         match (event.is_start, attempts[event.index].outcome) {
             (true, AttemptOutcome::Refused) => self.refuses(event),
-            (true, _) => self.lets_through(event),
+            (true, outcome) => {
+                self.lets_through(event)?;
+                if is_instant(&attempts[event.index]) {
+                    self.learn(event, outcome == AttemptOutcome::Ok, event.at);
+                }
+                Ok(())
+            }
             (false, outcome) => {
                 self.learn(event, outcome == AttemptOutcome::Ok, attempts[event.index].start);
                 Ok(())
@@ -327,6 +344,15 @@ mod tests {
         assert_eq!(judge(&[(5_060, 5_070, Ok), (5_061, 5_070, Ok)]), "too-many-probes");
         assert_eq!(judge(&[(10_060, 10_060, Refused)]), "breaker-stuck");
         assert_eq!(judge(&[(5_060, 5_070, Ok), (10_080, 10_080, Refused)]), "breaker-stuck");
+    }
+
+    #[test]
+    fn a_probe_can_end_at_the_time_of_its_start() {
+        assert_eq!(judge(&[(5_060, 5_060, Failed), (10_070, 10_080, Ok)]), "valid");
+        assert_eq!(judge(&[(5_060, 5_060, Ok), (5_060, 5_070, Ok), (5_061, 5_070, Ok)]), "valid");
+        assert_eq!(judge(&[(5_060, 5_060, Failed), (5_070, 5_080, Ok)]), "attempt-while-open");
+        let flood = [&[(5_060, 5_060, Failed)][..], &[(5_060, 5_070, Ok); 9]].concat();
+        assert_eq!(judge(&flood), "too-many-probes");
     }
 
     /// After the first five failures, two probes end at the same time, one of them well. If the failure came first, the

@@ -3,6 +3,7 @@
 //! ```text
 //!   Explored (a system as pure steps) ──► world    a cluster with its messages and clients; one move at a time
 //!                                           │
+//!                                         moves    the next events that are worth trying
 //!                                         search   breadth-first by disturbances; merges states by a 128-bit hash;
 //!                                           │      judges each distinct history whenever a client gets an answer
 //!                                         scope    combinations of disturbances that can be searched completely
@@ -19,6 +20,9 @@
 //! - The first client of a node may do anything, a later one only reads, and the last operation is a read.
 //! - Claims about the end of a run, such as `eventual`, are not judged.
 
+mod course;
+mod moves;
+mod past;
 mod plan;
 pub mod scope;
 pub mod search;
@@ -32,11 +36,13 @@ use shakedown_engine::scenario::Scenario;
 use shakedown_results::VerdictWord;
 use shakedown_system::explored::Explored;
 use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
-use shakedown_systems::{QuorumCache, RaftKv, Sagas, TwoPhaseCommit};
+use shakedown_systems::{
+    BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, TwoPhaseCommit,
+};
 use shakedown_workloads::Invoke;
 
 use scope::{SCOPES, Scope, Variant};
-use search::{Coverage, Found, Judges, begun, search};
+use search::{Coverage, Found, Judges, begun, falling_behind, search};
 use world::World;
 
 /// A system that can be explored.
@@ -61,13 +67,20 @@ pub fn explorers() -> Vec<Box<dyn Explorer>> {
     // Sets, siblings and counters do not store the registers that the search uses.
     let holds_registers =
         |mode: &ModeInfo| mode.claims.iter().any(|claim| claim.level().is_some()) && mode.name != "crdt";
-    // The two excluded modes do not claim that all participants decide alike when messages are late.
-    let is_atomic = |mode: &ModeInfo| !["heuristic", "three-phase"].contains(&mode.name.as_str());
+    // The mode `heuristic` does not claim that all participants decide alike.
+    let is_atomic = |mode: &ModeInfo| mode.name != "heuristic";
     vec![
         explorer::<RaftKv>(|_| true),
+        explorer::<PaxosKv>(|_| true),
+        explorer::<BftKv>(|_| true),
+        explorer::<PrimaryReplica>(|_| true),
         explorer::<QuorumCache>(holds_registers),
+        explorer::<MultiPrimary>(holds_registers),
         explorer::<TwoPhaseCommit>(is_atomic),
         explorer::<Sagas>(|_| true),
+        explorer::<LockService>(|_| true),
+        // Wall clocks claim nothing about the order of stamps.
+        explorer::<Clocks>(|mode| mode.name != "wall"),
     ]
 }
 
@@ -93,7 +106,13 @@ where
         (F::new(mode.value, defect.map(|defect| defect.bug)), mode.claims)
     }
 
-    fn beginning(system: &F, scope: &Scope, (seed, slow): Variant) -> World<F> {
+    /// The scope with as many nodes as the mode needs.
+    fn sized(&self, mode: &str, scope: &Scope) -> Scope {
+        let least = self.info.mode(mode).map_or(0, |mode| mode.least_nodes as u8);
+        Scope { nodes: scope.nodes.max(least), ..*scope }
+    }
+
+    fn beginning(system: &F, scope: &Scope, Variant { seed, slow, .. }: Variant) -> World<F> {
         let mut world = begun(system, World::new(system, scope.nodes, 2 * scope.nodes, seed), 1);
         if let Some((slow, bound)) = slow {
             world.drift(slow, bound);
@@ -118,12 +137,15 @@ where
 
     fn explore(&self, mode: &str, defect: Option<&str>, scope: &Scope, states: usize) -> Coverage {
         let (system, claims) = Self::system_in(mode, defect);
+        let scope = &self.sized(mode, scope);
         let mut judges = Judges::new(&system.workload(), claims);
         let mut all = Coverage { is_complete: true, ..Coverage::default() };
         for variant in scope.variants(system.properties().drift_bound) {
             let world = Self::beginning(&system, scope, variant);
             let left = states.saturating_sub(all.worlds);
-            let mut one = search(&system, &world, scope.bounds, &mut judges, (scope.nodes, scope.clients), left);
+            let prelude = variant.lagging.map(|node| falling_behind(&system, world.clone(), node)).unwrap_or_default();
+            let mut one =
+                search(&system, (&world, &prelude), scope.bounds, &mut judges, (scope.nodes, scope.clients), left);
             if let Some(found) = &mut one.found {
                 found.variant = variant;
             }
@@ -138,6 +160,7 @@ where
 
     fn replay(&self, mode: &str, defect: Option<&str>, scope: &Scope, found: &Found) -> Option<JudgedRun> {
         let (system, _) = Self::system_in(mode, defect);
+        let scope = &self.sized(mode, scope);
         let pairing = pair_in::<F, F::Workload>(system.workload(), |_| true);
         let scenario = Scenario {
             defect: defect.map(str::to_owned),
@@ -167,6 +190,5 @@ pub fn judged(claims: &[Claim]) -> Vec<&'static str> {
 
 /// All scopes that apply to a mode.
 pub fn scopes(mode: &ModeInfo) -> impl Iterator<Item = &'static Scope> {
-    let endures_lost_disks = mode.endures.contains(&"wipe") && !mode.excludes.contains(&"wipe");
-    SCOPES.iter().filter(move |scope| scope.bounds.replaced == 0 || endures_lost_disks)
+    SCOPES.iter().filter(|scope| scope.applies_to(mode))
 }

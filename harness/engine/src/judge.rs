@@ -154,6 +154,12 @@ impl Decision {
             claims.push(ClaimRecord { claim, summary, verdict });
         }
         let mut verdict = claims.iter().map(|claim| claim.verdict).max().unwrap_or(VerdictWord::Valid);
+        for (record, claim) in claims.iter_mut().zip(&mode.claims) {
+            // The run can pass without such a claim, but the claim does not count as held.
+            if record.verdict == VerdictWord::Valid && execution.unexercised.contains(claim) {
+                record.verdict = VerdictWord::Unknown;
+            }
+        }
         let [ok, ..] = execution.history.outcomes();
         if ok == 0 && verdict == VerdictWord::Valid {
             verdict = VerdictWord::Unknown;

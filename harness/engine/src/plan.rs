@@ -6,6 +6,7 @@
 
 mod deployment;
 mod regions;
+mod simulation;
 mod stretch;
 mod validation;
 
@@ -24,6 +25,7 @@ pub use crate::faults::FaultKind;
 pub(crate) use deployment::MOST_REGIONS;
 pub use deployment::{Deployment, Region};
 pub use regions::{Regions, RegionsError};
+pub use simulation::{Network, Simulation};
 pub(crate) use validation::invalid_at;
 pub use validation::{MOST_NODES, offered, refusal};
 
@@ -56,7 +58,7 @@ pub struct Plan {
     pub defect: Option<String>,
     /// The workload that chooses and checks the operations.
     pub workload: String,
-    /// The workload's parameters. The key `shakedown:deployment` is reserved for the [`Deployment`].
+    /// The workload's parameters. Keys that begin with `shakedown:` hold the [`Deployment`] and the [`Simulation`].
     #[serde(default, skip_serializing_if = "Json::is_null")]
     pub parameters: Json,
     /// The seed of all randomness during the run: latencies, election timeouts, torn writes.
@@ -308,6 +310,11 @@ impl Plan {
     pub fn clients_are_apart(&self) -> bool {
         let mut named = self.faults.iter().flat_map(|fault| fault.fault.groups()).flatten();
         named.any(|name| HALVES.contains(&name.as_str()))
+    }
+
+    /// The parameters without the deployment and the simulation.
+    pub fn workload_parameters(&self) -> Cow<'_, Json> {
+        shakedown_workloads::own_parameters(&self.parameters)
     }
 
     /// Parses the operations of all clients.

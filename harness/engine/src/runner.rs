@@ -1,5 +1,6 @@
 //! Executes a plan in the simulated cluster and records what happened. The result is a pure function of the plan.
 
+mod actions;
 mod content;
 mod digest;
 mod execution;
@@ -23,12 +24,12 @@ use shakedown_system::System;
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::chance::Seed;
-use crate::clients::{FaultCommand, Phase, Shared, Step};
-use crate::faults::{CLIENTS, DiskLoss};
-use crate::nemesis::{Action, Nemesis};
-use crate::plan::{Plan, PlanError, Region};
+use crate::clients::{Phase, Shared, Step};
+use crate::faults::CLIENTS;
+use crate::nemesis::Nemesis;
+use crate::plan::{Network, Plan, PlanError, Region, Simulation, invalid_at};
 use crate::simulation::disk::{self, SimulatedDisk};
-use crate::simulation::engine::{self, Engine, SharedHost, StepError, Turmoil};
+use crate::simulation::engine::{self, Engine, StepError};
 use crate::simulation::fabric::Fabric;
 pub use crate::simulation::fabric::Passage;
 use crate::simulation::files::mount::{Mounted, mount};
@@ -39,7 +40,7 @@ use crate::simulation::machine;
 use crate::simulation::mailboxes::Mailboxes;
 use crate::simulation::shared;
 use crate::simulation::spans;
-use crate::simulation::tap::{Cut, Depth};
+use crate::simulation::tap::Depth;
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
 use execution::ExitFacts;
@@ -94,6 +95,11 @@ where
         });
         steps.collect()
     });
+    if plan.simulation().network == Network::Turmoil && !system.properties().shares_runtime {
+        let problem = "the network `turmoil` is for systems that set `Properties::shares_runtime`; this one has a \
+                       turmoil host for each node already";
+        return Err(invalid_at("parameters", problem.to_owned()));
+    }
     let system = Rc::new(system);
     let begin = untyped::client_factory(Rc::clone(&system), workload.clone());
     Ok(execute(plan, planned.collect(), !workload.setup().is_empty(), &(system as _), begin, options))
@@ -130,12 +136,7 @@ fn execute(
     let mounted = mount(disks.clone());
     let mut processes = hosts::nodes(plan, cluster, &mailboxes, &machines, &names);
     processes.extend(hosts::clients(plan, operations, cluster, &begin, &shared, &mailboxes, &names));
-    let (engine, driver): (Box<dyn Engine>, _) = if cluster.shares_runtime() {
-        let (engine, driver) = SharedHost::new(plan.seed, processes.into_iter().map(|(_, process)| process).collect());
-        (Box::new(engine), Some(driver))
-    } else {
-        (Box::new(Turmoil::new(plan.seed, processes)), None)
-    };
+    let (engine, driver) = hosts::engine(plan, cluster.shares_runtime(), processes, &mailboxes);
     shared::share(disks, engine.addresses());
     let system = Rc::clone(cluster);
     let mut run = Box::new(Run {
@@ -153,6 +154,8 @@ fn execute(
             .with_kinds(move |datagram| system.message_kind(datagram)),
         observers: Observers::new(cluster.invariants(), plan),
         nodes: plan.nodes.clone(),
+        seed: plan.seed,
+        simulation: plan.simulation(),
         clients: plan.clients.len(),
         may_block: cluster.may_block(),
         step: 0,
@@ -193,6 +196,8 @@ struct Run {
     nemesis: Nemesis,
     observers: Observers,
     nodes: Vec<String>,
+    seed: u64,
+    simulation: Simulation,
     clients: usize,
     /// True if the system may stop answering and still be correct.
     may_block: bool,
@@ -217,9 +222,10 @@ impl Run {
     /// Simulates one millisecond.
     async fn advance(&mut self) {
         self.recording.set_time(self.step * MILLISECOND);
-        if self.shared.phase.get() != Phase::Setup {
-            let actions = self.nemesis.advance(self.step);
-            self.perform(actions);
+        let mut due =
+            if self.shared.phase.get() == Phase::Setup { Vec::new() } else { self.nemesis.advance(self.step) };
+        if !self.may_split(&due) {
+            self.perform(std::mem::take(&mut due));
         }
         match poll_fn(|context| self.engine.poll_step(context)).await {
             Ok(()) => {}
@@ -235,6 +241,7 @@ impl Run {
         self.has_stepped = true;
         self.take_events();
         if self.shared.phase.get() != Phase::Setup && !self.broken {
+            self.perform(due);
             let actions = self.nemesis.follow_at_once();
             self.perform_at(actions, true);
         }
@@ -289,83 +296,6 @@ impl Run {
         let sentence = format!("the simulation failed: {error}");
         self.exits.push(ExitFacts { sentence: sentence.clone(), reason: without_numbers(error), place: None });
         self.find("panic", sentence);
-    }
-
-    fn perform(&mut self, actions: Vec<Action>) {
-        self.perform_at(actions, false);
-    }
-
-    /// With `sudden`, a stopped process loses the messages that it sent in this step.
-    fn perform_at(&mut self, actions: Vec<Action>, sudden: bool) {
-        for action in actions {
-            match action {
-                Action::Stop { node, loss, fault } => {
-                    self.stop(node, sudden);
-                    self.emit(node, "stopped", Vec::new());
-                    let disk = &self.machines[node].disk;
-                    let (event, lost) = match loss {
-                        DiskLoss::Nothing => continue,
-                        DiskLoss::Unsynced => ("lost-power", disk.lose_power()),
-                        DiskLoss::Everything => ("wiped", disk.lose_everything()),
-                    };
-                    self.nemesis.count_effect(fault, "bytes lost", lost);
-                    self.emit(node, event, vec![("bytes", FieldValue::Number(lost))]);
-                }
-                Action::Start { node } => {
-                    self.engine.start(node);
-                    self.emit(node, "started", Vec::new());
-                }
-                Action::BeginTwin { node } => {
-                    let machine = &self.machines[node];
-                    machine.second.set(Some(machine.disk.copy()));
-                    self.emit(node, "twinned", Vec::new());
-                }
-                Action::EndTwin { node } => {
-                    self.machines[node].second.set(None);
-                    self.emit(node, "twin-ended", Vec::new());
-                }
-                Action::Install { node, version } => {
-                    self.machines[node].version.set(version);
-                    self.emit(node, "installed", vec![("version", FieldValue::Number(version.into()))]);
-                }
-                Action::Pause { node, suspended } => {
-                    host_context::pause(node, suspended);
-                    self.emit(node, if suspended { "paused" } else { "resumed" }, Vec::new());
-                }
-                Action::Disk { node, fault, what } => match what {
-                    Some(what) => {
-                        let (id, seed) = fault;
-                        let chance = Seed(seed).stream(&format!("disk/{}", self.nodes[node]));
-                        self.machines[node].disk.start_fault(id, what, chance);
-                    }
-                    None => self.machines[node].disk.end_fault(fault.0),
-                },
-                Action::MoveClock { node, by } => self.machines[node].clock.jump(by),
-                Action::SpeedClock { node, factor } => self.machines[node].clock.speed_up(factor),
-                Action::Operate { fault, command, ends_fault } => {
-                    self.shared.commands.push(FaultCommand { fault, command, ends_fault });
-                }
-                Action::Reset { hosts, fault } => {
-                    hosts.iter().for_each(|host| self.record_cut(*host, Cut::Reset));
-                    let connections = self.engine.reset(&hosts);
-                    self.nemesis.count_effect(fault, "connections reset", connections);
-                }
-                Action::Churn => self.shared.churns.set(self.shared.churns.get() + 1),
-                Action::Burst { by } => self.shared.more.set(self.shared.more.get().saturating_add_signed(by)),
-                Action::Note { function, value } => self.shared.note(function, &value),
-            }
-        }
-    }
-
-    fn stop(&mut self, node: Host, sudden: bool) {
-        self.record_cut(node, Cut::Stop);
-        if sudden {
-            self.mailboxes.drop_sent(node);
-        }
-        self.machines[node].disk.set_stopped(true);
-        self.engine.stop(node, sudden, &mut self.fabric, &mut self.nemesis, self.step);
-        self.machines[node].disk.set_stopped(false);
-        self.mailboxes.sort_last_messages();
     }
 
     fn emit(&mut self, host: Host, event: &'static str, fields: Vec<(&'static str, FieldValue)>) {
@@ -434,6 +364,7 @@ impl Run {
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
         let history = self.shared.history.take().finish();
+        self.observers.check_history(&history, phases.ended, &mut self.findings);
         let hash = self.digest.finish(&history, self.fabric.digest.digest());
         Execution {
             history,
@@ -442,6 +373,7 @@ impl Run {
             findings: self.findings,
             exits: self.exits,
             judged_inside: self.observers.judged(),
+            unexercised: self.observers.unexercised(),
             figures: self.observers.figures(),
             faults: self.nemesis.records(),
             phases,

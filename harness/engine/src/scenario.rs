@@ -1,5 +1,6 @@
 //! Draws a plan from a seed.
 
+mod details;
 mod incidents;
 mod kinds;
 #[doc(hidden)]
@@ -169,7 +170,7 @@ impl Scenario {
         let nodes = [&own_nodes[..], &mode.stand_ins].concat();
         let (faults, healed) = self.disturb(&own_nodes, &nodes, mode, workload.open_load().is_some(), seed);
         let clients = (0..self.clients).map(|client| self.client(workload, seed, client)).collect();
-        let plan = Plan {
+        let mut plan = Plan {
             schema: PLAN_SCHEMA.to_owned(),
             name: self.run_name(workload.name(), seed.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -191,6 +192,7 @@ impl Scenario {
             nodes,
             clients,
         };
+        details::draw(&mut plan, mode, workload, seed);
         plan.sealed()
     }
 

@@ -193,6 +193,7 @@ impl Search<'_> {
                 self.cut_clients();
                 self.cut_keys();
                 self.weaken_faults();
+                self.weaken_simulation();
                 self.cut_operations();
                 self.cut_nodes();
                 self.shorten_faults();

@@ -7,7 +7,9 @@
 //!   fabric             numbers each message and decides its delivery from seed, sender, receiver, number and faults
 //!
 //!   engine/shared_host one host of turmoil for all nodes, for systems with `shares_runtime`
+//!   engine/udp_hosts   a host for each of their nodes instead, with `--network turmoil`
 //!   mailboxes          datagrams between sender and receiver
+//!   udp                the turmoil sockets that carry those datagrams, with `--network turmoil`
 //!   streams            the TCP API for services: turmoil's, with connections that can be reset
 //!   sockets            the same for `tokio::net`: answers the system calls for sockets and `epoll`, so that tokio's
 //!                      reactor runs unchanged
@@ -52,6 +54,7 @@ pub mod spans;
 pub mod streams;
 pub mod tap;
 pub mod time;
+mod udp;
 
 // Earlier names of these modules.
 pub use {host as ground, host_context as stage};

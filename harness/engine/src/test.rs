@@ -264,6 +264,10 @@ impl fmt::Display for Summary {
             plural(count(|run| run.faults), "fault"),
             self.took.as_secs_f64(),
         )?;
+        let is_idle = |claim: &&str| self.runs.iter().all(|run| run.unexercised().any(|idle| idle == *claim));
+        for claim in first.unexercised().filter(is_idle) {
+            write!(f, "\n  never exercised: {claim}")?;
+        }
         for mark in first.reach.keys().filter(|mark| self.runs.iter().all(|run| run.reach.get(*mark) == Some(&0))) {
             write!(f, "\n  never reached: {mark}")?;
         }

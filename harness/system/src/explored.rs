@@ -91,6 +91,12 @@ pub trait Explored {
     /// Creates a client. Its number also selects the node that it contacts first.
     fn client(&self, client: u8, nodes: u8) -> Self::Client;
 
+    /// Returns false for a node that no client contacts first, such as a witness.
+    fn serves_clients(&self, node: u8, nodes: u8) -> bool {
+        let _ = (node, nodes);
+        true
+    }
+
     /// Returns true if, in ordinary runs, clients choose their first node differently from [`Explored::client`], for
     /// instance at random. The plan of a counterexample then names the node for each operation.
     fn must_name_nodes(&self) -> bool {
@@ -124,6 +130,12 @@ pub trait Explored {
     /// Checks the joint state of all nodes. Returns a description of the violation, if there is one.
     fn broken(&self, nodes: &[&Self::Node]) -> Option<String> {
         let _ = nodes;
+        None
+    }
+
+    /// Like [`Explored::broken`], for rules that hold only among the nodes that are neither paused nor down.
+    fn broken_among_running(&self, running: &[&Self::Node]) -> Option<String> {
+        let _ = running;
         None
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use shakedown_checkers::Claim;
+use shakedown_checkers::{Claim, History};
 
 /// An event that a node or a client emitted through `tracing`.
 pub trait Observation {
@@ -37,6 +37,13 @@ pub trait Invariant {
         0
     }
 
+    /// False if the situation that the claim is about did not occur in the run, such as the failures that open a
+    /// circuit breaker. The claim is then `unknown` in this run, which can still pass. A campaign names the claims that
+    /// none of its runs exercised.
+    fn is_exercised(&self) -> bool {
+        true
+    }
+
     /// Counts and measurements by name, reported for every run beside the verdicts. A name ending in `-ns` is a
     /// duration.
     fn figures(&self) -> Vec<(&'static str, u64)> {
@@ -55,6 +62,17 @@ pub trait Invariant {
     /// # Errors
     /// If something that must eventually happen has not.
     fn finish(&mut self) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    /// Checks what the clients saw, after the last event. It is called for every run, unless the invariant is broken
+    /// already. Divide the times of the history by `slowdown` to compare them with [`Observation::at`]; it exceeds 1
+    /// only in plans that lengthen all timeouts.
+    ///
+    /// # Errors
+    /// If the history violates the invariant.
+    fn check_history(&mut self, history: &History, slowdown: u64) -> Result<(), Violation> {
+        _ = (history, slowdown);
         Ok(())
     }
 

@@ -31,6 +31,7 @@ pub struct Node {
     pub disk: Disk,
     /// The stream of [`Node::rng`].
     pub chance: SeededRng,
+    is_liar: bool,
     backend: Arc<dyn Backend>,
 }
 
@@ -44,7 +45,20 @@ impl Node {
         chance: SeededRng,
         backend: Arc<dyn Backend>,
     ) -> Node {
-        Node { name, start, version: 1, has_new_disk: false, cluster, clock, disk, chance, backend }
+        Node { name, start, version: 1, has_new_disk: false, cluster, clock, disk, chance, is_liar: false, backend }
+    }
+
+    /// Sets [`Node::is_liar`]. Only the simulation calls this.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_lies(self, is_liar: bool) -> Node {
+        Node { is_liar, ..self }
+    }
+
+    /// True if this process counts as faulty and is asked to break the protocol on purpose, for example to forge
+    /// messages. Only the second process under the fault `twin` is, in half of the plans of systems that tolerate it.
+    pub fn is_liar(&self) -> bool {
+        self.is_liar
     }
 
     /// The node's index in the cluster.

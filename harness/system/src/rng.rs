@@ -18,6 +18,11 @@ impl SeededRng {
         SeededRng(Arc::new(Mutex::new(generator)))
     }
 
+    /// Copies the state of the generator. The copy and this stream do not affect each other.
+    pub fn detached(&self) -> Xoshiro256PlusPlus {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Returns the next 64 random bits.
     pub fn next_u64(&self) -> u64 {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).next_u64()

@@ -1,6 +1,6 @@
 //! Tests of clocks: the claims of each mode, the planted defects, and what wrong clocks lose.
 
-use shakedown::faults::{ClockJump, FaultKind, Kill};
+use shakedown::faults::{ClockFreeze, ClockJump, FaultKind, Kill};
 use shakedown::plan::Fault;
 use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
@@ -39,6 +39,17 @@ fn planted_defects_are_found_and_runs_without_them_pass() {
         ("bound-missing", pinned("hybrid", vec![ahead(1_400)])),
     ];
     find_pinned(rows, 5);
+}
+
+#[test]
+fn near_time_counts_as_held_only_if_a_clock_was_far_behind() {
+    let calm = pinned("hybrid", Vec::new()).run(None, 1).record;
+    assert_eq!((calm.verdict, calm.unexercised().collect()), (VerdictWord::Valid, vec!["near-time"]));
+    let stopped = at(0, 0, 1_800, FaultKind::ClockFreeze(ClockFreeze { nodes: names(&["n1"]) }));
+    let mut late = pinned("hybrid", vec![stopped]);
+    late.scenario.stop_ms = 3_000;
+    let record = late.run(None, 1).record;
+    assert!(record.claims.iter().all(|claim| claim.verdict == VerdictWord::Valid), "{:?}", record.claims);
 }
 
 /// The clock of one machine is ahead by 200 ms, so its writes beat later ones of the others.

@@ -68,21 +68,33 @@ pub fn find_all(system: &str, rows: Vec<Planted>) {
             ..Scenario::new(system, mode)
         }
         .with_rollout(Rollout::needed_for(defect, pairing.system()));
-        let records = run(&*pairing, &scenario, seeds, true);
-        let Some(found) = records.iter().find(|record| record.verdict == VerdictWord::Invalid) else {
-            missing.push(defect.to_owned());
+        let Some(found) = first_breaking(&*pairing, &scenario, seeds, breaks) else {
+            missing.push(defect);
             continue;
         };
         eprintln!("{defect} is found at seed {}", found.seed);
-        let broken: Vec<&str> = found.anomalies.iter().map(|anomaly| anomaly.breaks.as_str()).collect();
-        if !broken.contains(&breaks) {
-            missing.push(format!("{defect}, which broke {broken:?} at seed {}", found.seed));
-        }
         scenario.defect = None;
         let without_defect = run(&*pairing, &scenario, found.seed..found.seed + 1, false);
         assert_eq!(without_defect[0].verdict, VerdictWord::Valid, "without {defect} at seed {}", found.seed);
     }
     assert!(missing.is_empty(), "not found: {missing:?}");
+}
+
+/// The first run that breaks this guarantee. Earlier runs may break others.
+fn first_breaking(
+    pairing: &dyn Pairing,
+    scenario: &Scenario,
+    mut seeds: Range<u64>,
+    breaks: &str,
+) -> Option<RunRecord> {
+    loop {
+        let mut records = run(pairing, scenario, seeds.clone(), true).into_iter();
+        let failing = records.find(|record| record.verdict == VerdictWord::Invalid)?;
+        if failing.anomalies.iter().any(|anomaly| anomaly.breaks == breaks) {
+            return Some(failing);
+        }
+        seeds.start = failing.seed + 1;
+    }
 }
 
 /// A plan with exactly these faults, to be run with several seeds.

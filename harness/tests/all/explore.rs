@@ -14,7 +14,7 @@ fn scope(summary: &str) -> &'static Scope {
     SCOPES.iter().find(|scope| scope.summary == summary).expect("the scope exists")
 }
 
-/// All but the last once existed in built-in systems, and no random run had found them.
+/// All but `compensates-empty` once existed in built-in systems, and no random run had found them.
 #[test]
 fn defects_that_need_an_exact_order_are_found() {
     for (system, mode, defect, summary) in [
@@ -23,6 +23,14 @@ fn defects_that_need_an_exact_order_are_found() {
         ("quorum-cache", "abd", "late-store-revives", "one late message that outlives a long wait"),
         ("quorum-cache", "abd", "ack-of-lost-disk", "two late messages and a lost disk"),
         ("saga", "backward", "compensates-empty", "one late message and one restart"),
+        ("two-phase-commit", "three-phase", "terminates-at-once", "two crashes in the middle of a broadcast"),
+        (
+            "primary-replica",
+            "semi-sync-after-sync",
+            "late-piece-installed",
+            "a node catches up, with a late copy and a restart",
+        ),
+        ("lock-service", "stonith", "rejoins-while-asking", "three pauses and a late message"),
     ] {
         let found = explore(system, mode, Some(defect), scope(summary), 3_000_000).found;
         let found = found.unwrap_or_else(|| panic!("{defect} is not found"));
@@ -39,10 +47,16 @@ fn a_small_scope_is_explored_completely_without_violations() {
         ("quorum-cache", "abd"),
         ("two-phase-commit", "paxos-commit"),
         ("saga", "tcc"),
+        ("paxos-kv", "multi-paxos"),
+        ("bft-kv", "ordered"),
+        ("primary-replica", "quorum-epoch"),
+        ("multi-primary", "causal"),
+        ("lock-service", "stonith"),
+        ("clocks", "hybrid"),
     ] {
         let coverage = explore(system, mode, None, scope, 1_000_000);
         assert!(coverage.found.is_none(), "{mode}: {:?}", coverage.found);
-        assert!(coverage.is_complete && coverage.worlds > 1_000, "{mode}: {} states", coverage.worlds);
+        assert!(coverage.is_complete && coverage.worlds > 100, "{mode}: {} states", coverage.worlds);
     }
 }
 

@@ -39,6 +39,7 @@ mod service_mistakes;
 mod service_tiers;
 mod shared_runtime;
 mod shrink;
+mod simulation;
 mod traces;
 mod two_phase_commit;
 mod user_systems;

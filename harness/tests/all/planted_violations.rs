@@ -427,7 +427,10 @@ fn every_claim_of_every_mode_is_broken_by_a_planted_violation() {
 /// Returns a short run without faults that satisfies all claims of the mode. A run of another mode is reused if
 /// possible.
 fn run_in(pairing: &dyn Pairing, mode: &str, runs: &mut Vec<JudgedRun>) -> Result<JudgedRun, String> {
-    let keeps_all = |run: &JudgedRun| run.record.claims.iter().all(|claim| claim.verdict == VerdictWord::Valid);
+    let keeps_all = |run: &JudgedRun| {
+        let held = run.record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Valid);
+        held.count() + run.record.unexercised().count() == run.record.claims.len()
+    };
     // Long forks only appear after many keys have been written.
     let (clients, operations) = if pairing.workload() == "long-fork" { (10, 60) } else { (2, 40) };
     let least = pairing.system().mode(mode).map_or(1, |mode| mode.least_nodes);

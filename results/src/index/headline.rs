@@ -41,6 +41,9 @@ impl Headline {
             }
             (0, 0) => match defect.map(visible) {
                 Some(defect) => (VerdictWord::Unknown, "Not found", format!("the planted bug {defect}, in {runs}")),
+                None if tally.unexercised().next().is_some() => {
+                    (VerdictWord::Valid, "Passed", format!("every claim that was exercised held in {runs}"))
+                }
                 None => (VerdictWord::Valid, "Passed", format!("every claim held in {runs}")),
             },
             (0, undecided) => (VerdictWord::Unknown, "Undecided", share(undecided)),
@@ -55,6 +58,7 @@ impl Headline {
         };
         let mut notes: Vec<String> = gaps.interrupted.map(interrupted).into_iter().collect();
         notes.extend(gaps.unreached.iter().map(|state| format!("No run reached {}.", visible(state))));
+        notes.extend(tally.unexercised_note().map(|note| visible(&note)));
         if verdict == VerdictWord::Valid {
             notes.push(bound::sentence(fewest_runs(tally)));
         }

@@ -79,10 +79,14 @@ fn mode_row(mode: &str, group: &Group<'_>) -> ModeRow {
     let allowed: Vec<String> =
         group.allowed().iter().map(|(name, runs)| format!("{} ({})", broken(name), grouped(*runs as u64))).collect();
     let claims: BTreeSet<&str> = group.0.iter().flat_map(|(run, _)| &run.claims).map(|claim| &*claim.claim).collect();
+    let label = |claim: &str| match group.0.iter().all(|(run, _)| run.unexercised().any(|idle| idle == claim)) {
+        true => format!("{claim} (not exercised)"),
+        false => claim.to_owned(),
+    };
     ModeRow {
         name: if mode == ONLY_MODE { "default".to_owned() } else { visible(mode) },
         result: WorstVerdict::of(group),
-        claims: visible(&Vec::from_iter(claims).join(", ")),
+        claims: visible(&claims.into_iter().map(label).collect::<Vec<_>>().join(", ")),
         runs: grouped(group.runs() as u64),
         allowed: allowed.join(", "),
         example: group.0.iter().find_map(|(run, _)| Some((folder_of(run)?.to_owned(), run.seed))),

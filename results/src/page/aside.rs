@@ -186,6 +186,7 @@ fn claims(record: &RunRecord, explanation: Option<&Explanation>) -> Vec<Claim> {
             verdict: match claim.verdict {
                 VerdictWord::Valid if was_broken(claim) => "✗ broken before reduction",
                 VerdictWord::Valid => "✓ held",
+                VerdictWord::Unknown if record.unexercised().any(|idle| idle == claim.claim) => "– not exercised",
                 VerdictWord::Unknown => "? undecided",
                 VerdictWord::Invalid if is_at_risk(record, &claim.claim) => "✗ at risk",
                 VerdictWord::Invalid => "✗ broken",

@@ -87,7 +87,11 @@ fn held(record: &RunRecord, subject: &str) -> String {
             "{subject} stayed overloaded after the fault had ended, a metastable failure; it {promises} {claims}"
         );
     }
+    let idle: Vec<String> = record.unexercised().map(visible).collect();
     match &claims[..] {
+        claims if !idle.is_empty() => {
+            format!("{subject} {promises} {}; none broke; not exercised: {}", claims.join(", "), idle.join(", "))
+        }
         [] => format!("{subject} {promises} nothing; no errors were found"),
         [claim] => format!("{subject} {promises} {claim}; it held"),
         claims => format!("{subject} {promises} {}; they held", claims.join(", ")),

@@ -107,6 +107,7 @@ impl Overview<'_> {
             [] if self.runs.listed().is_empty() => "no runs".to_owned(),
             [] => match self.runs.listed().iter().find_map(|run| run.defect.as_ref()) {
                 Some(defect) => format!("{text}: the planted bug {defect} was not found"),
+                None if self.runs.unexercised().next().is_some() => text + ": every exercised claim held",
                 None => text + ": every claim held",
             },
             parts => format!("{text}: {}", parts.join(", ")),

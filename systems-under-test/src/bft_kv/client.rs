@@ -12,6 +12,7 @@ use super::message::Packet;
 use super::{Bug, Reads};
 
 /// Counts equal answers.
+#[derive(Clone, Hash)]
 pub struct EqualAnswers {
     size: Size,
     reads: Reads,
@@ -67,7 +68,13 @@ impl Trust<Packet> for EqualAnswers {
         }
     }
 
+    /// Believes the name in the reply. Clients call [`Trust::hear_from`] instead.
     fn hear(&mut self, packet: Packet) -> Heard {
+        let (Packet::Reply(reply) | Packet::QueryReply(reply)) = &packet else { return Heard::TooLittle };
+        self.hear_from(reply.node, packet)
+    }
+
+    fn hear_from(&mut self, sender: NodeId, packet: Packet) -> Heard {
         let (reply, is_query) = match packet {
             Packet::Reply(reply) => (reply, false),
             Packet::QueryReply(reply) => (reply, true),
@@ -75,6 +82,13 @@ impl Trust<Packet> for EqualAnswers {
         };
         if self.request != Some((reply.session, reply.sequence)) || self.is_query != is_query {
             return Heard::TooLittle;
+        }
+        // The network guarantees the sender, but not the name in the reply.
+        if reply.node != sender {
+            if self.bug != Some(Bug::AnswersCountedByName) {
+                return Heard::TooLittle;
+            }
+            tracing::info!(event = "defect-bit");
         }
         let answer = (if is_query { reply.index } else { 0 }, reply.answer.clone());
         self.answers.insert(reply.node, answer.clone());

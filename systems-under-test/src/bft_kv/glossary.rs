@@ -8,6 +8,7 @@ const EVENTS: &[(&str, &str)] = &[
     ("prepared", "agreed to batch {sequence}"),
     ("executed", "applied batch {sequence}[ of view {view}]"),
     ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
+    ("forgery-refused", "refused a request that no client had signed"),
     ("view-change", "began view {view}[, with batches up to {end}]"),
     ("view-entered", "entered view {view}[, with batches up to {end}]"),
 ];

@@ -11,7 +11,7 @@ use crate::pbft;
 /// A request with the address of its client, so that every replica can answer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ClientRequest {
-    /// The client's host.
+    /// The client's host. It stands for the signature: a node that invents a request can only name itself.
     pub host: String,
     /// The client's port.
     pub port: u16,

@@ -14,7 +14,7 @@ use crate::system::{Address, Failure, Node};
 
 use super::message::{ClientRequest, Packet};
 use super::store::{Done, Store, StoreEvent};
-use super::{Bug, PORT};
+use super::{Bug, PORT, liar};
 
 type Record = pbft::Record<ClientRequest>;
 
@@ -35,21 +35,30 @@ pub async fn serve(node: Node, bug: Option<Bug>) -> Result<(), Failure> {
     if segments.is_empty() {
         journal.roll(&[]).await?;
     }
-    let mut records: Vec<Record> = segments.into_iter().flat_map(|(_, records)| records).collect();
+    let records: Vec<Record> = segments.into_iter().flat_map(|(_, records)| records).collect();
     if !records.is_empty() {
         tracing::info!(event = "recovered-from-disk", records = records.len());
     }
+    let peers: Vec<Address> = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
+    let replica = recovered(node.number() as NodeId, &node.cluster, bug, records);
+    let driver = Driver { node, link, journal, replica, peers, queries: Vec::new() };
+    driver.report_role();
+    driver.run().await
+}
+
+/// Creates the replica of a node from the records on its disk.
+pub(super) fn recovered(
+    me: NodeId,
+    cluster: &Arc<[Arc<str>]>,
+    bug: Option<Bug>,
+    mut records: Vec<Record>,
+) -> Replica<Store> {
     if bug == Some(Bug::VotesInMemory) && !records.is_empty() {
         tracing::info!(event = "defect-bit");
         records.retain(|record| !matches!(record, Record::Accepted(_) | Record::Prepared(_)));
     }
-    let me = node.number() as NodeId;
-    let peers: Vec<Address> = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
-    let start = Start { me, size: Size(peers.len() as NodeId), bug: bug.and_then(Bug::in_protocol) };
-    let replica = Replica::new(start, Store::new(me), records);
-    let driver = Driver { node, link, journal, replica, peers, queries: Vec::new() };
-    driver.report_role();
-    driver.run().await
+    let start = Start { me, size: Size(cluster.len() as NodeId), bug: bug.and_then(Bug::in_protocol) };
+    Replica::new(start, Store::new(me).verifying(cluster, bug), records)
 }
 
 struct Driver {
@@ -74,6 +83,10 @@ impl Driver {
             let time = Time { now: self.node.clock.monotonic(), wall: self.node.clock.now() };
             if time.now >= self.replica.deadline() {
                 self.replica.tick(time.now, &mut out);
+                if self.node.is_liar() && self.replica.leads() {
+                    let lies = liar::replaced_past(self.replica.view(), self.replica.base());
+                    out.extend(lies.into_iter().map(Output::Broadcast));
+                }
             }
             self.replica.propose(time, &mut out);
             self.carry_out(std::mem::take(&mut out)).await?;
@@ -84,6 +97,9 @@ impl Driver {
 
     fn handle(&mut self, from: &Address, packet: Packet, out: &mut Vec<Output<ClientRequest>>) {
         let now = self.node.clock.monotonic();
+        if self.node.is_liar() {
+            self.lie(from, &packet, out);
+        }
         match packet {
             Packet::Node(message) => {
                 if let Some(sender) = packet::sender_among(&self.peers, from) {
@@ -97,6 +113,19 @@ impl Driver {
             Packet::Query(request) => self.queries.push((from.clone(), request)),
             Packet::Reply(_) | Packet::QueryReply(_) | Packet::Part(_) => {}
         }
+    }
+
+    /// Answers a client's read falsely, and forges a request in its session.
+    fn lie(&mut self, client: &Address, packet: &Packet, out: &mut Vec<Output<ClientRequest>>) {
+        let (request, answer): (_, fn(Reply) -> Packet) = match packet {
+            Packet::Request(request) => (request, Packet::Reply),
+            Packet::Query(request) => (request, Packet::QueryReply),
+            _ => return,
+        };
+        for reply in liar::false_replies(request, self.peers.len() as NodeId) {
+            self.link.send(client, &answer(reply));
+        }
+        out.push(Output::Broadcast(pbft::Message::Relay(liar::forged(request, &self.node.name))));
     }
 
     /// Writes, syncs and sends.
@@ -172,6 +201,7 @@ impl Driver {
                 self.report_role();
             }
             PbftEvent::Equivocation(sequence) => tracing::info!(event = "equivocation-seen", sequence),
+            PbftEvent::Forgery => tracing::info!(event = "forgery-refused"),
             PbftEvent::Prepared(sequence) => tracing::info!(event = "prepared", sequence),
             PbftEvent::Executed(sequence, view, batch) => tracing::info!(event = "executed", sequence, view, batch),
             PbftEvent::Stable(sequence) => tracing::info!(event = "checkpoint-stable", sequence),

@@ -9,10 +9,11 @@ use crate::parts::store::message::{Command, Reply, Request, StoreAnswer, StoreOp
 use crate::pbft::{Batch, Digest, Service, View, digest};
 use crate::system::Address;
 
+use super::Bug;
 use super::message::ClientRequest;
 
 /// The store, and what has happened to it since the driver last asked.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Store {
     me: NodeId,
     machine: Machine,
@@ -21,10 +22,13 @@ pub struct Store {
     /// For each key, the request that changed it last.
     changed: BTreeMap<u32, u64>,
     events: Vec<StoreEvent>,
+    /// The names of the nodes, whose signatures do not count as those of clients.
+    nodes: Arc<[Arc<str>]>,
+    bug: Option<Bug>,
 }
 
 /// A change of the store.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub enum StoreEvent {
     /// The state was replaced by that after this number of requests.
     Restored(u64),
@@ -33,7 +37,7 @@ pub enum StoreEvent {
 }
 
 /// An executed request.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Done {
     /// The number of requests executed so far.
     pub index: u64,
@@ -48,7 +52,14 @@ pub struct Done {
 impl Store {
     /// Creates the empty store of a node.
     pub fn new(me: NodeId) -> Store {
-        Store { me, machine: Machine::new(false, None), index: 0, changed: BTreeMap::new(), events: Vec::new() }
+        let (machine, changed, nodes) = (Machine::new(false, None), BTreeMap::new(), Arc::default());
+        Store { me, machine, index: 0, changed, events: Vec::new(), nodes, bug: None }
+    }
+
+    /// Refuses requests that one of these nodes has signed.
+    #[must_use]
+    pub fn verifying(self, nodes: &Arc<[Arc<str>]>, bug: Option<Bug>) -> Store {
+        Store { nodes: Arc::clone(nodes), bug, ..self }
     }
 
     /// Returns the changes since the last call.
@@ -72,6 +83,15 @@ impl Store {
 
 impl Service for Store {
     type Request = ClientRequest;
+
+    fn is_authentic(&self, request: &ClientRequest) -> bool {
+        let is_forged = self.nodes.iter().any(|node| **node == request.host);
+        if is_forged && self.bug == Some(Bug::RequestsUnverified) {
+            tracing::info!(event = "defect-bit");
+            return true;
+        }
+        !is_forged
+    }
 
     fn execute(&mut self, view: View, batch: &Batch<ClientRequest>) {
         for ordered in &batch.requests {

@@ -4,7 +4,10 @@ use shakedown_system::{Glossary, Meaning};
 
 use crate::parts::glossary::DISK;
 
-const EVENTS: &[(&str, &str)] = &[("write-stamped", "received a write of key {key} from a client")];
+const EVENTS: &[(&str, &str)] = &[
+    ("write-stamped", "received a write of key {key} from a client"),
+    ("stamp-refused", "refused a write whose client knew a stamp too far ahead"),
+];
 
 const INVARIANTS: &[Meaning] = &[
     Meaning::new("causes-first", "Effect before its cause", "the stamps no longer tell which write came first"),

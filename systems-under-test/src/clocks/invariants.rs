@@ -144,6 +144,10 @@ impl Invariant for Causality {
 pub struct NearTime {
     /// The greatest time that each node's clock has shown, in milliseconds.
     shown: BTreeMap<u64, u64>,
+    /// The greatest time of any stamp.
+    latest: u64,
+    /// True once a node has written, or refused to, while another stamp was too far ahead of its clock.
+    is_exercised: bool,
 }
 
 impl Invariant for NearTime {
@@ -159,7 +163,12 @@ impl Invariant for NearTime {
         self.shown.len() as u64
     }
 
+    fn is_exercised(&self) -> bool {
+        self.is_exercised
+    }
+
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        self.is_exercised |= seen.event() == "stamp-refused";
         let ("write-stamped", Some(node), Some(time), Some(clock)) =
             (seen.event(), seen.number("writer"), seen.number("time"), seen.number("clock"))
         else {
@@ -167,6 +176,8 @@ impl Invariant for NearTime {
         };
         let shown = self.shown.entry(node).or_default();
         *shown = clock.max(*shown);
+        self.latest = self.latest.max(time);
+        self.is_exercised |= self.latest > *shown + MAX_AHEAD;
         match time.saturating_sub(*shown) {
             ..=MAX_AHEAD => Ok(()),
             ahead => Err(Violation(format!("n{} gave a stamp {ahead} ms ahead of its clock", node + 1))),

@@ -7,7 +7,7 @@ use super::store::{Cell, Known};
 use crate::parts::summary::FieldNames;
 
 /// A datagram.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr, VariantNames)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, IntoStaticStr, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Packet {
     /// Values of another node, with their keys.
@@ -22,7 +22,7 @@ pub enum Packet {
 pub(crate) const FIELD_NAMES: FieldNames = &[("Values", "values"), ("Request", "_ key write"), ("Reply", "_")];
 
 /// The answer to a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Answer {
     /// The value, or the one that was written.
     Value(Option<i64>),

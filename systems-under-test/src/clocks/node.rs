@@ -11,7 +11,7 @@ use crate::system::{Address, Failure, Node};
 use super::message::{Answer, Packet};
 use super::stamp::Kind;
 use super::store::{Cell, Store};
-use super::{Bug, PORT};
+use super::{Bug, PORT, gossip};
 
 /// The time after which a node sends all its values to the next node, in case messages were lost.
 pub const REPEAT: Duration = Duration::from_millis(50);
@@ -33,30 +33,23 @@ pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failu
     let peers: Vec<Address> = node.peers().map(address).collect();
     let (mut round, mut due) = (0, Duration::ZERO);
     let mut alarm = Alarm::new(&node.clock);
+    // The greatest time that the clock has shown. It may have gone back since it admitted a stamp.
+    let mut shown = 0;
     loop {
         let now = node.clock.now().as_millis() as u64;
+        shown = now.max(shown);
         let (mut written, mut replies) = (Vec::new(), Vec::new());
         while let Some((from, bytes)) = socket.try_receive() {
-            match packet::decode(&bytes) {
-                Some(Packet::Values(cells)) => store.merge(cells, now),
-                Some(Packet::Request(number, key, Some(value), known)) => {
-                    let cell = store.write(key, value, &known, now);
-                    let answer = if cell.is_some() { Answer::Value(Some(value)) } else { Answer::Refused };
-                    let known = cell.as_ref().map_or(known, |cell| cell.known.clone());
-                    written.extend(cell.map(|cell| (key, cell)));
-                    replies.push((from, Packet::Reply(number, answer, known)));
-                }
-                Some(Packet::Request(number, key, None, _)) => {
-                    let (value, known) = store.read(key);
-                    replies.push((from, Packet::Reply(number, Answer::Value(value), known)));
-                }
-                Some(Packet::Reply(..)) | None => {}
+            let reply = packet::decode(&bytes).and_then(|packet| handle(&mut store, packet, now, &mut written));
+            if matches!(reply, Some(Packet::Reply(_, Answer::Refused, _))) {
+                tracing::info!(event = "stamp-refused");
             }
+            replies.extend(reply.map(|reply| (from, reply)));
         }
         if !written.is_empty() {
             journal.write(&written)?;
             journal.sync().await?;
-            written.iter().for_each(|(key, cell)| report(*key, cell, now));
+            written.iter().for_each(|(key, cell)| report(*key, cell, shown));
             let values = packet::encode(&Packet::Values(written));
             peers.iter().for_each(|peer| socket.send(peer, &values));
         }
@@ -66,15 +59,37 @@ pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failu
         if node.clock.monotonic() >= due {
             due = node.clock.monotonic() + REPEAT;
             round += 1;
-            if let Some(peer) = peers.get(round % peers.len().max(1)) {
-                packet::send(&socket, peer, &Packet::Values(store.cells()));
+            if let Some(peer) = gossip::receiver(node.number(), node.cluster.len(), round, bug) {
+                packet::send(&socket, &address(&node.cluster[peer]), &Packet::Values(store.cells()));
             }
         }
         alarm.wait(socket.readable(), due.saturating_sub(node.clock.monotonic())).await;
     }
 }
 
-/// Reports a write for the rules, with the time that the machine showed.
+/// Handles a packet at the time `now`, in milliseconds. Returns the reply, which must wait until `written` is durable.
+pub(super) fn handle(store: &mut Store, packet: Packet, now: u64, written: &mut Vec<(u32, Cell)>) -> Option<Packet> {
+    match packet {
+        Packet::Request(number, key, Some(value), known) => {
+            let Some(cell) = store.write(key, value, &known, now) else {
+                return Some(Packet::Reply(number, Answer::Refused, known));
+            };
+            written.push((key, cell.clone()));
+            Some(Packet::Reply(number, Answer::Value(Some(value)), cell.known))
+        }
+        Packet::Request(number, key, None, _) => {
+            let (value, known) = store.read(key);
+            Some(Packet::Reply(number, Answer::Value(value), known))
+        }
+        Packet::Values(cells) => {
+            store.merge(cells, now);
+            None
+        }
+        Packet::Reply(..) => None,
+    }
+}
+
+/// Reports a write for the rules, with the greatest time that the machine has shown.
 fn report(key: u32, cell: &Cell, clock: u64) {
     let list = |numbers: &[u64]| numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(" ");
     let (stamp, known) = (&cell.known.stamp, list(&cell.known.writes));

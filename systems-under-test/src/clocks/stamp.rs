@@ -78,7 +78,7 @@ pub fn raise(numbers: &mut Vec<u64>, others: &[u64]) {
 }
 
 /// The clock of a node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Clock {
     kind: Kind,
     bug: Option<Bug>,

@@ -44,7 +44,7 @@ impl Known {
 }
 
 /// The state of a node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Store {
     clock: Clock,
     node: usize,

@@ -9,6 +9,10 @@
 
 use std::time::Duration;
 
+use rand::Rng;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use crate::parts::unhashed::Unhashed;
 use crate::system::SeededRng;
 
 use super::message::{Claim, NodeId, Process, Token, Vote};
@@ -26,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(40);
 const ALONE: Duration = Duration::from_millis(20);
 
 /// The votes for one claim.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Round {
     number: u32,
     claim: Claim,
@@ -38,7 +42,7 @@ struct Round {
     is_complete: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 enum State {
     Idle {
         /// The time of the next attempt.
@@ -55,6 +59,7 @@ enum State {
 }
 
 /// A process that wants to hold the lock, or holds it.
+#[derive(Clone, Hash)]
 pub struct Candidate {
     process: Process,
     voters: Vec<NodeId>,
@@ -62,7 +67,7 @@ pub struct Candidate {
     spare: Option<NodeId>,
     /// The time for which the lock is held without a renewal.
     hold: Duration,
-    chance: SeededRng,
+    chance: Unhashed<Xoshiro256PlusPlus>,
     state: State,
     /// The greatest known token.
     highest: Token,
@@ -80,7 +85,7 @@ impl Candidate {
             voters: policy.voters(last),
             spare: policy.spare(last),
             hold: policy.hold(),
-            chance,
+            chance: Unhashed(chance.detached()),
             state: State::Idle { next: now },
             highest: 0,
             holder: None,
@@ -194,9 +199,15 @@ impl Candidate {
 
     /// Continues under a new process identifier, because the resource refuses the old one.
     pub fn rejoin(&mut self, process: Process, now: Duration, out: &mut Vec<Output>) {
-        if let State::Holding { claim, .. } = self.state {
-            out.extend(self.voters.iter().map(|voter| Output::Release(*voter, claim)));
-            self.lose(now, out);
+        match self.state {
+            State::Holding { claim, .. } => {
+                out.extend(self.voters.iter().map(|voter| Output::Release(*voter, claim)));
+                self.lose(now, out);
+            }
+            // Planted defect: if the claim is granted, fencing will cut off the old identifier instead of the new one.
+            State::Asking(_) if self.bug == Some(Bug::RejoinsWhileAsking) => out.push(Output::DefectBit),
+            State::Asking(round) => self.withdraw(round, now, out),
+            State::Idle { .. } => {}
         }
         self.process = process;
     }
@@ -239,7 +250,7 @@ impl Candidate {
     }
 
     fn pause(&mut self, now: Duration) {
-        let more = self.chance.next_u64() % PAUSE.as_micros() as u64;
+        let more = self.chance.0.next_u64() % PAUSE.as_micros() as u64;
         self.state = State::Idle { next: now + PAUSE + Duration::from_micros(more) };
     }
 }

@@ -26,7 +26,7 @@ pub enum Fenced {
 }
 
 /// An attempt to cut off a process.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub struct Attempt {
     /// The process to cut off.
     pub target: Process,
@@ -38,7 +38,7 @@ pub struct Attempt {
 }
 
 /// The state of the device.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 pub struct Device {
     attempt: Option<Attempt>,
     bug: Option<Bug>,

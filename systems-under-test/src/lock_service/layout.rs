@@ -9,7 +9,7 @@ use super::message::NodeId;
 pub const LOCK_SERVER: &str = "lock-server";
 
 /// The places of the special nodes in a cluster.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Layout {
     pub server: NodeId,
     pub resource: NodeId,

@@ -106,7 +106,7 @@ pub(crate) const FIELD_NAMES: FieldNames = &[
 ];
 
 /// A durable change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Hash)]
 pub enum Record {
     /// The voter granted this claim.
     Granted(Claim),

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::message::{Access, Accessed, Process, Record, Token};
 
 /// The state of the resource.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Resource {
     /// True if it refuses tokens below the greatest that it has seen.
     checks_tokens: bool,
@@ -23,6 +23,11 @@ impl Resource {
     /// Creates an empty resource.
     pub fn new(checks_tokens: bool) -> Resource {
         Resource { checks_tokens, ..Resource::default() }
+    }
+
+    /// True if the process has been cut off.
+    pub fn refuses(&self, process: Process) -> bool {
+        self.fenced.contains(&process)
     }
 
     /// Applies a change from the disk.

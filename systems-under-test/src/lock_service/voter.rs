@@ -7,7 +7,7 @@ use super::message::{Claim, NodeId, Process, Record, Token, Vote};
 use super::policy::Policy;
 
 /// The state of a voter.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Voter {
     /// The time for which it grants the lock.
     lease: Duration,

@@ -22,14 +22,14 @@ const PATIENCE: Duration = Duration::from_millis(30);
 const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
 /// An operation of a client that awaits its answer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Job {
     client: Address,
     question: u64,
     operation: Operation,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 enum Stage {
     Idle,
     /// The resource has been asked.
@@ -46,6 +46,7 @@ enum Stage {
 }
 
 /// A process that works while it holds the lock.
+#[derive(Clone, Hash)]
 pub struct Worker {
     process: Process,
     accesses: u32,

@@ -38,6 +38,7 @@ pub enum Record {
 type Out = Vec<Output<Record>>;
 
 /// The primary.
+#[derive(Clone, Hash)]
 pub struct Asynchronous {
     start: Start,
     clients: Clients,
@@ -53,6 +54,11 @@ pub struct Asynchronous {
 }
 
 impl Asynchronous {
+    /// Digests of the applied writes, and of the data.
+    pub(super) fn digests(&self) -> (u64, u64) {
+        (digest(&self.applied), self.values.digest())
+    }
+
     fn change(&mut self, key: u32, change: Change, time: Time, out: &mut Out) -> CellAnswer {
         let me = self.start.me;
         let update = match change {
@@ -227,7 +233,8 @@ impl Primary for Asynchronous {
         let due = self.outbox.due(time.now).into_iter();
         out.extend(due.map(|(to, writes)| Output::Send(to, Message::Writes(writes))));
         if self.report_at.take_if(|at| time.now >= *at).is_some() {
-            out.push(Output::Tell(Event::Holds(digest(&self.applied), self.values.digest())));
+            let (writes, data) = self.digests();
+            out.push(Output::Tell(Event::Holds(writes, data)));
         }
     }
 

@@ -23,6 +23,7 @@ use super::Bug;
 use super::clients::{Action, Clients};
 use super::message::{Message, TransactionId, WriteId, WriteSet};
 use super::primary::{Event, Output, Primary, Start};
+use super::values::digest;
 
 /// The interval for repeating a proposal without a result.
 const REPEAT: Duration = Duration::from_millis(100);
@@ -35,6 +36,7 @@ pub type Record = replicated_log::Record<WriteSet>;
 type Out = Vec<Output<Record>>;
 
 /// A transaction without a result.
+#[derive(Clone, Hash)]
 struct Pending {
     client: Address,
     /// The number of the client's request.
@@ -46,6 +48,7 @@ struct Pending {
 }
 
 /// The primary.
+#[derive(Clone, Hash)]
 pub struct Certifying {
     start: Start,
     clients: Clients,
@@ -72,6 +75,11 @@ fn position(context: &Context) -> Option<Index> {
 }
 
 impl Certifying {
+    /// The last applied entry, and a digest of the data.
+    pub(super) fn digests(&self) -> (u64, u64) {
+        (self.applied, digest(&self.values))
+    }
+
     fn value(&self, key: u32) -> Option<&Value> {
         self.values.get(&key).and_then(|(_, value)| value.as_ref())
     }

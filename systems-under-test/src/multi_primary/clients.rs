@@ -21,7 +21,7 @@ pub enum Action {
 }
 
 /// The clients of a process.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Clients {
     me: NodeId,
     process: u32,

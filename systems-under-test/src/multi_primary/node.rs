@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
 use crate::parts::cells::client::PORT;
-use crate::parts::journal::{Journal, Opened};
+use crate::parts::journal::{Flaw, Journal, Opened};
 use crate::parts::link::Link;
 use crate::raft::{NodeId, RaftEvent, Time};
 use crate::system::{Address, Failure, Node};
@@ -29,7 +29,8 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
 
 async fn run<P: Primary>(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
-    let Opened { mut journal, segments, torn } = Journal::open(node.disk.clone(), None).await?;
+    let flaw = (bug == Some(Bug::HalfCheckpointKept)).then_some(Flaw::TrustsHalfSummary);
+    let Opened { mut journal, segments, torn } = Journal::open(node.disk.clone(), flaw).await?;
     if torn > 0 {
         tracing::info!(event = "torn-record-found", bytes = torn);
     }

@@ -14,7 +14,7 @@ pub const REPEAT: Duration = Duration::from_millis(60);
 const BATCH: usize = 64;
 
 /// The writes of a primary that some other node lacks.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Outbox {
     writes: VecDeque<Write>,
     /// The number of the last write.
@@ -22,7 +22,7 @@ pub struct Outbox {
     peers: BTreeMap<NodeId, Progress>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Progress {
     /// The number of writes that the node has on disk.
     confirmed: u64,

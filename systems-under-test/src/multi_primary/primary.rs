@@ -12,7 +12,7 @@ use super::message::{Message, WriteId};
 use super::{Bug, Policy};
 
 /// The identity and the settings of a process.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub struct Start {
     /// The node.
     pub me: NodeId,

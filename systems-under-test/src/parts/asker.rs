@@ -48,6 +48,16 @@ impl Asker {
         patience: Duration,
         mut accept: impl FnMut(P) -> Option<T>,
     ) -> Option<T> {
+        self.ask_nodes(questions, patience, |_, packet| accept(packet)).await
+    }
+
+    /// Like [`Asker::ask_all`], but also passes the index of each sender to `accept`.
+    pub async fn ask_nodes<P: Serialize + DeserializeOwned, T>(
+        &mut self,
+        questions: &[(usize, &P)],
+        patience: Duration,
+        mut accept: impl FnMut(usize, P) -> Option<T>,
+    ) -> Option<T> {
         let clock = &self.context.clock;
         if self.socket.is_none() {
             self.socket = self.context.bind(0).ok();
@@ -62,8 +72,11 @@ impl Asker {
         }
         let answered = async {
             loop {
-                let (_, bytes) = socket.receive().await;
-                if let Some(result) = packet::decode(&bytes).and_then(&mut accept) {
+                let (from, bytes) = socket.receive().await;
+                let sender = self.context.cluster.iter().position(|node| *node == from.host);
+                if let Some(result) =
+                    sender.zip(packet::decode(&bytes)).and_then(|(sender, packet)| accept(sender, packet))
+                {
                     return result;
                 }
             }

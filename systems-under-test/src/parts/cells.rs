@@ -13,6 +13,7 @@
 pub mod call;
 pub mod cell;
 pub mod client;
+pub mod explored;
 pub mod message;
 pub mod version;
 

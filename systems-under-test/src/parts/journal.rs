@@ -12,7 +12,7 @@
 //! its log were complete.
 //!
 //! To shorten the log, [roll](Journal::roll) to a new segment that starts with a summary of all earlier records, then
-//! [delete](Journal::keep_from) the older segments.
+//! [delete](Journal::keep_from) the older segments. A summary counts only if it is complete.
 
 use std::io;
 use std::marker::PhantomData;
@@ -24,12 +24,10 @@ use crate::parts::checksum::checksum;
 use crate::system::Disk;
 
 pub mod frame;
+mod header;
 
 /// The length in bytes above which a new segment should begin.
 pub const SEGMENT: u64 = 4 * 1024;
-/// The header of a segment. If the disk loses the file of the current segment while the process runs, the next append
-/// creates it again without a header, which reveals the loss.
-const HEADER: &[u8] = b"wal\n";
 /// The number of attempts with which [`Flaw::RetriesSync`] repeats a failed sync.
 const RETRIES: u32 = 20;
 /// A marker file: the node has discarded the rest of its disk. It stays until the next segment is durable, so that a
@@ -63,6 +61,8 @@ pub enum Flaw {
     SyncsNoDirectory,
     /// A failed sync is retried, and a later success is trusted.
     RetriesSync,
+    /// Recovery uses the first records of a summary whose other records were lost.
+    TrustsHalfSummary,
 }
 
 /// The result of opening a journal.
@@ -129,19 +129,16 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         let (mut segments, mut last_bytes) = (Vec::new(), Vec::new());
         let mut torn = 0;
         for (nth, segment) in present.iter().copied().enumerate() {
-            // With a planted flaw, recovery continues after a missing segment.
-            if nth > 0 && present[nth - 1] + 1 != segment && flaw.is_none() {
+            // With other planted flaws, recovery continues after a missing segment.
+            if nth > 0 && present[nth - 1] + 1 != segment && matches!(flaw, None | Some(Flaw::TrustsHalfSummary)) {
                 return Err(Corruption::Hole { file: segment_name(segment - 1), at: 0 });
             }
             let is_last = nth + 1 == present.len();
             let bytes = disk.read(&segment_name(segment))?;
-            let Some(body) = bytes.strip_prefix(HEADER) else {
-                journal.discard_without_header(segment, &bytes, is_last)?;
+            let Some((records, intact)) = journal.read_segment(segment, &bytes, is_last)? else {
                 torn = bytes.len() as u64;
                 continue;
             };
-            let (records, size) = frame::decode(body);
-            let intact = HEADER.len() as u64 + size;
             segments.push((segment, records));
             journal.length = bytes.len() as u64;
             let synced_length = journal.synced_length(segment);
@@ -167,15 +164,31 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         Ok(Opened { journal, segments, torn })
     }
 
-    /// Deletes a segment whose header was never completed, so that it holds no records.
-    fn discard_without_header(&mut self, segment: u32, bytes: &[u8], is_last: bool) -> Result<(), Corruption> {
-        let is_torn = HEADER.starts_with(frame::written(bytes));
-        if (!is_last || !is_torn || self.synced_length(segment) > 0) && self.flaw != Some(Flaw::CutsRotAsTorn) {
-            return Err(Corruption::Hole { file: segment_name(segment), at: 0 });
+    /// Returns the complete records of a segment, and the length of the file up to their end. Deletes a segment whose
+    /// creation was interrupted, and returns `None`: nothing has relied on it, and a part of a summary would replace
+    /// more than it restores.
+    fn read_segment(&mut self, segment: u32, bytes: &[u8], is_last: bool) -> Result<Option<(Vec<R>, u64)>, Corruption> {
+        let may_be_new = is_last && self.synced_length(segment) == 0;
+        match header::split(bytes) {
+            Some((first, body)) => {
+                let (records, size) = frame::decode(body);
+                let has_predecessor = segment == 1 || self.segments.contains(&(segment - 1));
+                let is_interrupted =
+                    may_be_new && has_predecessor && records.len() < first && frame::is_torn(&body[size as usize..]);
+                if is_interrupted && self.flaw == Some(Flaw::TrustsHalfSummary) {
+                    tracing::info!(event = "defect-bit");
+                }
+                if !is_interrupted || self.flaw == Some(Flaw::TrustsHalfSummary) {
+                    return Ok(Some((records, header::LENGTH as u64 + size)));
+                }
+            }
+            None if may_be_new && frame::written(bytes).len() < header::LENGTH => {}
+            None if self.flaw == Some(Flaw::CutsRotAsTorn) => {}
+            None => return Err(Corruption::Hole { file: segment_name(segment), at: 0 }),
         }
         self.segments.retain(|begun| *begun != segment);
         self.delete_segment(segment);
-        Ok(())
+        Ok(None)
     }
 
     /// Removes the incomplete record after the first `intact` bytes of a segment. Only the unsynced end of the last segment
@@ -286,8 +299,8 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         self.sync().await?;
         self.segments.push(self.current() + 1);
         self.names = FileNames::of(self.current());
-        self.disk.append(&self.names.segment, HEADER)?;
-        (self.length, self.dirty) = (HEADER.len() as u64, true);
+        self.disk.append(&self.names.segment, &header::of(first.len()))?;
+        (self.length, self.dirty) = (header::LENGTH as u64, true);
         self.write(first)?;
         self.sync().await?;
         if self.flaw == Some(Flaw::SyncsNoDirectory) {

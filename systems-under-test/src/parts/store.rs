@@ -9,6 +9,7 @@
 
 pub mod call;
 pub mod client;
+pub mod explored;
 pub mod logs;
 pub mod machine;
 pub mod message;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_checkers::Claim;
+use shakedown_checkers::{Claim, History};
 
 use crate::system::{Invariant, Observation, Violation};
 
@@ -32,6 +32,14 @@ impl<I: Invariant, const HEARD: bool> Invariant for OfOneProcess<I, HEARD> {
 
     fn judged(&self) -> u64 {
         self.invariant.judged()
+    }
+
+    fn is_exercised(&self) -> bool {
+        self.invariant.is_exercised()
+    }
+
+    fn check_history(&mut self, history: &History, slowdown: u64) -> Result<(), Violation> {
+        self.invariant.check_history(history, slowdown)
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {

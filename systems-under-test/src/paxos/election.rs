@@ -17,6 +17,8 @@ use std::time::Duration;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
+use crate::parts::unhashed::Unhashed;
+
 use super::{ELECTION_TIMEOUT, HEARTBEAT, NodeId};
 
 /// The interval between two pings.
@@ -24,7 +26,7 @@ const PING: Duration = Duration::from_millis(60);
 /// The time after which a node without answers counts as unreachable.
 pub const CONTACT: Duration = Duration::from_millis(300);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Election {
     needs_connection: bool,
     /// The time of the last message from a leader or candidate.
@@ -33,12 +35,12 @@ pub(super) struct Election {
     next_ping: Duration,
     /// The last answer of each node: its time, and whether the node heard a leader.
     answers: BTreeMap<NodeId, (Duration, bool)>,
-    chance: Xoshiro256PlusPlus,
+    chance: Unhashed<Xoshiro256PlusPlus>,
 }
 
 impl Election {
     pub fn new(needs_connection: bool, seed: u64, now: Duration) -> Election {
-        let chance = Xoshiro256PlusPlus::seed_from_u64(seed);
+        let chance = Unhashed(Xoshiro256PlusPlus::seed_from_u64(seed));
         let (answers, next_ping) = (BTreeMap::new(), now);
         let mut election = Election { needs_connection, heard: None, deadline: now, next_ping, answers, chance };
         election.reset(now);
@@ -53,7 +55,7 @@ impl Election {
     /// Restarts the timer. Its random length makes it unlikely that two nodes stand at once.
     pub fn reset(&mut self, now: Duration) {
         let timeout = ELECTION_TIMEOUT.as_micros() as u64;
-        self.deadline = now + Duration::from_micros(self.chance.random_range(timeout..2 * timeout));
+        self.deadline = now + Duration::from_micros(self.chance.0.random_range(timeout..2 * timeout));
     }
 
     /// Retries soon, because only a rule about other nodes kept this one from becoming a candidate.

@@ -18,7 +18,7 @@ use super::{
 };
 
 /// The promises that a candidate has received, in the order of their arrival.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Preparation<C> {
     promises: Vec<Promise<C>>,
     /// True once the candidate's own promise is durable. A node that is the only member could otherwise propose a
@@ -27,7 +27,7 @@ pub(super) struct Preparation<C> {
 }
 
 /// A node's answer to phase 1.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Promise<C> {
     from: NodeId,
     learned: Slot,

@@ -11,7 +11,7 @@ const RESEND: Duration = Duration::from_millis(60);
 const BATCH: usize = 64;
 
 /// The proposals of a leader that may not be chosen yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Proposals {
     /// The last slot with a value of an earlier leader.
     pub found: Slot,
@@ -21,7 +21,7 @@ pub(super) struct Proposals {
     open: BTreeMap<Slot, Proposal>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct Proposal {
     accepted_by: BTreeSet<NodeId>,
     sent: Option<Duration>,

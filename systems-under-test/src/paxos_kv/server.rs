@@ -50,7 +50,7 @@ pub enum StoreEvent {
 }
 
 /// A node of the store.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Server {
     paxos: Paxos<Command>,
     machine: Machine,
@@ -63,7 +63,7 @@ pub struct Server {
 }
 
 /// A client that waits for its command.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Waiting {
     client: Address,
     request: Request,

@@ -13,7 +13,7 @@ use super::{Bug, Output, PbftEvent, Record, Replica, Service, Time};
 const BATCH: usize = 64;
 
 /// The state of one sequence number.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Slot<R> {
     /// The proposal accepted in the latest view, with the vote for it.
     pub accepted: Option<(Proposal<R>, Vote)>,
@@ -34,7 +34,7 @@ impl<R> Default for Slot<R> {
 }
 
 /// A request that is not executed yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Waiting<R> {
     pub request: R,
     /// The time since which the replica waits for the current primary.
@@ -55,6 +55,9 @@ impl<S: Service> Replica<S> {
     /// Handles a request from a client or from another replica. A backup passes it on to the primary, and expects it to
     /// be executed in time.
     pub fn request(&mut self, request: S::Request, now: Duration, out: &mut Vec<Output<S::Request>>) {
+        if !self.service.is_authentic(&request) {
+            return out.push(Output::Tell(PbftEvent::Forgery));
+        }
         if self.waiting.iter().any(|waiting| waiting.request == request) {
             return;
         }
@@ -87,6 +90,29 @@ impl<S: Service> Replica<S> {
         let is_current =
             |slot: &Slot<S::Request>| slot.accepted.as_ref().is_some_and(|(_, vote)| vote.view == self.view);
         self.slots.iter().rev().find(|(_, slot)| is_current(slot)).map_or(0, |(sequence, _)| *sequence)
+    }
+
+    /// Checks a proposal of another node, and accepts it.
+    pub(super) fn pre_prepare(
+        &mut self,
+        from: NodeId,
+        proposal: Proposal<S::Request>,
+        out: &mut Vec<Output<S::Request>>,
+    ) {
+        if from != self.size.primary(proposal.view) || proposal.view != self.view || !self.is_active {
+            return;
+        }
+        if !proposal.batch.requests.iter().all(|request| self.service.is_authentic(request)) {
+            return out.push(Output::Tell(PbftEvent::Forgery));
+        }
+        // The view change has not carried the batches up to its checkpoint, so nothing else protects their numbers.
+        if proposal.sequence <= self.base() {
+            if self.bug != Some(Bug::ProposalsBelowBase) {
+                return;
+            }
+            out.extend(self.is_in_window(proposal.sequence).then_some(Output::Tell(PbftEvent::DefectBit)));
+        }
+        self.accept(proposal, out);
     }
 
     /// Accepts a proposal of the current view, and votes for it.

@@ -14,8 +14,12 @@ impl<S: Service> Replica<S> {
     /// The sequence number after which batches can be in progress: the last stable checkpoint, or a later one with which
     /// the current view began.
     pub(super) fn low(&self) -> Sequence {
-        let of_view = self.new_view.as_ref().map_or(0, |new_view| new_view.base());
-        self.stable.checkpoint.sequence.max(of_view)
+        self.stable.checkpoint.sequence.max(self.base())
+    }
+
+    /// The checkpoint with which the current view began.
+    pub fn base(&self) -> Sequence {
+        self.new_view.as_ref().map_or(0, |new_view| new_view.base())
     }
 
     /// The last sequence number that can be in progress. The current view can begin with proposals after the window,

@@ -46,6 +46,8 @@ pub enum PbftEvent {
     Enters(View, Sequence),
     /// The primary made two proposals for one sequence number.
     Equivocation(Sequence),
+    /// The replica refused a request that no client has signed.
+    Forgery,
     /// A proposal is prepared.
     Prepared(Sequence),
     /// The replica executed a batch: its sequence number, the view in which it was committed, and its digest.
@@ -67,4 +69,6 @@ pub enum Bug {
     PreparedNotCarried,
     /// Votes count even if they are for another batch with the same number.
     DigestIgnored,
+    /// Proposals are accepted below the checkpoint with which the view began.
+    ProposalsBelowBase,
 }

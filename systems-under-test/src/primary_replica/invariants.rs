@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shakedown_checkers::{Claim, Rule};
+use shakedown_checkers::{Claim, History, Operation, Rule};
 
 use crate::parts::read_ages::ReadAges;
 use crate::parts::store::logs::Logs;
@@ -10,6 +10,7 @@ use crate::raft::DRIFT_BOUND;
 use crate::raft_kv::invariants::WRITES_KEPT;
 use crate::system::{Invariant, Observation, Violation};
 
+use super::lost_writes::{LostWrite, lost_writes};
 use super::policy::Policy;
 use super::witness::LEASE;
 
@@ -61,6 +62,12 @@ pub struct Losses {
     allowed: u64,
     /// The number of writes that clients learned of while the primary had stopped waiting for replicas.
     unprotected: u64,
+    /// The periods in which a primary had stopped waiting for replicas. The last one may not have ended.
+    fallbacks: Vec<[u64; 2]>,
+    /// The times of all promotions.
+    promoted_at: Vec<u64>,
+    /// The number of acknowledged writes that later reads of clients missed.
+    seen_lost: u64,
 }
 
 impl Losses {
@@ -77,6 +84,9 @@ impl Losses {
             lost: 0,
             allowed: 0,
             unprotected: 0,
+            fallbacks: Vec::new(),
+            promoted_at: Vec::new(),
+            seen_lost: 0,
         }
     }
 
@@ -113,6 +123,24 @@ impl Losses {
             write.index > end || logs.at(node, write.index).is_some_and(|held| held.chain != write.chain)
         };
         self.known.extract_if(.., lacks).collect()
+    }
+
+    fn end_fallback(&mut self, at: u64) {
+        self.fallbacks.last_mut().into_iter().for_each(|[_, end]| *end = at.min(*end));
+    }
+
+    /// True if a lost write does not count, because it overlapped a fallback. The read also proves nothing if
+    /// an earlier failover may have lost the older write, since a late copy of its request then takes effect again.
+    fn may_lose(&self, lost: &LostWrite<'_>, slowdown: u64) -> bool {
+        let period = |one: Operation<'_>| [one.invoked_at(), one.completed_at()].map(|at| at.unwrap_or(0) / slowdown);
+        let is_unprotected =
+            |[begin, end]: [u64; 2]| self.fallbacks.iter().any(|[from, to]| *from <= end && begin <= *to);
+        let write = period(lost.write);
+        let may_return = |older: [u64; 2]| {
+            (!self.policy.falls_back || is_unprotected(older))
+                && self.promoted_at.iter().any(|at| (older[0]..=write[1]).contains(at))
+        };
+        is_unprotected(write) || lost.older.map(period).is_some_and(may_return)
     }
 
     fn promoted(&mut self, node: &str) -> Result<(), Violation> {
@@ -170,16 +198,47 @@ impl Invariant for Losses {
             _ => 0,
         };
         let failovers = self.promotions.saturating_sub(1);
-        vec![("failovers", failovers), ("writes-lost", self.lost), ("writes-lost-allowed", allowed)]
+        vec![("failovers", failovers), ("writes-lost", self.lost.max(self.seen_lost)), ("writes-lost-allowed", allowed)]
+    }
+
+    fn check_history(&mut self, history: &History, slowdown: u64) -> Result<(), Violation> {
+        // The other modes claim a level of consistency, which judges their histories.
+        if self.policy.keeps_writes() || self.rule == SHOWN_KEPT {
+            return Ok(());
+        }
+        let mut lost = lost_writes(history);
+        self.seen_lost = lost.len() as u64;
+        lost.retain(|lost| !self.may_lose(lost, slowdown));
+        let Some(LostWrite { write, read, .. }) = lost.get(self.allowed as usize) else { return Ok(()) };
+        Err(Violation(format!(
+            "clients saw more acknowledged writes disappear than the mode may lose ({} instead of {}): read #{} misses write #{}",
+            lost.len(),
+            self.allowed,
+            read.index(),
+            write.index()
+        )))
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
         self.logs.observe(seen);
         self.learn(seen);
+        let is_primary = self.primary.as_deref() == Some(seen.node());
         match seen.event() {
-            "fell-back" => _ = self.alone.insert(seen.node().to_owned()),
-            "replica-caught-up" => _ = self.alone.remove(seen.node()),
-            "role" if seen.text("role") == Some("primary") => return self.promoted(seen.node()),
+            "fell-back" => {
+                self.alone.insert(seen.node().to_owned());
+                self.fallbacks.extend(is_primary.then_some([seen.at(), u64::MAX]));
+            }
+            "replica-caught-up" => {
+                self.alone.remove(seen.node());
+                if is_primary {
+                    self.end_fallback(seen.at());
+                }
+            }
+            "role" if seen.text("role") == Some("primary") => {
+                self.end_fallback(seen.at());
+                self.promoted_at.push(seen.at());
+                return self.promoted(seen.node());
+            }
             _ => {}
         }
         Ok(())

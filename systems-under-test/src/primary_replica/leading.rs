@@ -176,12 +176,16 @@ impl Leading {
         }
     }
 
+    /// The index up to which a replica counts as a copy.
+    pub fn held_by(&self, replica: NodeId) -> Index {
+        self.replicas[usize::from(replica)].held.max(self.believed[usize::from(replica)])
+    }
+
     /// The index up to which `copies` nodes have the log, if the primary has it up to `own`. Zero until an entry of
     /// this epoch has that many copies. Before that, a node whose log ends in a later epoch could still replace older
     /// entries (Raft paper, §5.4.2).
     pub fn with_copies(&self, copies: usize, own: Index) -> Index {
-        let held = |node: NodeId| self.replicas[usize::from(node)].held.max(self.believed[usize::from(node)]);
-        let mut held: Vec<Index> = self.replicas().map(held).collect();
+        let mut held: Vec<Index> = self.replicas().map(|replica| self.held_by(replica)).collect();
         held.sort_unstable_by(|a, b| b.cmp(a));
         let index = match copies {
             0 | 1 => own,

@@ -43,8 +43,7 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
     tracing::info!(event = "role", role = "replica", term = epoch);
     let me = Process { node: node.number() as NodeId, start: node.start };
     let replica = Replica::new(me, nodes, (policy, bug), start);
-    let confirms_early = bug == Some(Bug::LastReplicaUnclean);
-    Driver { node, socket, storage, replica, peers, confirms_early, sync_at: None }.run().await
+    Driver { node, socket, storage, replica, peers, bug, sync_at: None }.run().await
 }
 
 /// Runs the witness. Its grants are durable before it answers.
@@ -97,8 +96,7 @@ struct Driver {
     replica: Replica,
     /// All nodes. The last one is the witness.
     peers: Vec<Address>,
-    /// With a planted defect, entries are confirmed before they are synced.
-    confirms_early: bool,
+    bug: Option<Bug>,
     /// The time of the next late sync.
     sync_at: Option<Duration>,
 }
@@ -137,17 +135,13 @@ impl Driver {
         let sender = packet::sender_among(&self.peers, &from).map(|peer| peer as NodeId);
         match (packet, sender) {
             (Packet::Request(request), _) => self.replica.request(from, request, time, out),
-            (Packet::Append(append), Some(sender)) => self.replica.append(sender, append, out),
-            (Packet::Appended(reply), Some(sender)) => self.replica.appended(sender, reply, out),
-            (Packet::Piece(piece), Some(sender)) => self.replica.piece(sender, piece, out),
-            (Packet::Wanted(wanted), Some(sender)) => self.replica.wanted(sender, wanted, out),
-            (Packet::Ruling(ruling), _) => self.replica.ruling(ruling, time.now, out),
-            _ => {}
+            (packet, Some(sender)) => self.replica.receive(sender, packet, time.now, out),
+            (_, None) => {}
         }
     }
 
     /// Writes, syncs and sends. Returns the index up to which the log is durable, if anything was written.
-    async fn carry_out(&mut self, out: Vec<Output>) -> Result<Option<Index>, Failure> {
+    async fn carry_out(&mut self, mut out: Vec<Output>) -> Result<Option<Index>, Failure> {
         let mut records = Vec::new();
         let mut wrote = false;
         for output in &out {
@@ -169,12 +163,14 @@ impl Driver {
         }
         wrote |= !records.is_empty();
         self.storage.write(&records).await?;
+        self.withhold_late_replies(&mut out);
         // Replicas write entries in parallel with the primary, which counts its own copy only once it is durable.
         // Replies to clients do not depend on this batch. Other messages confirm writes, so they wait for the sync.
         let may_go_first = |output: &Output| matches!(output, Output::Send(_, Packet::Append(_)) | Output::Reply(..));
         let (first, rest): (Vec<Output>, Vec<Output>) = out.into_iter().partition(may_go_first);
         self.send(first);
-        if self.confirms_early && records.iter().all(|record| matches!(record, Record::Entry(_))) {
+        if self.bug == Some(Bug::LastReplicaUnclean) && records.iter().all(|record| matches!(record, Record::Entry(_)))
+        {
             if !records.is_empty() {
                 self.sync_at.get_or_insert(self.node.clock.monotonic() + LATE_SYNC);
                 tracing::info!(event = "defect-bit");
@@ -184,6 +180,26 @@ impl Driver {
         }
         self.send(rest);
         Ok(wrote.then(|| self.replica.end()))
+    }
+
+    /// Drops the replies of a batch with acknowledgements if the lease has ended while the batch waited for the disk.
+    /// The clients ask again.
+    fn withhold_late_replies(&self, out: &mut Vec<Output>) {
+        let acknowledgement = |output: &Output| match output {
+            Output::Tell(event @ ReplicaEvent::Acknowledged(..)) => Some(*event),
+            _ => None,
+        };
+        if self.replica.may_answer(self.node.clock.monotonic()) || out.iter().find_map(acknowledgement).is_none() {
+            return;
+        }
+        if self.bug == Some(Bug::ReplyOutlivesLease) {
+            report(ReplicaEvent::DefectBit);
+        } else {
+            report(ReplicaEvent::LeaseEnded);
+            out.retain(|output| !matches!(output, Output::Reply(..)) && acknowledgement(output).is_none());
+        }
+        // What is left leaves only now, so the rules must judge it again.
+        out.iter().filter_map(acknowledgement).for_each(report);
     }
 
     fn send(&self, out: Vec<Output>) {

@@ -81,7 +81,7 @@ pub enum ReplicaEvent {
 }
 
 /// A node with data.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Replica {
     me: Process,
     nodes: NodeId,
@@ -105,6 +105,8 @@ pub struct Replica {
     base: Machine,
     /// An earlier state and its index, at which the log will be cut.
     checkpoint: Option<(Index, Machine)>,
+    /// The number of entries between two checkpoints.
+    span: Index,
     /// The state that the primary is sending.
     incoming: Option<Incoming>,
     /// The clients whose entries are not applied yet, by index.
@@ -143,6 +145,7 @@ impl Replica {
             applied: cut,
             base,
             checkpoint: None,
+            span: snapshots::SPAN,
             incoming: None,
             waiting: BTreeMap::new(),
             answers: VecDeque::new(),
@@ -161,6 +164,11 @@ impl Replica {
     /// The index of the last entry.
     pub fn end(&self) -> Index {
         self.log.last_index()
+    }
+
+    /// The last epoch that the node has joined, and its view of the replicas if it is the primary.
+    pub(super) fn role(&self) -> (Epoch, Option<&Leading>) {
+        (self.epoch, self.leading.as_ref())
     }
 
     /// Sends a report to the witness and heartbeats to the replicas.
@@ -193,6 +201,18 @@ impl Replica {
         self.former = (self.bug == Some(Bug::ProgressKept)).then_some(former);
         out.push(Output::Tell(ReplicaEvent::Deposed(epoch)));
         self.give_up_waiting(out);
+    }
+
+    /// Handles a packet from another node.
+    pub fn receive(&mut self, from: NodeId, packet: Packet, now: Duration, out: &mut Vec<Output>) {
+        match packet {
+            Packet::Append(append) => self.append(from, append, out),
+            Packet::Appended(reply) => self.appended(from, reply, out),
+            Packet::Piece(piece) => self.piece(from, piece, out),
+            Packet::Wanted(wanted) => self.wanted(from, wanted, out),
+            Packet::Ruling(ruling) => self.ruling(ruling, now, out),
+            Packet::Report(_) | Packet::Request(_) | Packet::Reply(_) => {}
+        }
     }
 
     /// Handles the answer to a report.

@@ -42,7 +42,7 @@ pub struct Grant {
 }
 
 /// The state of the witness.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Witness {
     grant: Grant,
     nodes: NodeId,

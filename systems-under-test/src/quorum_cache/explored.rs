@@ -3,22 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use shakedown_workloads::{Outcome, Registers, RegistersOperation};
+use shakedown_workloads::{Registers, RegistersOperation};
 
 use crate::system::Address;
 use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
 
-use super::call::{self, Call, Caller, number};
+use super::call::Caller;
 use super::message::Packet;
 use super::server::{Output, Server, Start, Time};
 use super::{Holds, QuorumCache};
 
-/// A client with the time at which its current attempt ends.
-#[derive(Clone, Hash)]
-pub struct Client {
-    caller: Caller,
-    due: Duration,
-}
+pub use crate::parts::cells::explored::Client;
 
 fn time(clocks: Clocks) -> Time {
     Time { now: clocks.monotonic, wall: clocks.wall }
@@ -32,24 +27,6 @@ fn send(out: Vec<Output>, sent: &mut Messages<Packet>) {
             // Between two steps, the disk holds the same state as the memory.
             Output::Write(_) | Output::Told(..) | Output::Tell(_) => {}
         }
-    }
-}
-
-fn carry_out(
-    client: &mut Client,
-    step: call::Step,
-    clocks: Clocks,
-    sent: &mut Messages<Packet>,
-) -> Option<Ended<Registers>> {
-    match step {
-        call::Step::Send(node, request) => {
-            client.due = clocks.monotonic + call::ATTEMPT;
-            sent.push((Party::Node(node), Packet::Request(request)));
-            None
-        }
-        call::Step::Done(Outcome::Ok(values)) => Some(Outcome::Ok(number(&values))),
-        call::Step::Done(Outcome::Fail(why)) => Some(Outcome::Fail(why)),
-        call::Step::Done(Outcome::Info(why)) => Some(Outcome::Info(why)),
     }
 }
 
@@ -109,8 +86,7 @@ impl Explored for QuorumCache {
     }
 
     fn client(&self, client: u8, nodes: u8) -> Client {
-        let caller = Caller::new((client.into(), 0), client % nodes, nodes, self.settings.holds);
-        Client { caller, due: Duration::MAX }
+        Client::new(Caller::new((client.into(), 0), client % nodes, nodes, self.settings.holds))
     }
 
     fn invoke(
@@ -120,13 +96,7 @@ impl Explored for QuorumCache {
         clocks: Clocks,
         sent: &mut Messages<Packet>,
     ) -> Option<Ended<Registers>> {
-        let call = match *operation {
-            RegistersOperation::Read { key } => Call::Read { key, local: false },
-            RegistersOperation::Write { key, value } => Call::Write { key, value: Some(value) },
-            RegistersOperation::Delete { key } => Call::Write { key, value: None },
-        };
-        let step = client.caller.begin(call, clocks.wall);
-        carry_out(client, step, clocks, sent)
+        client.invoke(operation, clocks, sent)
     }
 
     fn answer(
@@ -136,16 +106,11 @@ impl Explored for QuorumCache {
         clocks: Clocks,
         sent: &mut Messages<Packet>,
     ) -> Option<Ended<Registers>> {
-        let step = match input {
-            Input::Message(_, Packet::Reply(reply)) => client.caller.reply(reply, clocks.wall, || 0)?,
-            Input::Message(..) => return None,
-            Input::Timer => client.caller.timeout(clocks.wall, || 0),
-        };
-        carry_out(client, step, clocks, sent)
+        client.answer(input, clocks, sent)
     }
 
     fn patience(&self, client: &Client) -> Duration {
-        client.due
+        client.due()
     }
 
     fn kind(&self, message: &Packet) -> &'static str {

@@ -188,7 +188,7 @@ impl<C: Command> Raft<C> {
     pub(super) fn reset_election_timer(&mut self) {
         let spread = ELECTION_TIMEOUT.as_millis() as u64;
         self.election =
-            self.time.now + ELECTION_TIMEOUT + Duration::from_millis(self.chance.timeouts.random_range(0..spread));
+            self.time.now + ELECTION_TIMEOUT + Duration::from_millis(self.chance.0.timeouts.random_range(0..spread));
     }
 }
 

@@ -1,47 +1,29 @@
 //! The store as pure steps, for `shakedown explore`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_workloads::{Append, AppendOperation};
 
-use crate::raft::{self, HardState, Index, Term, Time};
-use crate::system::Address;
-use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
+use crate::parts::explored::{address, client, time};
+use crate::parts::store::client::TrustsEachNode;
+use crate::parts::store::explored::store_clients;
+use crate::parts::store::storage::Found;
+use crate::raft::{self, HardState, Index, Term};
+use crate::system::explored::{Begin, Clocks, Explored, Input, Messages, Party};
 
-use super::message::{Packet, StoreOperation};
+use super::RaftKv;
+use super::message::Packet;
 use super::server::{Output, Server};
 use super::startup::{Process, Startup};
-use super::{PORT, RaftKv};
-use crate::parts::store::call::{self, Caller};
-use crate::parts::store::client::{elements, map};
-use crate::parts::store::storage::Found;
+
+pub use crate::parts::store::explored::Client;
 
 /// A node with its hard state as on disk. The log and the snapshot on disk equal those in memory between two steps.
 #[derive(Clone, Hash)]
 pub struct Node {
     server: Server,
     state: Option<HardState>,
-}
-
-/// A client with the time at which its current attempt ends.
-#[derive(Clone, Hash)]
-pub struct Client {
-    caller: Caller,
-    due: Duration,
-}
-
-fn time(clocks: Clocks) -> Time {
-    Time { now: clocks.monotonic, wall: clocks.wall }
-}
-
-fn address(party: Party) -> Address {
-    let (host, port) = match party {
-        Party::Node(_) => ("node", PORT),
-        Party::Client(client) => ("clients", client.into()),
-    };
-    Address { host: Arc::from(host), port }
 }
 
 impl RaftKv {
@@ -56,7 +38,7 @@ impl RaftKv {
                     Output::Raft(raft::Output::Send(to, message)) => {
                         sent.push((Party::Node(to), Packet::Node(message)))
                     }
-                    Output::Reply(to, reply) => sent.push((Party::Client(to.port as u8), Packet::Reply(reply))),
+                    Output::Reply(to, reply) => sent.push((client(&to), Packet::Reply(reply))),
                     Output::Raft(raft::Output::Tell(..)) | Output::Tell(_) => {}
                     // All nodes run version 1.
                     Output::AskToAgree(_) | Output::Agree(_) | Output::RequireAgreement(_) | Output::Exit(_) => {}
@@ -69,26 +51,6 @@ impl RaftKv {
             }
         }
     }
-
-    fn carry_out_step(
-        client: &mut Client,
-        step: call::Step,
-        now: Duration,
-        sent: &mut Messages<Packet>,
-    ) -> Option<Ended<Append>> {
-        match step {
-            call::Step::Send(node, request) => {
-                client.due = now + call::ATTEMPT;
-                sent.push((Party::Node(node), Packet::Request(request)));
-                None
-            }
-            call::Step::Pause(pause) => {
-                client.due = now + pause;
-                None
-            }
-            call::Step::Done(outcome) => Some(map(outcome, elements)),
-        }
-    }
 }
 
 impl Explored for RaftKv {
@@ -97,14 +59,7 @@ impl Explored for RaftKv {
     type Client = Client;
     type Message = Packet;
 
-    fn workload(&self) -> Append {
-        Append { keys: 1 }
-    }
-
-    fn operations(&self, client: u8, done: u8) -> Vec<AppendOperation> {
-        let piece = i64::from(client) * 10 + i64::from(done) + 1;
-        vec![AppendOperation::Append { key: 0, piece }, AppendOperation::Get { key: 0 }]
-    }
+    store_clients!();
 
     fn begin(&self, begin: Begin, disk: Option<&Node>, sent: &mut Messages<Packet>) -> Node {
         let Begin { node: me, nodes, start, mut seed, clocks } = begin;
@@ -148,46 +103,7 @@ impl Explored for RaftKv {
     }
 
     fn client(&self, client: u8, nodes: u8) -> Client {
-        let caller = Caller::new(u64::from(client) + 1, nodes, self.settings.for_clients(self.bug), client % nodes);
-        Client { caller, due: Duration::MAX }
-    }
-
-    fn must_name_nodes(&self) -> bool {
-        true
-    }
-
-    fn invoke(
-        &self,
-        client: &mut Client,
-        operation: &AppendOperation,
-        clocks: Clocks,
-        sent: &mut Messages<Packet>,
-    ) -> Option<Ended<Append>> {
-        let own = match *operation {
-            AppendOperation::Get { key } => StoreOperation::Read { key },
-            AppendOperation::Append { key, piece } => StoreOperation::Append { key, element: piece },
-        };
-        let step = client.caller.begin(own, clocks.wall);
-        RaftKv::carry_out_step(client, step, clocks.monotonic, sent)
-    }
-
-    fn answer(
-        &self,
-        client: &mut Client,
-        input: Input<'_, Packet>,
-        clocks: Clocks,
-        sent: &mut Messages<Packet>,
-    ) -> Option<Ended<Append>> {
-        let step = match input {
-            Input::Message(_, Packet::Reply(reply)) => client.caller.reply(reply, clocks.wall)?,
-            Input::Message(..) => return None,
-            Input::Timer => client.caller.timeout(clocks.wall, 0),
-        };
-        RaftKv::carry_out_step(client, step, clocks.monotonic, sent)
-    }
-
-    fn patience(&self, client: &Client) -> Duration {
-        client.due
+        Client::new(client, (client % nodes, nodes), self.settings.for_clients(self.bug), TrustsEachNode)
     }
 
     fn kind(&self, message: &Packet) -> &'static str {

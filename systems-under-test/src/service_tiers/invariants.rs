@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_checkers::requests::{
-    Attempt, AttemptOutcome, BREAKER_OPENS, BreakerOptions, DEADLINE_KEPT, RETRIES_BOUNDED, RetryOptions,
+    Attempt, AttemptOutcome, BREAKER_OPENS, BreakerOptions, DEADLINE_KEPT, Judgement, RETRIES_BOUNDED, RetryOptions,
     breaker_opens, deadline_kept, retries_bounded,
 };
 use shakedown_checkers::{Claim, Rule, Verdict};
@@ -26,20 +26,41 @@ pub fn of(policy: Policy) -> Vec<Box<dyn Invariant>> {
     let rules: [(bool, Rule, Judge); 4] = [
         (true, RETRIES_BOUNDED, bounds_retries),
         (policy.has_breaker, BREAKER_OPENS, opens_breakers),
-        (policy.has_deadlines, DEADLINE_KEPT, |log| from_verdict(deadline_kept(&log.attempts).verdict)),
+        (policy.has_deadlines, DEADLINE_KEPT, |log| Judged::of(deadline_kept(&log.attempts))),
         (policy.pause != Pause::None, RETRIES_SPREAD, spreads_retries),
     ];
     let rules = rules.into_iter().filter(|(applies, ..)| *applies).map(|(_, rule, judge)| {
-        Box::new(OfAttempts { rule, judge, log: Rc::clone(&log), judged: 0 }) as Box<dyn Invariant>
+        Box::new(OfAttempts { rule, judge, log: Rc::clone(&log), judged: 0, is_exercised: false }) as Box<dyn Invariant>
     });
     let collector = Box::new(Collector(Rc::clone(&log))) as Box<dyn Invariant>;
     let canary = Box::<CanaryWithdrawn>::default() as Box<dyn Invariant>;
     std::iter::once(collector).chain(rules).chain([canary]).collect()
 }
 
-type Judge = fn(&Log) -> Result<(), Violation>;
+type Judge = fn(&Log) -> Judged;
 
-fn bounds_retries(log: &Log) -> Result<(), Violation> {
+/// The result of a rule.
+enum Judged {
+    Held,
+    /// The run had nothing that the rule is about, such as failures that open a breaker.
+    NotExercised,
+    Undecided,
+    Broken(String),
+}
+
+impl Judged {
+    fn of(judgement: Judgement) -> Judged {
+        match judgement.verdict {
+            Verdict::Valid => Judged::Held,
+            Verdict::Unknown(_) => Judged::NotExercised,
+            Verdict::Invalid(anomalies) => {
+                Judged::Broken(anomalies.into_iter().next().map(|anomaly| anomaly.sentence).unwrap_or_default())
+            }
+        }
+    }
+}
+
+fn bounds_retries(log: &Log) -> Judged {
     let options = RetryOptions {
         // tower's budget forgets granted retries after half of its window. Its reserve is then available again, and so
         // are the unused retries from before a fault.
@@ -52,10 +73,10 @@ fn bounds_retries(log: &Log) -> Result<(), Violation> {
     // all attempts of a charge counted together, they would exceed the budget of the service, which sends the database
     // little else.
     let own = log.by_process().zip(0..).map(|(attempt, request)| Attempt { request, ..attempt });
-    from_verdict(retries_bounded(&own.collect::<Vec<_>>(), &options).verdict)
+    Judged::of(retries_bounded(&own.collect::<Vec<_>>(), &options))
 }
 
-fn opens_breakers(log: &Log) -> Result<(), Violation> {
+fn opens_breakers(log: &Log) -> Judged {
     let options = BreakerOptions {
         failures: breaker::FAILURES as u32,
         window: breaker::WINDOW,
@@ -64,32 +85,24 @@ fn opens_breakers(log: &Log) -> Result<(), Violation> {
         closes_within: Duration::from_secs(1),
     };
     let of_nodes = log.by_process().filter(|attempt| !is_of_client(attempt));
-    from_verdict(breaker_opens(&of_nodes.collect::<Vec<_>>(), &options).verdict)
+    let judgement = breaker_opens(&of_nodes.collect::<Vec<_>>(), &options);
+    // A checker that lost track of a breaker's state has counted nothing.
+    if judgement.figures.is_empty() { Judged::Undecided } else { Judged::of(judgement) }
 }
 
-fn spreads_retries(log: &Log) -> Result<(), Violation> {
+fn spreads_retries(log: &Log) -> Judged {
     let spread = spread::judge(&log.attempts);
     let (retries, most) = spread.worst;
     match spread.is_in_step() {
-        true => Err(Violation(format!("{most} of {retries} requests that failed together were retried together"))),
-        false => Ok(()),
+        true => Judged::Broken(format!("{most} of {retries} requests that failed together were retried together")),
+        false if spread.moments == 0 => Judged::NotExercised,
+        false => Judged::Held,
     }
 }
 
 /// Clients have neither budgets nor breakers.
 fn is_of_client(attempt: &Attempt) -> bool {
     attempt.caller.starts_with("client")
-}
-
-/// A rule counts as kept if it could not be decided, because no failure tested it. The marks tell whether a breaker
-/// opened.
-fn from_verdict(verdict: Verdict) -> Result<(), Violation> {
-    match verdict {
-        Verdict::Valid | Verdict::Unknown(_) => Ok(()),
-        Verdict::Invalid(anomalies) => {
-            Err(Violation(anomalies.into_iter().next().map(|anomaly| anomaly.sentence).unwrap_or_default()))
-        }
-    }
 }
 
 /// The attempts of a run, and measurements.
@@ -223,6 +236,7 @@ struct OfAttempts {
     log: Rc<RefCell<Log>>,
     /// The number of attempts.
     judged: u64,
+    is_exercised: bool,
 }
 
 impl Invariant for OfAttempts {
@@ -244,7 +258,13 @@ impl Invariant for OfAttempts {
 
     fn finish(&mut self) -> Result<(), Violation> {
         let log = self.log.borrow();
-        self.judged = log.attempts.len() as u64;
-        (self.judge)(&log)
+        let judged = (self.judge)(&log);
+        self.judged = if matches!(judged, Judged::Undecided) { 0 } else { log.attempts.len() as u64 };
+        self.is_exercised = !matches!(judged, Judged::NotExercised);
+        if let Judged::Broken(sentence) = judged { Err(Violation(sentence)) } else { Ok(()) }
+    }
+
+    fn is_exercised(&self) -> bool {
+        self.is_exercised
     }
 }

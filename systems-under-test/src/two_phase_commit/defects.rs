@@ -33,4 +33,6 @@ defects! {
         "results from before a shard's restart are used, although their locks are gone" ("ydb-platform/ydb#18234");
     CommittedReprepared, "committed-reprepared" in "presumed-abort", 5:
         "a checkpoint lists a committed transaction as prepared" ("greenplum-db/gpdb#10987; SERVER-103717");
+    TerminatesAtOnce, "terminates-at-once" in "three-phase", 5:
+        "a participant that replaces the coordinator commits without first bringing the others to pre-commit" ("rule of Skeen 1981; found in this system");
 }

@@ -7,6 +7,7 @@ use crate::parts::glossary::DISK;
 const EVENTS: &[(&str, &str)] = &[
     ("all-voted", "had all votes on {transaction}"),
     ("learnt-from-peer", "learned from another node how {transaction} had ended"),
+    ("recovered-ended", "found on its disk that {transaction} had ended with {outcome}"),
     ("took-over", "took over {transaction} from its coordinator"),
     ("gave-way", "aborted a transaction, to avoid a deadlock with an older one"),
     ("came-after-end", "received steps of a transaction that had already ended"),

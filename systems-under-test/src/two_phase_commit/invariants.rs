@@ -216,7 +216,7 @@ impl Invariant for AtomicCommitment {
                 }
                 return self.decided(id, node + COORDINATOR, seen.text("outcome") == Some("commit"));
             }
-            "ended" => {
+            "ended" | "recovered-ended" => {
                 let doubt = self.open.get_mut(&id).and_then(|open| open.in_doubt.remove(&node));
                 self.doubts.extend(doubt.map(|doubt| doubt.until(at)));
                 return self.decided(id, node, seen.text("outcome") == Some("commit"));

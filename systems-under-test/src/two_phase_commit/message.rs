@@ -310,8 +310,7 @@ pub enum Ending {
     Untold,
 }
 
-/// A participant's progress in three-phase commit. Later variants are greater: participants that decide without the
-/// coordinator look at the greatest progress among them.
+/// A participant's progress in three-phase commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Progress {
     /// It aborted, or it hasn't voted and will now never vote yes.
@@ -322,6 +321,8 @@ pub enum Progress {
     PreCommitted(Timestamp),
     /// It committed.
     Committed(Timestamp),
+    /// It voted yes, possibly pre-committed, and has restarted since.
+    Recovered(Option<Timestamp>),
 }
 
 /// A Paxos ballot number; the higher one is newer. Round 0 belongs to the participants themselves.

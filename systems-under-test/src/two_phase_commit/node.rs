@@ -13,7 +13,7 @@ use super::defects::Bug;
 use super::message::{NodeId, Packet, TransactionId, Vote};
 use super::output::{Output, Record, TransactionEvent};
 use super::server::{Found, Identity, Server};
-use super::{PORT, Settings};
+use super::{PORT, Protocol, Settings};
 
 /// The number of records after which a checkpoint replaces them.
 const CHECKPOINT: usize = 160;
@@ -29,6 +29,9 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
     }
     let mut found = Found::default();
     segments.iter().flat_map(|(_, records)| records).for_each(|record| found.replay(record, settings));
+    if let Some((_, records)) = segments.last().filter(|_| settings.protocol == Protocol::ThreePhase) {
+        report_recovered(records);
+    }
     if segments.is_empty() {
         journal.roll(&[]).await?;
     }
@@ -42,6 +45,20 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
     let counts = Counts { since: node.clock.monotonic(), ..Counts::default() };
     Driver { node, socket, journal, server, peers, written: 0, counts }.run().await
+}
+
+/// Reports the outcomes in the last segment, because the earlier process may have died before it could. In
+/// three-phase commit, a participant can decide alone, so no other node need have reported them.
+fn report_recovered(records: &[Record]) {
+    for record in records {
+        if let Record::Ended(id, commit) = record {
+            tracing::info!(event = "recovered-ended", transaction = id.code(), outcome = outcome(commit.is_some()));
+        }
+    }
+}
+
+fn outcome(commit: bool) -> &'static str {
+    if commit { "commit" } else { "abort" }
 }
 
 struct Driver {
@@ -153,7 +170,6 @@ impl Driver {
 
     fn tell(&self, event: &TransactionEvent) {
         let code = TransactionId::code;
-        let outcome = |commit| if commit { "commit" } else { "abort" };
         match *event {
             TransactionEvent::Collects(id, ref participants) => {
                 let names: Vec<&str> =

@@ -22,6 +22,7 @@ use super::store::Store;
 use super::{Isolation, Settings};
 
 mod doubt;
+mod termination;
 mod vote;
 mod work;
 

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use serde_json::Value as Json;
-use shakedown_engine::faults::{CLIENTS, ClockDrift, ClockJump, Crash, FaultKind, LateMessage, Partition, Wipe};
+use shakedown_engine::faults::{
+    CLIENTS, ClockDrift, ClockJump, Crash, FaultKind, Kill, LateMessage, Partition, Pause, Wipe,
+};
 use shakedown_engine::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use shakedown_system::explored::{Explored, Party};
 
 use super::search::Found;
-use super::world::{InFlight, Move, World};
+use super::world::{Activity, InFlight, Move, World};
 
 /// The time of the first move, after the election of a leader.
 const BEGINS_MS: u64 = 800;
@@ -18,6 +20,9 @@ const FIRST_MS: u64 = 600;
 const REST_MS: u64 = 2;
 /// The delay that stands for a lost message.
 const NEVER_MS: u64 = 30_000;
+
+/// The time by which a message that follows a timer may be earlier in the plan than in the search.
+const LEEWAY_MS: u64 = 25;
 
 /// A delayed message. Its fault is complete once the time of arrival is known.
 struct Late {
@@ -68,7 +73,7 @@ pub fn write<E: Explored>(
     let mut clients: Vec<Scripted> = plan.clients.iter().map(|_| (0, ClientPlan { operations: Vec::new() })).collect();
     clients[0] = (first_ended_ms, plan.clients[0].clone());
     let mut script = Script { nodes: &plan.nodes, now: BEGINS_MS, faults: Vec::new(), late: Vec::new(), clients };
-    if let (_, Some((slow, bound))) = found.variant {
+    if let Some((slow, bound)) = found.variant.slow {
         script.add_drift(slow, bound);
     }
     for step in &found.moves {
@@ -133,13 +138,13 @@ impl Script<'_> {
                 self.late.push(Late { fault, sent_ms: self.now, hash });
             }
             Move::Release(at) => self.release(world.held()[usize::from(at)].hash()),
-            Move::Rejoin => {
-                let cut = self.faults.iter_mut().rev().find(|fault| matches!(fault.fault, FaultKind::Partition(_)));
-                if let Some(Fault { begins: Moment::At { at_ms }, lasts_ms, .. }) = cut {
-                    *lasts_ms = self.now - *at_ms;
-                }
-            }
+            Move::Rejoin => self.end(world.isolated()),
+            Move::Resume(node) => self.end(Some(node)),
+            Move::Restart(node) if world.activity(node) == Activity::Down => self.end(Some(node)),
             other => {
+                if let Move::Kill(node, kept) = other {
+                    self.lose_unsent(system, world, node, kept);
+                }
                 if let Some((fault, lasts_ms, pause_ms)) = fault_of(other, self.nodes) {
                     self.faults.push(fault_at(self.now, lasts_ms, fault));
                     self.now += pause_ms;
@@ -147,6 +152,32 @@ impl Script<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Ends the lasting fault that names only this node.
+    fn end(&mut self, node: Option<u8>) {
+        let only: Vec<String> = node.map(|node| self.nodes[usize::from(node)].clone()).into_iter().collect();
+        let is_meant = |fault: &&mut Fault| match &fault.fault {
+            FaultKind::Partition(Partition { sides }) => sides[0] == only,
+            FaultKind::Kill(Kill { nodes }) | FaultKind::Pause(Pause { nodes }) => *nodes == only,
+            _ => false,
+        };
+        if let Some(Fault { begins: Moment::At { at_ms }, lasts_ms, .. }) = self.faults.iter_mut().rev().find(is_meant)
+        {
+            *lasts_ms = self.now - *at_ms;
+        }
+    }
+
+    /// Loses the messages that a dying node does not send. The plan's time runs ahead of the timers of the search, so they
+    /// may have been sent a little earlier.
+    fn lose_unsent<E: Explored>(&mut self, system: &E, world: &World<E>, node: u8, kept: u8) {
+        let own = (0..).zip(world.in_flight()).filter(|(_, message)| message.from == Party::Node(node));
+        for (at, _) in own.skip(kept.into()) {
+            let lost = LateMessage { count: None, ..late_message(system, world, at, false, self.nodes) };
+            self.faults.push(fault_at(self.now - LEEWAY_MS, 2 * LEEWAY_MS, FaultKind::LateMessage(lost)));
+        }
+        // Messages in flight were sent in this millisecond.
+        self.now += 1;
     }
 
     /// Completes the fault of a delayed message, which arrives now.
@@ -167,6 +198,8 @@ fn fault_of(step: Move, nodes: &[String]) -> Option<(FaultKind, u64, u64)> {
     match step {
         Move::Restart(node) => Some((FaultKind::Crash(Crash { nodes: only(node) }), 0, REST_MS)),
         Move::Replace(node) => Some((FaultKind::Wipe(Wipe { nodes: only(node) }), 1, REST_MS)),
+        Move::Kill(node, _) => Some((FaultKind::Kill(Kill { nodes: only(node) }), LASTING_MS, 0)),
+        Move::Pause(node) => Some((FaultKind::Pause(Pause { nodes: only(node) }), LASTING_MS, 0)),
         Move::Isolate(node) => Some((FaultKind::Partition(Partition { sides: vec![only(node)] }), LASTING_MS, 0)),
         Move::SetClocks => {
             let nodes = nodes.to_vec();

@@ -1,6 +1,8 @@
 //! The scopes of a search. Each combines a few kinds of disturbances, so that the search can be complete. Most failures
 //! need no more than three events in a certain order (Yuan et al., OSDI 2014).
 
+use shakedown_system::{ComparedUnder, ModeInfo};
+
 /// The maximum number of events of each kind in one sequence of moves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bounds {
@@ -20,8 +22,16 @@ pub struct Bounds {
     pub clocks: u8,
     /// Timers that fire during a disturbance.
     pub ticks: u8,
-    /// Long pauses.
+    /// Long times without operations.
     pub waits: u8,
+    /// Processes that stop, possibly in the middle of a broadcast, and stay down.
+    pub kills: u8,
+    /// Those that start again.
+    pub returns: u8,
+    /// Processes that pause for a second or longer.
+    pub pauses: u8,
+    /// True if one node has missed some writes when the search begins.
+    pub has_lagging_node: bool,
 }
 
 /// A part of the search space.
@@ -38,38 +48,47 @@ pub struct Scope {
     pub is_about_time: bool,
 }
 
-const NONE: Bounds =
-    Bounds { operations: 0, held: 0, copies: 0, restarts: 0, replaced: 0, isolated: 0, clocks: 0, ticks: 0, waits: 0 };
+const NONE: Bounds = Bounds {
+    operations: 0,
+    held: 0,
+    copies: 0,
+    restarts: 0,
+    replaced: 0,
+    isolated: 0,
+    clocks: 0,
+    ticks: 0,
+    waits: 0,
+    kills: 0,
+    returns: 0,
+    pauses: 0,
+    has_lagging_node: false,
+};
+
+const USUAL: Scope = Scope { summary: "", nodes: 3, clients: 6, bounds: NONE, is_about_time: false };
 
 /// All scopes, the smallest first.
 pub const SCOPES: &[Scope] = &[
     Scope {
         summary: "one late message that outlives a long wait",
-        nodes: 3,
         clients: 1,
         bounds: Bounds { operations: 3, held: 1, waits: 1, ..NONE },
-        is_about_time: false,
+        ..USUAL
     },
     Scope {
         summary: "one late message and one restart",
-        nodes: 3,
-        clients: 6,
         bounds: Bounds { operations: 3, held: 1, restarts: 1, ..NONE },
-        is_about_time: false,
+        ..USUAL
     },
     Scope {
         summary: "one node cut off while timers fire",
-        nodes: 3,
-        clients: 6,
         bounds: Bounds { operations: 2, isolated: 1, ticks: 14, ..NONE },
         is_about_time: true,
+        ..USUAL
     },
     Scope {
         summary: "a late message, a late copy, clocks set ahead",
-        nodes: 3,
-        clients: 6,
         bounds: Bounds { operations: 2, held: 2, copies: 1, clocks: 1, ..NONE },
-        is_about_time: false,
+        ..USUAL
     },
     Scope {
         summary: "two late messages and a lost disk",
@@ -77,25 +96,67 @@ pub const SCOPES: &[Scope] = &[
         nodes: 4,
         clients: 1,
         bounds: Bounds { operations: 2, held: 2, restarts: 1, replaced: 1, ticks: 2, ..NONE },
-        is_about_time: false,
+        ..USUAL
+    },
+    Scope {
+        summary: "two crashes in the middle of a broadcast",
+        clients: 3,
+        bounds: Bounds { operations: 2, kills: 2, returns: 1, ticks: 6, ..NONE },
+        ..USUAL
+    },
+    Scope {
+        summary: "a node catches up, with a late copy and a restart",
+        clients: 1,
+        bounds: Bounds { operations: 5, held: 1, copies: 1, restarts: 1, has_lagging_node: true, ..NONE },
+        ..USUAL
+    },
+    Scope {
+        summary: "three pauses and a late message",
+        clients: 1,
+        bounds: Bounds { operations: 2, pauses: 3, held: 1, ..NONE },
+        ..USUAL
     },
 ];
 
-/// The start of a search: the seed of the random timeouts, and optionally a node with a slow clock. All other clocks
-/// are fast, by the same fraction.
-pub type Variant = (u64, Option<(u8, f64)>);
+/// The start of a search.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Variant {
+    /// The seed of the random timeouts.
+    pub seed: u64,
+    /// A node whose clock is slow by a fraction. All other clocks are fast by the same.
+    pub slow: Option<(u8, f64)>,
+    /// A node that has missed some writes.
+    pub lagging: Option<u8>,
+}
 
 /// Number of seeds for random timeouts, where they matter.
 const SEEDS: u64 = 4;
 
 impl Scope {
+    /// False if a mode claims nothing under these disturbances, or they do not concern it.
+    pub fn applies_to(&self, mode: &ModeInfo) -> bool {
+        let Bounds { held, isolated, clocks, replaced, pauses, has_lagging_node, .. } = self.bounds;
+        let faults = [(held, "late-message"), (isolated, "partition"), (clocks, "clock-jump"), (replaced, "wipe")];
+        let is_excluded = faults.iter().any(|(count, fault)| *count > 0 && mode.excludes.contains(fault));
+        let applies = (replaced == 0 || mode.endures.contains(&"wipe"))
+            // Nodes catch up with a leader.
+            && (!has_lagging_node || !mode.roles.is_empty())
+            // Each pause simulates a second, so only systems that are built against pauses get them.
+            && (pauses == 0 || matches!(mode.compared_under, ComparedUnder::Pauses { .. }));
+        applies && !is_excluded
+    }
+
     /// The starts from which the scope is searched.
     pub fn variants(&self, drift_bound: Option<f64>) -> Vec<Variant> {
-        let seeds = if self.is_about_time { SEEDS } else { 1 };
-        let drifts: Vec<Option<(u8, f64)>> = match drift_bound.filter(|_| self.is_about_time) {
-            Some(bound) => (0..self.nodes).map(|slow| Some((slow, bound))).collect(),
-            None => vec![None],
+        let usual = Variant::default();
+        let variants: Vec<Variant> = match drift_bound.filter(|_| self.is_about_time) {
+            Some(bound) => (0..self.nodes).map(|node| Variant { slow: Some((node, bound)), ..usual }).collect(),
+            None if self.bounds.has_lagging_node => {
+                (0..self.nodes).map(|node| Variant { lagging: Some(node), ..usual }).collect()
+            }
+            None => vec![usual],
         };
-        (0..seeds).flat_map(|seed| drifts.iter().map(move |drift| (seed, *drift))).collect()
+        let seeds = if self.is_about_time { SEEDS } else { 1 };
+        (0..seeds).flat_map(|seed| variants.iter().map(move |variant| Variant { seed, ..*variant })).collect()
     }
 }

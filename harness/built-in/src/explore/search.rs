@@ -1,14 +1,14 @@
 //! Searches all sequences of moves, those with few disturbances first.
 
-use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use shakedown_checkers::{Budget, Claim, Consistency, Level, Question, Verdict, check};
-use shakedown_system::explored::{Explored, Party};
+use shakedown_system::explored::Explored;
 use shakedown_workloads::{Check, Workload};
 
+use super::moves::moves;
 pub use super::scope::Bounds;
 use super::scope::Variant;
 use super::story;
@@ -59,6 +59,15 @@ struct Path {
     length: u32,
 }
 
+impl Path {
+    fn moves(&self) -> Vec<Move> {
+        let mut moves: Vec<Move> =
+            std::iter::successors(Some(self), |path| path.before.as_deref()).map(|path| path.step).collect();
+        moves.reverse();
+        moves
+    }
+}
+
 /// A state, the remaining bounds, and the moves that led to it.
 type Reached<E> = (World<E>, Bounds, Option<Rc<Path>>);
 
@@ -97,10 +106,14 @@ impl Judges {
     }
 }
 
-/// Searches all sequences of moves within the bounds, until it finds a violation or has seen `states` states.
+/// The length at which a sequence is given up. Only nodes that exchange messages endlessly reach it.
+const LONGEST: u32 = 300;
+
+/// Searches all sequences of moves within the bounds, until it finds a violation or has seen `states` states. They all
+/// follow the moves of the `prelude`.
 pub fn search<E: Explored>(
     system: &E,
-    begin: &World<E>,
+    (begin, prelude): (&World<E>, &[Move]),
     bounds: Bounds,
     judges: &mut Judges,
     (nodes, clients): (u8, u8),
@@ -108,9 +121,11 @@ pub fn search<E: Explored>(
 ) -> Coverage {
     let mut coverage = Coverage { worlds: 1, ..Coverage::default() };
     let mut seen: FxHashSet<u128> = FxHashSet::default();
+    let mut first = begin.clone();
+    prelude.iter().for_each(|step| first.make(system, *step));
     // Indexed by the number of disturbances, so that those with fewer come first.
-    let mut open: Vec<Vec<Reached<E>>> = vec![vec![(begin.clone(), bounds, None)]];
-    let mut cost = 0;
+    let mut open: Vec<Vec<Reached<E>>> = vec![vec![(first, bounds, None)]];
+    let (mut cost, mut is_cut) = (0, false);
     while cost < open.len() {
         let Some((world, left, path)) = open[cost].pop() else {
             cost += 1;
@@ -132,16 +147,14 @@ pub fn search<E: Explored>(
                 .map(str::to_owned)
                 .or_else(|| (next.history_hash() != world.history_hash()).then(|| judges.wrong(&next)).flatten());
             if let Some(wrong) = wrong {
-                let mut moves: Vec<Move> = Vec::new();
-                let mut at = Some(&path);
-                while let Some(path) = at {
-                    moves.push(path.step);
-                    at = path.before.as_ref();
-                }
-                moves.reverse();
+                let moves = [prelude, &path.moves()].concat();
                 let story = story::describe(system, begin.clone(), &moves);
-                coverage.found = Some(Found { moves, wrong, story, variant: (0, None) });
+                coverage.found = Some(Found { moves, wrong, story, variant: Variant::default() });
                 return coverage;
+            }
+            if length == LONGEST {
+                is_cut = true;
+                continue;
             }
             if open.len() <= cost + more {
                 open.resize_with(cost + more + 1, Vec::new);
@@ -152,7 +165,7 @@ pub fn search<E: Explored>(
             return coverage;
         }
     }
-    coverage.is_complete = true;
+    coverage.is_complete = !is_cut;
     coverage
 }
 
@@ -161,117 +174,6 @@ fn fingerprint(left: Bounds) -> u64 {
     let mut hasher = rustc_hash::FxHasher::default();
     left.hash(&mut hasher);
     hasher.finish()
-}
-
-/// The possible next moves, each with the remaining bounds and its number of disturbances.
-fn moves<E: Explored>(
-    system: &E,
-    world: &World<E>,
-    left: Bounds,
-    (nodes, clients): (u8, u8),
-) -> Vec<(Move, Bounds, usize)> {
-    let mut all = Vec::new();
-    if left.operations == 0 && (0..clients).all(|client| !world.is_waiting(client)) {
-        // No later operation could observe a difference.
-        return all;
-    }
-    if !world.is_quiet() {
-        all.push((Move::Deliver, left, 0));
-    }
-    add_delays(&mut all, world, left);
-    if world.is_quiet() {
-        add_restarts(&mut all, world, left, nodes);
-        add_operations(&mut all, system, world, left, (nodes, clients));
-        add_isolation(&mut all, world, left, nodes);
-        add_timers(&mut all, world, left);
-    }
-    all
-}
-
-/// The positions of messages or operations in a list.
-fn places(count: usize) -> Range<u8> {
-    0..count as u8
-}
-
-fn add_delays<E: Explored>(all: &mut Vec<(Move, Bounds, usize)>, world: &World<E>, left: Bounds) {
-    if left.held > 0 {
-        let less = Bounds { held: left.held - 1, ..left };
-        // Delaying a request is the same as invoking it later.
-        let is_request = |at: &u8| matches!(world.in_flight()[usize::from(*at)].from, Party::Client(_));
-        let late = places(world.in_flight().len()).filter(|at| !is_request(at));
-        all.extend(late.map(|at| (Move::Hold(at), less, 1)));
-        if left.copies > 0 {
-            let less = Bounds { copies: left.copies - 1, ..less };
-            all.extend(places(world.in_flight().len()).map(|at| (Move::Copy(at), less, 1)));
-        }
-    }
-    all.extend(places(world.held().len()).map(|at| (Move::Release(at), left, 1)));
-}
-
-fn add_restarts<E: Explored>(all: &mut Vec<(Move, Bounds, usize)>, world: &World<E>, left: Bounds, nodes: u8) {
-    if left.restarts == 0 {
-        return;
-    }
-    let less = Bounds { restarts: left.restarts - 1, ..left };
-    // Restarting a node matters only if a delayed message involves it.
-    let matters = |node: &u8| {
-        let party = Party::Node(*node);
-        world.held().is_empty() || world.held().iter().any(|late| late.from == party || late.to == party)
-    };
-    if left.restarts > left.replaced {
-        all.extend((0..nodes).filter(matters).map(|node| (Move::Restart(node), less, 1)));
-    }
-    if left.replaced > 0 {
-        // Losing a disk matters even if no message is delayed: the node sends other messages afterwards.
-        let less = Bounds { replaced: left.replaced - 1, ..less };
-        all.extend((0..nodes).map(|node| (Move::Replace(node), less, 1)));
-    }
-}
-
-fn add_operations<E: Explored>(
-    all: &mut Vec<(Move, Bounds, usize)>,
-    system: &E,
-    world: &World<E>,
-    left: Bounds,
-    (nodes, clients): (u8, u8),
-) {
-    if left.operations == 0 {
-        return;
-    }
-    let less = Bounds { operations: left.operations - 1, ..left };
-    // Clients of the same node are interchangeable. A later client is used only while the earlier ones are waiting.
-    let is_free = |client: &u8| !world.is_waiting(*client);
-    let is_next = |client: &u8| (client % nodes..*client).step_by(nodes.into()).all(|other| !is_free(&other));
-    for client in (0..clients).filter(|client| is_free(client) && is_next(client)) {
-        let offered = system.operations(client, world.done(client)).len();
-        // The first client of a node may invoke anything. Later ones only read, and so does the last operation:
-        // a write that nobody reads shows nothing.
-        let choices = places(offered).skip(if client < nodes && left.operations > 1 { 0 } else { offered - 1 });
-        all.extend(choices.map(|choice| (Move::Invoke(client, choice), less, 1)));
-    }
-}
-
-fn add_isolation<E: Explored>(all: &mut Vec<(Move, Bounds, usize)>, world: &World<E>, left: Bounds, nodes: u8) {
-    if world.isolated().is_some() {
-        all.push((Move::Rejoin, left, 1));
-    } else if left.isolated > 0 {
-        let less = Bounds { isolated: left.isolated - 1, ..left };
-        all.extend((0..nodes).map(|node| (Move::Isolate(node), less, 1)));
-    }
-}
-
-/// Time matters only while a node is isolated or a message is delayed.
-fn add_timers<E: Explored>(all: &mut Vec<(Move, Bounds, usize)>, world: &World<E>, left: Bounds) {
-    let has_late_messages = !world.held().is_empty();
-    if left.clocks > 0 && has_late_messages {
-        all.push((Move::SetClocks, Bounds { clocks: left.clocks - 1, ..left }, 1));
-    }
-    if left.ticks > 0 && (world.isolated().is_some() || has_late_messages) {
-        all.push((Move::Tick, Bounds { ticks: left.ticks - 1, ..left }, 0));
-    }
-    if left.waits > 0 && has_late_messages {
-        all.push((Move::Wait, Bounds { waits: left.waits - 1, ..left }, 1));
-    }
 }
 
 /// A cluster that is ready: it has a leader, and each client has completed an operation.
@@ -291,4 +193,27 @@ pub fn begun<E: Explored>(system: &E, mut world: World<E>, clients: u8) -> World
         }
     }
     world
+}
+
+/// The number of writes that a node has missed when it has fallen behind.
+const MISSED: usize = 3;
+
+/// The moves with which a node misses some writes, and is then connected again.
+pub fn falling_behind<E: Explored>(system: &E, mut world: World<E>, node: u8) -> Vec<Move> {
+    let (mut moves, mut writes) = (Vec::new(), 0);
+    let mut step = Move::Isolate(node);
+    loop {
+        world.make(system, step);
+        moves.push(step);
+        step = match step {
+            Move::Rejoin => return moves,
+            _ if !world.is_quiet() => Move::Deliver,
+            _ if world.is_waiting(0) => Move::Tick,
+            _ if writes == MISSED => Move::Rejoin,
+            _ => {
+                writes += 1;
+                Move::Invoke(0, 0)
+            }
+        };
+    }
 }

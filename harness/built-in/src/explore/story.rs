@@ -38,6 +38,16 @@ pub fn describe<E: Explored>(system: &E, mut world: World<E>, moves: &[Move]) ->
             Move::Release(at) => Some(format!("the delayed {} arrives", message(&world.held()[usize::from(at)]))),
             Move::Restart(node) => Some(format!("n{} restarts", node + 1)),
             Move::Replace(node) => Some(format!("n{} restarts with an empty disk", node + 1)),
+            Move::Kill(node, kept) => {
+                let unsent = world.in_flight().iter().filter(|one| one.from == Party::Node(node)).skip(kept.into());
+                let unsent: Vec<String> =
+                    unsent.map(|one| format!("{} to {}", system.kind(&one.message), name(one.to))).collect();
+                let before =
+                    if unsent.is_empty() { String::new() } else { format!(" before it sends {}", unsent.join(", ")) };
+                Some(format!("n{} dies{before}", node + 1))
+            }
+            Move::Pause(node) => Some(format!("n{} pauses, and 1 s passes", node + 1)),
+            Move::Resume(node) => Some(format!("n{} continues", node + 1)),
             Move::Isolate(node) => Some(format!("n{} is cut off from its peers", node + 1)),
             Move::Rejoin => Some("all nodes reach each other again".to_owned()),
             Move::SetClocks => Some("all clocks are set 5 s ahead".to_owned()),

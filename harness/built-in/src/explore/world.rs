@@ -5,73 +5,45 @@ use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 use std::time::Duration;
 
-use shakedown_checkers::history::{Event, EventType, History, HistoryBuilder, Process};
+use shakedown_checkers::history::{EventType, History};
 use shakedown_system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
-use shakedown_workloads::{Invocation, Outcome, Workload};
+use shakedown_workloads::{Outcome, Workload};
 use xxhash_rust::xxh3::Xxh3;
 
-/// A possible next event. A message is given by its index among the messages in flight, or among the delayed ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Move {
-    /// Delivers all messages in flight.
-    Deliver,
-    /// A client invokes one of its possible next operations: the client and the position of the operation.
-    Invoke(u8, u8),
-    /// Delays a message until it is released.
-    Hold(u8),
-    /// Delays a copy of a message. The message itself is delivered.
-    Copy(u8),
-    /// Delivers a delayed message.
-    Release(u8),
-    /// Restarts the process of a node.
-    Restart(u8),
-    /// Restarts the process of a node with an empty disk.
-    Replace(u8),
-    /// Drops all messages between a node and its peers. Clients still reach it.
-    Isolate(u8),
-    /// Ends the isolation.
-    Rejoin,
-    /// Moves all wall clocks ahead, by more than any session lasts.
-    SetClocks,
-    /// Lets time pass until the next timer fires.
-    Tick,
-    /// Lets so much time pass that every timeout fires. Delayed messages stay delayed.
-    Wait,
-}
+use super::course::Course;
+pub use super::moves::Move;
+use super::past::Past;
 
 /// The clock change of [`Move::SetClocks`].
 const AHEAD: Duration = Duration::from_secs(5);
 /// The duration of [`Move::Wait`].
 const WAIT: Duration = Duration::from_secs(5);
+/// The time that passes in [`Move::Pause`].
+const PAUSE: Duration = Duration::from_secs(1);
 /// The time that passes in [`World::fire_next`] if no timer is set.
 const IDLE: Duration = Duration::from_secs(1);
 /// The limit of rounds in [`World::settle`], for systems that send messages endlessly.
 const DELIVERIES: u32 = 5_000;
 
-/// A clock: its reading at the last change of its rate, and its rate since then.
-#[derive(Clone, Copy)]
-struct Course {
-    since: Duration,
-    run: Duration,
-    rate: f64,
-}
-
-impl Course {
-    /// The reading of the clock at a point in time.
-    fn at(self, time: Duration) -> Duration {
-        self.run + time.saturating_sub(self.since).mul_f64(self.rate)
-    }
-
-    /// The point in time at which the clock shows `shown`.
-    fn reaches(self, shown: Duration) -> Duration {
-        self.since + shown.saturating_sub(self.run).div_f64(self.rate)
-    }
+/// The state of a node's process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Activity {
+    Runs,
+    Paused,
+    Down,
 }
 
 struct NodeState<N> {
     state: N,
     starts: u32,
+    activity: Activity,
     hash: u64,
+}
+
+impl<N: Hash> NodeState<N> {
+    fn new(state: N, starts: u32, activity: Activity) -> Rc<NodeState<N>> {
+        Rc::new(NodeState { hash: hash_of(&(&state, activity)), state, starts, activity })
+    }
 }
 
 struct ClientState<C, O> {
@@ -95,13 +67,6 @@ pub struct InFlight<M> {
     hash: u64,
 }
 
-/// The latest event of a history, linked to the earlier ones.
-struct Past {
-    before: Option<Rc<Past>>,
-    event: Event,
-    hash: u64,
-}
-
 /// The state of a cluster between two moves.
 pub struct World<E: Explored> {
     nodes: Vec<Rc<NodeState<E::Node>>>,
@@ -109,12 +74,15 @@ pub struct World<E: Explored> {
     /// The messages in flight.
     in_flight: Vec<InFlight<E::Message>>,
     held: Vec<InFlight<E::Message>>,
+    /// The messages that have reached paused nodes.
+    queued: Vec<InFlight<E::Message>>,
+    has_been_killed: bool,
     isolated: Option<u8>,
     time: Duration,
     /// The clock of each node.
     courses: Rc<[Course]>,
     ahead: Duration,
-    past: Option<Rc<Past>>,
+    past: Past,
     /// The first broken invariant.
     broken: Option<String>,
     seed: u64,
@@ -127,6 +95,8 @@ impl<E: Explored> Clone for World<E> {
             clients: self.clients.clone(),
             in_flight: self.in_flight.clone(),
             held: self.held.clone(),
+            queued: self.queued.clone(),
+            has_been_killed: self.has_been_killed,
             isolated: self.isolated,
             time: self.time,
             courses: Rc::clone(&self.courses),
@@ -145,7 +115,7 @@ impl<M> InFlight<M> {
     }
 }
 
-fn hash_of(value: &impl Hash) -> u64 {
+pub(super) fn hash_of(value: &impl Hash) -> u64 {
     let mut hasher = Xxh3::new();
     value.hash(&mut hasher);
     hasher.finish()
@@ -159,18 +129,20 @@ impl<E: Explored> World<E> {
             clients: Vec::new(),
             in_flight: Vec::new(),
             held: Vec::new(),
+            queued: Vec::new(),
+            has_been_killed: false,
             isolated: None,
             time: Duration::from_millis(1),
             courses: vec![Course { since: Duration::ZERO, run: Duration::ZERO, rate: 1.0 }; nodes.into()].into(),
             ahead: Duration::ZERO,
-            past: None,
+            past: Past::default(),
             broken: None,
             seed,
         };
         for node in 0..nodes {
             let mut sent = Messages::new();
             let state = system.begin(world.beginning(node, nodes, 1), None, &mut sent);
-            world.nodes.push(Rc::new(NodeState { hash: hash_of(&state), state, starts: 1 }));
+            world.nodes.push(NodeState::new(state, 1, Activity::Runs));
             world.send(Party::Node(node), sent);
         }
         for client in 0..clients {
@@ -229,6 +201,15 @@ impl<E: Explored> World<E> {
         self.isolated
     }
 
+    pub fn activity(&self, node: u8) -> Activity {
+        self.nodes[usize::from(node)].activity
+    }
+
+    /// True after a [`Move::Kill`].
+    pub fn has_been_killed(&self) -> bool {
+        self.has_been_killed
+    }
+
     /// The time since the start of the cluster.
     pub fn time(&self) -> Duration {
         self.time
@@ -255,7 +236,8 @@ impl<E: Explored> World<E> {
         self.nodes.iter().for_each(|node| hasher.write_u64(node.hash));
         self.clients.iter().for_each(|client| hasher.write_u64(client.hash));
         hasher.write_usize(self.in_flight.len());
-        self.in_flight.iter().chain(&self.held).for_each(|message| hasher.write_u64(message.hash));
+        hasher.write_usize(self.held.len());
+        self.in_flight.iter().chain(&self.held).chain(&self.queued).for_each(|message| hasher.write_u64(message.hash));
         hasher.write_u64(self.history_hash());
         self.isolated.hash(&mut hasher);
         self.ahead.hash(&mut hasher);
@@ -265,22 +247,12 @@ impl<E: Explored> World<E> {
 
     /// Identifies the history.
     pub fn history_hash(&self) -> u64 {
-        self.past.as_ref().map_or(0, |past| past.hash)
+        self.past.hash()
     }
 
     /// The history that clients observed so far.
     pub fn history(&self) -> History {
-        let mut events = Vec::new();
-        let mut past = self.past.as_ref();
-        while let Some(Past { before, event, .. }) = past.map(Rc::as_ref) {
-            events.push(event.clone());
-            past = before.as_ref();
-        }
-        let mut history = HistoryBuilder::new();
-        for event in events.into_iter().rev() {
-            history.push(event).expect("a client has at most one operation in progress");
-        }
-        history.finish()
+        self.past.history()
     }
 
     pub fn make(&mut self, system: &E, step: Move) {
@@ -309,13 +281,49 @@ impl<E: Explored> World<E> {
             Move::Tick => {
                 self.fire_next(system);
             }
-            Move::Wait => {
-                let until = self.time + WAIT;
-                while self.time < until {
-                    self.fire_next(system);
-                    self.settle(system);
-                }
+            Move::Wait => self.wait(system, WAIT),
+            Move::Kill(node, kept) => self.kill(node, kept),
+            Move::Pause(node) => {
+                self.set_activity(node, Activity::Paused);
+                self.settle(system);
+                self.wait(system, PAUSE);
             }
+            Move::Resume(node) => self.resume(system, node),
+        }
+    }
+
+    fn wait(&mut self, system: &E, duration: Duration) {
+        let until = self.time + duration;
+        while self.time < until {
+            self.fire_next(system);
+            self.settle(system);
+        }
+    }
+
+    fn set_activity(&mut self, node: u8, activity: Activity) {
+        let running = &mut self.nodes[usize::from(node)];
+        *running = NodeState::new(running.state.clone(), running.starts, activity);
+    }
+
+    fn kill(&mut self, node: u8, kept: u8) {
+        let mut sent = 0;
+        self.in_flight.retain(|message| {
+            sent += u8::from(message.from == Party::Node(node));
+            message.from != Party::Node(node) || sent <= kept
+        });
+        self.set_activity(node, Activity::Down);
+        self.has_been_killed = true;
+    }
+
+    /// Like the loop of a node, a resumed process handles its messages first, and then its timers.
+    fn resume(&mut self, system: &E, node: u8) {
+        self.set_activity(node, Activity::Runs);
+        for message in std::mem::take(&mut self.queued) {
+            self.deliver(system, message);
+        }
+        let party = Party::Node(node);
+        if system.deadline(&self.nodes[usize::from(node)].state) <= self.clocks(party).monotonic {
+            self.step(system, party, Input::Timer);
         }
     }
 
@@ -340,8 +348,12 @@ impl<E: Explored> World<E> {
         }
     }
 
-    fn deliver(&mut self, system: &E, InFlight { from, to, message, .. }: InFlight<E::Message>) {
-        self.step(system, to, Input::Message(from, &message));
+    fn deliver(&mut self, system: &E, message: InFlight<E::Message>) {
+        match if let Party::Node(node) = message.to { self.activity(node) } else { Activity::Runs } {
+            Activity::Runs => self.step(system, message.to, Input::Message(message.from, &message.message)),
+            Activity::Paused => self.queued.push(message),
+            Activity::Down => {}
+        }
     }
 
     fn step(&mut self, system: &E, party: Party, input: Input<'_, E::Message>) {
@@ -352,7 +364,7 @@ impl<E: Explored> World<E> {
                 let mut state = running.state.clone();
                 system.step(&mut state, input, clocks, &mut sent);
                 let starts = running.starts;
-                self.nodes[usize::from(node)] = Rc::new(NodeState { hash: hash_of(&state), state, starts });
+                self.nodes[usize::from(node)] = NodeState::new(state, starts, Activity::Runs);
                 self.watch(system);
             }
             Party::Client(client) => {
@@ -368,8 +380,12 @@ impl<E: Explored> World<E> {
 
     fn watch(&mut self, system: &E) {
         if self.broken.is_none() {
-            let nodes: Vec<&E::Node> = self.nodes.iter().map(|node| &node.state).collect();
-            self.broken = system.broken(&nodes);
+            let mut nodes: Vec<&E::Node> = self.nodes.iter().map(|node| &node.state).collect();
+            self.broken = system.broken(&nodes).or_else(|| {
+                nodes.clear();
+                nodes.extend(self.nodes.iter().filter(|node| node.activity == Activity::Runs).map(|node| &node.state));
+                system.broken_among_running(&nodes)
+            });
         }
     }
 
@@ -381,7 +397,7 @@ impl<E: Explored> World<E> {
         let (mut state, mut sent) = (calling.state.clone(), Messages::new());
         let ended = system.invoke(&mut state, &operation, clocks, &mut sent);
         let (done, process) = (calling.done + 1, calling.process);
-        self.record(process, EventType::Invoke, E::Workload::invocation(&operation));
+        self.past.record(process, EventType::Invoke, E::Workload::invocation(&operation));
         self.update_client(
             client,
             ClientState { state, done, process, open: Some(Rc::new(operation)), hash: 0 },
@@ -402,7 +418,7 @@ impl<E: Explored> World<E> {
                 Outcome::Fail(_) => EventType::Fail,
                 Outcome::Info(_) => EventType::Info,
             };
-            self.record(calling.process, event_type, seen);
+            self.past.record(calling.process, event_type, seen);
             if event_type == EventType::Info {
                 calling.process += self.clients.len() as u32;
             }
@@ -411,20 +427,13 @@ impl<E: Explored> World<E> {
         self.clients[usize::from(client)] = Rc::new(calling);
     }
 
-    fn record(&mut self, process: u32, event_type: EventType, Invocation { function, key, value }: Invocation) {
-        let hash = hash_of(&(self.history_hash(), process, event_type.name(), function, format!("{key:?} {value:?}")));
-        let (process, function) = (Process::Client(process), function.to_owned());
-        let event = Event { index: None, time: None, process, event_type, function, key, value, error: None };
-        self.past = Some(Rc::new(Past { before: self.past.take(), event, hash }));
-    }
-
     /// Restarts a node.
     fn restart(&mut self, system: &E, node: u8, is_replaced: bool) {
         let running = &self.nodes[usize::from(node)];
         let (starts, mut sent) = (running.starts + 1, Messages::new());
         let begin = self.beginning(node, self.nodes.len() as u8, starts);
         let state = system.begin(begin, (!is_replaced).then_some(&running.state), &mut sent);
-        self.nodes[usize::from(node)] = Rc::new(NodeState { hash: hash_of(&state), state, starts });
+        self.nodes[usize::from(node)] = NodeState::new(state, starts, Activity::Runs);
         self.send(Party::Node(node), sent);
     }
 
@@ -446,7 +455,8 @@ impl<E: Explored> World<E> {
 
     /// The next timer, and the time at which it fires.
     fn next_timer(&self, system: &E) -> Option<(Duration, Party)> {
-        let of_nodes = (0..).zip(&self.nodes).filter_map(|(node, running)| {
+        let running = (0..).zip(&self.nodes).filter(|(_, node)| node.activity == Activity::Runs);
+        let of_nodes = running.filter_map(|(node, running)| {
             let deadline = Some(system.deadline(&running.state)).filter(|deadline| *deadline != Duration::MAX)?;
             Some((self.courses[usize::from(node)].reaches(deadline), Party::Node(node)))
         });

@@ -1,4 +1,4 @@
-//! `shakedown doctor`: checks that runs are deterministic.
+//! `shakedown doctor`: checks that runs are deterministic, and the same in both networks.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,8 +6,10 @@ use std::process::Command;
 use clap::Args;
 use serde_json::json;
 use shakedown_built_in::pairings_with;
-use shakedown_engine::catalogue::Pairing;
-use shakedown_engine::determinism::{self, Diagnosis};
+use shakedown_engine::catalogue::{Deployed, JudgedRun, Pairing};
+use shakedown_engine::determinism::{self, Diagnosis, Recorded};
+use shakedown_engine::plan::Network;
+use shakedown_engine::scenario::Scenario;
 
 use super::selection::{ScenarioArguments, wanted};
 use super::{CliError, Status, print};
@@ -27,6 +29,10 @@ pub(super) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, 
     for (pairing, scenario) in wanted(&arguments.what, &pairings)? {
         let plan = pairing.draw(&scenario, arguments.seed)?;
         let Diagnosis { judged, differs } = determinism::diagnose(&pairing, plan, elsewhere)?;
+        let differs = match differs {
+            None => in_other_network(&pairing, &scenario, &judged)?,
+            differs => differs,
+        };
         let record = &judged.record;
         if differs.is_some() {
             status = Status::Differs;
@@ -38,12 +44,21 @@ pub(super) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, 
             continue;
         }
         let same = format!(
-            "the same in two runs here and in one in another process ({} events)",
+            "the same in two runs here, in another process, and in the other network ({} events)",
             judged.execution.trace.len()
         );
         print(format_args!("{}: {}", record.run, differs.unwrap_or(same)));
     }
     Ok(status)
+}
+
+/// Repeats a run in the other network, and describes the first difference.
+fn in_other_network(pairing: &Deployed<'_>, scenario: &Scenario, run: &JudgedRun) -> Result<Option<String>, CliError> {
+    let (name, other) = Network::ALL.into_iter().find(|(_, other)| *other != pairing.network()).unwrap_or_default();
+    let pairing = pairing.clone().with_network(other);
+    let again = pairing.run(pairing.draw(scenario, run.plan.seed)?)?;
+    let differs = Recorded::of(run).differs_from(&Recorded::of(&again));
+    Ok(differs.map(|difference| format!("with --network {name}, {difference}")))
 }
 
 /// The command that runs a plan in another process.

@@ -38,6 +38,8 @@ pub(super) struct Ending<'a> {
     pub verbose: bool,
     /// Descriptions of failing runs whose files were not kept, by run name.
     pub findings: &'a BTreeMap<String, String>,
+    /// The faults under which the mode claims nothing, as a sentence.
+    pub exclusions: Option<String>,
     /// Advice that is printed if all claims held.
     pub advice: Option<String>,
 }
@@ -64,7 +66,7 @@ impl Ending<'_> {
             let out = self.out.filter(|_| unwritten.is_none());
             let since = since.as_deref().zip(self.against.map(|earlier| earlier.path.as_path()));
             match self.verbose {
-                true => summary.print(self.runs, since, out),
+                true => summary.print(self.runs, since, self.exclusions.as_deref(), out),
                 false => self.print(&summary, status, &reports, since, out),
             }
         }
@@ -100,8 +102,9 @@ impl Ending<'_> {
             let more = differences.len().saturating_sub(CHANGES);
             notes.extend((more > 0).then(|| format!("  {more} more with --verbose")));
         }
+        notes.extend(self.runs.unexercised_note());
         notes.extend(summary.interruption(out.is_some()));
-        notes.extend(self.advice.clone().filter(|_| summary.status() == Status::Held));
+        notes.extend(self.exclusions.iter().chain(&self.advice).filter(|_| summary.status() == Status::Held).cloned());
         notes.extend(out.map(|out| format!("Report  {}", out.join(INDEX).display())));
         let repeated =
             |run: &RunRecord| RunRecord { replay: replay(run).replacen("shakedown", program(), 1), ..run.clone() };
@@ -180,6 +183,8 @@ struct Summary<'a> {
     reach: BTreeMap<&'a str, u64>,
     causes: BTreeMap<String, usize>,
     saturation: Option<Saturation>,
+    /// System, mode and claim.
+    unexercised: Vec<[&'a str; 3]>,
 }
 
 impl<'a> Summary<'a> {
@@ -203,6 +208,7 @@ impl<'a> Summary<'a> {
             reach: tally.reach().into_iter().map(|(mark, reached)| (mark, reached.times)).collect(),
             causes,
             saturation: tally.saturation(),
+            unexercised: tally.unexercised().collect(),
         }
     }
 
@@ -220,7 +226,7 @@ impl<'a> Summary<'a> {
         self.interrupted.then(|| format!("interrupted after {} of {planned}{rest}", self.runs))
     }
 
-    fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, out: Option<&Path>) {
+    fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, exclusions: Option<&str>, out: Option<&Path>) {
         print(terminal::table_of(runs));
         print("");
         let reached: Vec<String> = self.reach.iter().map(|(mark, times)| format!("{mark} {times}")).collect();
@@ -234,6 +240,7 @@ impl<'a> Summary<'a> {
                 differences => print(format_args!("since {earlier}:\n  {}", differences.join("\n  "))),
             }
         }
+        runs.unexercised_note().as_deref().into_iter().chain(exclusions).for_each(|note| print(visible(note)));
         if let Some(interruption) = self.interruption(out.is_some()) {
             print(interruption);
         }

@@ -23,7 +23,7 @@ use shakedown_results::{RunRecord, VerdictWord, visible};
 use shakedown_system::DefectInfo;
 
 use super::durations::simulated_time;
-use super::selection::{Refused, faults, faults_for_defect, nodes_for_defect, system_and_mode};
+use super::selection::{Refused, faults, nodes_for_defect, system_and_mode};
 use super::{CliError, Status, print, unknown};
 
 #[derive(Args)]
@@ -135,7 +135,7 @@ pub(super) fn hunt(arguments: &HuntArguments, json: bool) -> Result<Status, CliE
                 defect: Some(defect.name.to_owned()),
                 nodes: nodes_for_defect(defect.name),
                 stop_ms,
-                faults: faults(faults_for_defect(Some(defect.name), kinds), first, mode, Refused::Ignored)?,
+                faults: faults(kinds, first, mode, Refused::Ignored)?,
                 weather: schedule,
                 ..Scenario::new(system, defect.mode)
             }

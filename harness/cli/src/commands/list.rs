@@ -208,16 +208,18 @@ fn item(what: &'static str, name: &str, summary: &str) -> Item {
 
 fn mode_item((system, mode, workloads): (&str, &ModeInfo, Vec<&'static str>)) -> Item {
     let claims: Vec<&str> = mode.claims.iter().map(|claim| claim.name()).collect();
-    let mut unless: Vec<String> = mode.excludes.iter().map(|kind| (*kind).to_owned()).collect();
-    let drift = |bound| format!("clock-drift beyond {:.0} %, clock-freeze", bound * 100.0);
-    unless.extend(mode.drift_bound.map(drift));
-    let unless = match unless.as_slice() {
-        [] => String::new(),
-        kinds => format!("; no claims under {}", kinds.join(", ")),
-    };
+    let unless = excluded_faults(mode).map(|kinds| format!("; no claims under {kinds}")).unwrap_or_default();
     let (claims, workloads) = (claims.join(", "), workloads.join(", "));
     let summary = format!("{} (claims {claims}{unless}; workloads {workloads})", mode.summary);
     item("modes", &format!("{system} {}", mode.name), &summary)
+}
+
+/// Lists the faults under which a mode claims nothing, if there are any.
+pub(super) fn excluded_faults(mode: &ModeInfo) -> Option<String> {
+    let mut kinds: Vec<String> = mode.excludes.iter().map(|kind| (*kind).to_owned()).collect();
+    let drift = |bound| format!("clock-drift beyond {:.0} %, clock-freeze", bound * 100.0);
+    kinds.extend(mode.drift_bound.map(drift));
+    (!kinds.is_empty()).then(|| kinds.join(", "))
 }
 
 fn fault_item(name: &str, summary: &str) -> Item {

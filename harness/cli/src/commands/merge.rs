@@ -60,6 +60,7 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
         against: against.as_ref(),
         verbose: arguments.verbose,
         findings: &BTreeMap::new(),
+        exclusions: None,
         advice: None,
     };
     ending.report(json)

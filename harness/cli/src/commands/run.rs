@@ -18,6 +18,8 @@ use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::plan::Network;
+use shakedown_engine::scenario::Scenario;
 use shakedown_engine::shrink::{Effort, shrink_and_report};
 use shakedown_results::directory::WriteError;
 use shakedown_results::index::Again;
@@ -31,6 +33,7 @@ use crate::turning::quick_turning_point;
 use super::durations::wall_time;
 use super::ending::{EarlierCampaign, Ending, link_to_index, warn_if_unlinked};
 use super::interrupts::on_interrupt;
+use super::list::excluded_faults;
 use super::progress::{Activity, Progress};
 use super::selection::{Selected, wanted};
 use super::{CliError, Status, command, print, program, suite, warn};
@@ -96,6 +99,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         against: request.against.as_ref(),
         verbose: arguments.verbose,
         findings: &findings,
+        exclusions: exclusions(&request.wanted),
         advice: advice(arguments, request.seeds.start, runs.listed()),
     };
     let status = ending.report(json)?;
@@ -125,10 +129,13 @@ struct Request<'a> {
 
 impl<'a> Request<'a> {
     fn read(arguments: &RunArguments, pairings: &'a [Box<dyn Pairing>]) -> Result<Request<'a>, CliError> {
-        let (wanted, of_suite) = match &arguments.suite {
+        let (mut wanted, of_suite) = match &arguments.suite {
             Some(file) => suite::read(file, pairings)?,
             None => (wanted(&arguments.what, pairings)?, None),
         };
+        if arguments.is_default_suite() && arguments.what.network.is_none() {
+            add_turmoil_runs(&mut wanted);
+        }
         note_longer_runs(&wanted);
         note_regions(&wanted);
         Ok(Request {
@@ -150,6 +157,16 @@ impl<'a> Request<'a> {
             part: (shards > 1).then_some([shard + 1, shards]),
             ..record_of(&self.wanted, self.seeds.clone())?
         })
+    }
+}
+
+/// The systems whose first mode the default suite also runs with `--network turmoil`.
+const IN_TURMOIL: [&str; 3] = ["raft-kv", "quorum-cache", "two-phase-commit"];
+
+fn add_turmoil_runs(wanted: &mut Vec<Selected<'_>>) {
+    for system in IN_TURMOIL {
+        let first = wanted.iter().find(|(_, scenario)| scenario.system == system).cloned();
+        wanted.extend(first.map(|(pairing, scenario)| (pairing.with_network(Network::Turmoil), scenario)));
     }
 }
 
@@ -240,7 +257,7 @@ fn note_longer_runs(wanted: &[Selected<'_>]) {
 fn note_regions(wanted: &[Selected<'_>]) {
     let mut noted = HashSet::new();
     for (pairing, _) in wanted {
-        let Some(regions) = pairing.regions().filter(|_| noted.insert(pairing.arguments())) else { continue };
+        let Some(regions) = pairing.regions().filter(|_| noted.insert(pairing.region_arguments())) else { continue };
         let sizes: Vec<String> = regions.sizes().iter().map(|(name, nodes)| format!("{name}={nodes}")).collect();
         let (rtt, factor) = (regions.longest_rtt_ms(), pairing.timeout_factor());
         if factor > 1 {
@@ -300,6 +317,15 @@ fn print_determinism(runs: &Tally) {
     let differ = runs.count(|run| run.anomalies.first().is_some_and(|anomaly| anomaly.name == "nondeterminism"));
     let verb = if differ == 1 { "differs" } else { "differ" };
     print(format_args!("determinism: {} run twice, {differ} {verb}\n", plural(runs.totals().runs, "plan")));
+}
+
+/// Names the faults that a campaign of one mode has left out, because the mode claims nothing under them.
+fn exclusions(wanted: &[Selected<'_>]) -> Option<String> {
+    let (pairing, first) = wanted.first()?;
+    let is_alike = |scenario: &Scenario| (&scenario.system, &scenario.mode) == (&first.system, &first.mode);
+    let is_one_mode = wanted.iter().all(|(_, scenario)| is_alike(scenario) && scenario.faults.is_none());
+    let excluded = excluded_faults(pairing.system().mode(&first.mode).filter(|_| is_one_mode)?)?;
+    Some(format!("No claims under {excluded}"))
 }
 
 /// Suggests more seeds after a campaign with the default number of seeds.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use shakedown_engine::catalogue::{Deployed, Pairing};
 use shakedown_engine::faults::Group;
-use shakedown_engine::plan::{FaultKind, MOST_NODES, refusal};
+use shakedown_engine::plan::{FaultKind, MOST_NODES, Network, refusal};
 use shakedown_engine::scenario::{Rollout, Scenario, is_damaging};
 use shakedown_results::plural;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
@@ -41,6 +41,10 @@ pub(super) struct ScenarioArguments {
     /// The round-trip time of each pair of regions: eu-us=80ms,eu-asia=210ms,us-asia=150ms
     #[arg(long, value_name = "LIST")]
     pub(super) rtt: Option<String>,
+    /// How datagrams travel: `direct` in memory between nodes that share one turmoil host, or through `turmoil`'s UDP
+    /// with a host for each node [default: direct; the default suite uses both]
+    #[arg(long, value_name = "WAY")]
+    pub(super) network: Option<String>,
     /// Number of clients
     #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(super) clients: u32,
@@ -78,21 +82,14 @@ const WORKLOADS_OF_DEFECTS: [(&str, &str); 10] = [
 ];
 
 /// The defects that have no effect in a small cluster, each with the least number of nodes.
-const NODES_OF_DEFECTS: [(&str, u32); 2] = [
+const NODES_OF_DEFECTS: [(&str, u32); 3] = [
+    // Taking turns must need longer than the idle time before the final reads.
+    ("gossip-in-step", 24),
     // The coordinator of the write must not hold a replica itself, and each key has three replicas.
     ("ack-of-lost-disk", 5),
     // The primary and one replica must not be a majority of the nodes with data.
     ("progress-kept-after-rollback", 5),
 ];
-
-/// The defects that need a fault which is drawn for their mode only if no other fault is requested.
-const FAULTS_OF_DEFECTS: [(&str, &str); 1] = [("bound-missing", "clock-jump")];
-
-/// Narrows a list of faults to the one that a defect needs, if the list contains that fault.
-pub(super) fn faults_for_defect<'a>(defect: Option<&str>, list: &'a str) -> &'a str {
-    let needed = FAULTS_OF_DEFECTS.iter().find(|(name, _)| Some(*name) == defect).map(|(_, fault)| *fault);
-    needed.filter(|fault| list == "all" || list.split(',').any(|kind| kind == *fault)).unwrap_or(list)
-}
 
 fn workload_for_defect(defect: &str) -> Option<&'static str> {
     WORKLOADS_OF_DEFECTS.iter().find(|(name, _)| *name == defect).map(|(_, workload)| *workload)
@@ -149,6 +146,7 @@ pub(super) fn wanted<'a>(
 ) -> Result<Vec<Selected<'a>>, CliError> {
     let arguments = &arguments.with_mode_apart()?;
     let regions = regions(arguments.regions.as_deref(), arguments.rtt.as_deref(), arguments.nodes)?;
+    let network = arguments.network.as_deref().map(network_named).transpose()?;
     let (mut selected, mut refusals) = (Vec::new(), Vec::new());
     for (pairing, mut scenario) in combinations(arguments, pairings)? {
         if let Some((regions, mode)) = regions.as_ref().zip(pairing.system().mode(&scenario.mode)) {
@@ -159,7 +157,8 @@ pub(super) fn wanted<'a>(
             // The regions state the number of nodes, in the name and the command of a run too.
             scenario.nodes = None;
         }
-        let pairing = Deployed::new(pairing, regions.clone()).with_longer_timeouts();
+        let pairing =
+            Deployed::new(pairing, regions.clone()).with_longer_timeouts().with_network(network.unwrap_or_default());
         // A plan with one operation is enough to check that the system supports the other settings.
         pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
         selected.push((pairing, scenario));
@@ -271,7 +270,7 @@ fn scenario_of(
     mode: &ModeInfo,
     rollout: Option<Rollout>,
 ) -> Result<Scenario, CliError> {
-    let list = faults_for_defect(arguments.defect.as_deref(), &arguments.faults);
+    let list = arguments.faults.as_str();
     let mut faults = faults(list, system, mode, Refused::Error)?;
     if let Some(kinds) = &mut faults {
         match rollout {
@@ -360,6 +359,11 @@ fn can_change_versions(kinds: &[&str]) -> Result<(), CliError> {
         }
         _ => Ok(()),
     }
+}
+
+fn network_named(name: &str) -> Result<Network, CliError> {
+    let known = Network::ALL.iter().find(|(known, _)| *known == name);
+    known.map(|(_, network)| *network).ok_or_else(|| unknown("network", name, &Network::ALL.map(|(known, _)| known)))
 }
 
 /// Finds a strategy by name.

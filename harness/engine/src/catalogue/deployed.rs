@@ -1,4 +1,4 @@
-//! Draws the plans of a pairing for a cluster that spans regions.
+//! Draws the plans of a pairing for a cluster that spans regions, or uses another network.
 
 use std::path::Path;
 
@@ -10,22 +10,29 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{JudgedRun, Pairing};
 use crate::chance::Seed;
 use crate::faults::is_of_clients;
-use crate::plan::{Deployment, FaultKind, LASTING_MS, Plan, PlanError, Region, Regions};
+use crate::plan::{Deployment, FaultKind, LASTING_MS, Network, Plan, PlanError, Region, Regions, Simulation};
 use crate::runner::Execution;
 use crate::scenario::Scenario;
 
-/// A pairing whose plans place the nodes in regions. Without regions, it draws the plans of its base.
+/// A pairing whose plans place the nodes in regions, or name a network. Otherwise, it draws the plans of its base.
 #[doc(hidden)]
+#[derive(Clone)]
 pub struct Deployed<'a> {
     base: &'a dyn Pairing,
     regions: Option<Regions>,
     timeout_factor: u32,
+    network: Network,
 }
 
 impl<'a> Deployed<'a> {
     /// Keeps the timeouts of the system. The regions must be [valid](Regions::check), and override [`Scenario::nodes`].
     pub fn new(base: &'a dyn Pairing, regions: Option<Regions>) -> Deployed<'a> {
-        Deployed { base, regions, timeout_factor: 1 }
+        Deployed { base, regions, timeout_factor: 1, network: Network::Direct }
+    }
+
+    #[must_use]
+    pub fn with_network(self, network: Network) -> Deployed<'a> {
+        Deployed { network, ..self }
     }
 
     /// Lengthens the timeouts to suit the round trips. Plans are stretched alike, so that as much happens in a run.
@@ -42,13 +49,36 @@ impl<'a> Deployed<'a> {
         self.timeout_factor
     }
 
-    /// The command-line options for the regions, such as ` --regions eu=2,us=1 --rtt eu-us=80ms`.
+    pub fn network(&self) -> Network {
+        self.network
+    }
+
+    /// The command-line options for the regions and the network.
     pub fn arguments(&self) -> String {
+        self.region_arguments() + if self.network == Network::Turmoil { " --network turmoil" } else { "" }
+    }
+
+    /// The command-line options for the regions, such as ` --regions eu=2,us=1 --rtt eu-us=80ms`.
+    pub fn region_arguments(&self) -> String {
         let Some(regions) = &self.regions else { return String::new() };
         let sizes: Vec<String> = regions.sizes().iter().map(|(name, nodes)| format!("{name}={nodes}")).collect();
         let pairs: Vec<String> = regions.round_trips().iter().map(|(a, b, rtt)| format!("{a}-{b}={rtt}ms")).collect();
         let rtt = if pairs.is_empty() { String::new() } else { format!(" --rtt {}", pairs.join(",")) };
         format!(" --regions {}{rtt}", sizes.join(","))
+    }
+
+    /// Draws a plan, and places its nodes in the regions.
+    fn placed(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let Some(regions) = &self.regions else { return self.base.draw(scenario, seed) };
+        let sized = Scenario { nodes: Some(regions.nodes() as u32), ..scenario.clone() };
+        let mut plan = self.base.draw(&sized, seed)?.stretched(self.timeout_factor)?;
+        let deployment = Deployment { timeout_factor: self.timeout_factor, ..regions.place(&plan.nodes) };
+        cut_off_regions(&mut plan, &deployment.regions, regions.nodes());
+        plan.name = self.run_name(scenario, &seed.to_string());
+        let plan = plan.with_deployment(&deployment)?.sealed();
+        plan.validate()?;
+        plan.check_system(self.system())?;
+        Ok(plan)
     }
 }
 
@@ -70,10 +100,10 @@ impl Pairing for Deployed<'_> {
     }
 
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
-        let name = self.base.run_name(scenario, seed);
+        let name = self.base.run_name(scenario, seed) + if self.network == Network::Turmoil { "-turmoil" } else { "" };
         match self.regions {
             // All regions and round trips would be too long for the name of a directory.
-            Some(_) => format!("{name}-regions-{:08x}", xxh3_64(self.arguments().as_bytes()) as u32),
+            Some(_) => format!("{name}-regions-{:08x}", xxh3_64(self.region_arguments().as_bytes()) as u32),
             None => name,
         }
     }
@@ -83,16 +113,12 @@ impl Pairing for Deployed<'_> {
     }
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let Some(regions) = &self.regions else { return self.base.draw(scenario, seed) };
-        let sized = Scenario { nodes: Some(regions.nodes() as u32), ..scenario.clone() };
-        let mut plan = self.base.draw(&sized, seed)?.stretched(self.timeout_factor)?;
-        let deployment = Deployment { timeout_factor: self.timeout_factor, ..regions.place(&plan.nodes) };
-        cut_off_regions(&mut plan, &deployment.regions, regions.nodes());
-        plan.name = self.run_name(scenario, &seed.to_string());
-        let plan = plan.with_deployment(&deployment)?.sealed();
-        plan.validate()?;
-        plan.check_system(self.system())?;
-        Ok(plan)
+        let mut plan = self.placed(scenario, seed)?;
+        if self.network == Network::Direct {
+            return Ok(plan);
+        }
+        plan.set_simulation(Simulation { network: self.network, ..plan.simulation() })?;
+        Ok(Plan { name: self.run_name(scenario, &seed.to_string()), ..plan }.sealed())
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {

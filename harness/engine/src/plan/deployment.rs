@@ -1,15 +1,12 @@
 //! The place of each node and client, and the settings that follow from it. A plan keeps them among its
 //! parameters, under `shakedown:deployment`.
 
-use std::borrow::Cow;
-
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
 
 use super::{Plan, PlanError, RegionsError, invalid_at, offered};
 use crate::faults::CLIENTS;
 
-/// The key in [`Plan::parameters`] that does not belong to the workload.
+/// The key in [`Plan::parameters`].
 const KEY: &str = "shakedown:deployment";
 
 /// The largest number of regions.
@@ -149,16 +146,6 @@ impl Plan {
         }
         self.parameters[KEY] = serde_json::to_value(deployment).expect("a deployment serializes to JSON");
         Ok(self)
-    }
-
-    /// The parameters without the deployment.
-    pub fn workload_parameters(&self) -> Cow<'_, Json> {
-        let Some(all) = self.parameters.as_object().filter(|all| all.contains_key(KEY)) else {
-            return Cow::Borrowed(&self.parameters);
-        };
-        let mut own = all.clone();
-        own.shift_remove(KEY);
-        Cow::Owned(if own.is_empty() { Json::Null } else { Json::Object(own) })
     }
 
     fn read_deployment(&self) -> Result<Deployment, serde_json::Error> {

@@ -27,6 +27,7 @@ impl Plan {
         }
         self.validate_times()?;
         self.validate_deployment()?;
+        self.validate_simulation()?;
         // The name becomes a directory name.
         if !self.name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.+".contains(&b)) || self.name.starts_with('.') {
             let expected = "expected letters, digits, hyphens, underscores, dots and plus signs";

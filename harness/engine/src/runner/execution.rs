@@ -33,6 +33,8 @@ pub struct Execution {
     pub faults: Vec<FaultRecord>,
     /// The claims that the system's own invariants checked.
     pub judged_inside: Vec<Claim>,
+    /// The claims among these that had no occasion to fail.
+    pub(crate) unexercised: Vec<Claim>,
     /// The statistics of the system's own invariants.
     pub figures: Vec<(&'static str, u64)>,
     /// The times at which the phases of the run began.
@@ -107,6 +109,8 @@ impl Execution {
         if self.is_finished(plan) {
             observers.finish(self.phases.ended, &mut self.findings);
         }
+        observers.check_history(&self.history, self.phases.ended, &mut self.findings);
+        self.unexercised = observers.unexercised();
         (self.judged_inside, self.figures) = (observers.judged(), observers.figures());
         self.evidence = observers.evidence;
     }

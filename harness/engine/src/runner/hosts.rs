@@ -10,9 +10,9 @@ use crate::chance::Seed;
 use crate::clients::{self, Shared, Step, Task};
 use crate::faults::{CLIENTS, Group, HALVES};
 use crate::operator;
-use crate::plan::{Deployment, Fault, FaultKind, Plan, Region};
+use crate::plan::{Deployment, Fault, FaultKind, Network, Plan, Region};
 use crate::simulation::disk::SimulatedDisk;
-use crate::simulation::engine::{self, HostBackend, Process};
+use crate::simulation::engine::{self, Driver, Engine, HostBackend, Process, SharedHost, Turmoil, UdpHosts};
 use crate::simulation::fabric::Fabric;
 use crate::simulation::host::{Host, Instance};
 use crate::simulation::host_context;
@@ -29,6 +29,24 @@ pub(super) fn names(plan: &Plan, deployment: &Deployment) -> Arc<[Arc<str>]> {
         regions => regions.iter().map(Region::clients).collect(),
     };
     plan.nodes.iter().chain(&of_clients).map(|name| Arc::from(name.as_str())).collect()
+}
+
+/// Creates the simulator that runs the processes. A shared host comes with the driver of its steps.
+pub(super) fn engine(
+    plan: &Plan,
+    shares_runtime: bool,
+    processes: Vec<(Arc<str>, Process)>,
+    mailboxes: &Arc<Mailboxes>,
+) -> (Box<dyn Engine>, Option<Driver>) {
+    match plan.simulation().network {
+        Network::Turmoil => (Box::new(UdpHosts::new(plan.seed, processes, mailboxes)), None),
+        Network::Direct if shares_runtime => {
+            let (engine, driver) =
+                SharedHost::new(plan.seed, processes.into_iter().map(|(_, process)| process).collect());
+            (Box::new(engine), Some(driver))
+        }
+        Network::Direct => (Box::new(Turmoil::new(plan.seed, processes)), None),
+    }
 }
 
 /// Creates the clock of a machine, at the start of the run.
@@ -61,6 +79,7 @@ pub(super) fn nodes(
     hosts: &[Arc<str>],
 ) -> Vec<(Arc<str>, Process)> {
     let (nodes, seed) = (Arc::<[_]>::from(&hosts[..plan.nodes.len()]), Seed(plan.seed));
+    let twins_lie = plan.simulation().twins_lie;
     let host = |(host, name): (Host, &Arc<str>)| {
         let (cluster, nodes, machine) = (Rc::clone(cluster), nodes.clone(), machines[host].clone());
         let (name, mailboxes, starts) = (name.clone(), Arc::clone(mailboxes), Cell::new(0));
@@ -78,7 +97,7 @@ pub(super) fn nodes(
             );
             node.has_new_disk = has_new_disk;
             node.version = machine.version.get();
-            node
+            node.with_lies(is_second && twins_lie)
         });
         let Machine { disk, second, .. } = machines[host].clone();
         let process = move || {

@@ -1,7 +1,7 @@
 //! Feeds the events of nodes and clients to the system's own invariants.
 
-use shakedown_checkers::Claim;
-use shakedown_system::{Invariant, Observation};
+use shakedown_checkers::{Claim, History};
+use shakedown_system::{Invariant, Observation, Violation};
 
 use super::{Finding, host_name};
 use crate::plan::Plan;
@@ -52,13 +52,35 @@ impl Observers {
 
     /// Adds a finding for each invariant that is still unmet at the end, after all nodes were healed and have answered.
     pub fn finish(&mut self, at: u64, findings: &mut Vec<Finding>) {
-        for (invariant, _) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
-            if let Err(violation) = invariant.finish() {
+        self.check(at, findings, |invariant| invariant.finish());
+    }
+
+    /// Adds a finding for each invariant that the history breaks.
+    pub fn check_history(&mut self, history: &History, at: u64, findings: &mut Vec<Finding>) {
+        let slowdown = self.timeout_factor;
+        self.check(at, findings, |invariant| invariant.check_history(history, slowdown));
+    }
+
+    fn check(
+        &mut self,
+        at: u64,
+        findings: &mut Vec<Finding>,
+        check: impl Fn(&mut dyn Invariant) -> Result<(), Violation>,
+    ) {
+        for (invariant, broken) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
+            if let Err(violation) = check(&mut **invariant) {
+                *broken = true;
                 let (name, claim) = (invariant.name(), invariant.claim());
                 findings.push(Finding { name, claim, sentence: violation.0, at });
                 self.evidence.extend(invariant.evidence().into_iter().map(|position| (name, position)));
             }
         }
+    }
+
+    /// The claims whose invariants had no occasion to fail.
+    pub fn unexercised(&self) -> Vec<Claim> {
+        let idle = self.invariants.iter().filter(|(invariant, _)| !invariant.is_exercised());
+        idle.filter_map(|(invariant, _)| invariant.claim()).collect()
     }
 
     /// The claims whose invariants checked something.

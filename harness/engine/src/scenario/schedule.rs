@@ -160,6 +160,7 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
         if let FaultKind::LateMessage(late) = &mut fault {
             late.message = choose_mostly_first(&mode.message_kinds, &mut own.stream("message"));
         }
+        let lasts_ms = lasts_ms.max(least_ms(kind, mode));
         Some(Fault { id, seed: own.0, begins, lasts_ms, fault })
     });
     let mut faults: Vec<Fault> = aimed.collect();
@@ -169,6 +170,14 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
         faults.retain(|fault| fault.fault.name() != "clock-drift" || std::mem::take(&mut first));
     }
     faults
+}
+
+/// The shortest useful duration of a fault. In a mode without clock jumps, only a long freeze sets clocks further apart
+/// than the mode's timeouts.
+fn least_ms(kind: &str, mode: &ModeInfo) -> u64 {
+    let longest =
+        mode.timeouts.iter().max().filter(|_| kind == "clock-freeze" && mode.excludes.contains(&"clock-jump"));
+    longest.map_or(0, |timeout| 2 * timeout.as_millis() as u64)
 }
 
 /// A fault for the nodes that are not healed, which lasts until the end of the run. Half of these faults follow an

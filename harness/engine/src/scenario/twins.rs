@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 use rand::seq::IteratorRandom;
-use shakedown_system::ModeInfo;
+use shakedown_system::{ModeInfo, Recovery};
 
 use super::{Scenario, schedule};
 use crate::chance::Seed;
@@ -19,11 +19,32 @@ const DECIDING: usize = 3;
 
 /// Adds the fault to a plan, or replaces the faults of the plan.
 pub(super) fn add(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, faults: &mut Vec<Fault>, seed: Seed) {
-    let Some(twin) = fault(scenario, nodes, mode, faults, seed) else { return };
-    if seed.stream("twin/uneven").random_bool(UNEVEN) {
-        *faults = uneven(scenario, nodes, mode, &twin, seed);
-    } else {
-        faults.push(twin);
+    match fault(scenario, nodes, mode, faults, seed) {
+        Some(twin) if seed.stream("twin/uneven").random_bool(UNEVEN) => {
+            *faults = uneven(scenario, nodes, mode, &twin, seed);
+        }
+        twin => faults.extend(twin),
+    }
+    if mode.endures.contains(&"twin") {
+        add_accomplices(nodes, faults, seed);
+    }
+}
+
+/// Twins further nodes, up to the f that 3f + 1 nodes tolerate. The first of the `frail` nodes is twinned already.
+fn add_accomplices(nodes: &[String], faults: &mut [Fault], seed: Seed) {
+    let mut faulty = schedule::frail(nodes, Recovery::Majority, &mut seed.stream("frail"));
+    faulty.truncate(nodes.len().saturating_sub(1) / 3);
+    // A node that never returns is one of the f.
+    if faults.iter().any(|fault| fault.lasts_ms == LASTING_MS) {
+        return;
+    }
+    for fault in faults {
+        let FaultKind::Twin(Twin { nodes: twinned, first, second }) = &mut fault.fault else { continue };
+        if faulty.len() > 1 && twinned.iter().all(|node| faulty.contains(node)) {
+            twinned.clone_from(&faulty);
+            first.retain(|node| !faulty.contains(node));
+            second.retain(|node| !faulty.contains(node));
+        }
     }
 }
 

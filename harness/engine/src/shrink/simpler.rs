@@ -62,6 +62,20 @@ impl Search<'_> {
         }
     }
 
+    /// Switches off the details of the simulation that the failure does not need.
+    pub fn weaken_simulation(&mut self) {
+        loop {
+            let plan = &self.best.plan;
+            let with = |simulation| {
+                let mut plan = plan.clone();
+                plan.set_simulation(simulation).ok().map(|()| plan)
+            };
+            if self.take_first(plan.simulation().milder().filter_map(with).collect()).is_none() {
+                return;
+            }
+        }
+    }
+
     /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail.
     pub fn weaken_faults(&mut self) {
         for at in 0..self.best.plan.faults.len() {

@@ -34,6 +34,8 @@ struct State {
     /// The durable names, and the content of files that were removed since the directory was synced.
     names: BTreeSet<String>,
     removed: BTreeMap<String, File>,
+    /// The files that were created since the directory was synced, in order.
+    created: Vec<String>,
     /// The files of services that use [`fs`](crate::fs).
     file_system: FileSystem,
     /// The seed of the sync durations. A duration depends on the start time of the sync, and on its position among the
@@ -66,6 +68,7 @@ impl SimulatedDisk {
             files: BTreeMap::new(),
             names: BTreeSet::new(),
             removed: BTreeMap::new(),
+            created: Vec::new(),
             file_system: FileSystem::default(),
             latency: seed.below("latency").0,
             last_sync: (Duration::ZERO, 0),
@@ -86,6 +89,7 @@ impl SimulatedDisk {
             files: state.files.clone(),
             names: state.names.clone(),
             removed: state.removed.clone(),
+            created: state.created.clone(),
             file_system: FileSystem::default(),
             latency: mix(&[state.latency, 1]),
             last_sync: (Duration::ZERO, 0),
@@ -99,13 +103,24 @@ impl SimulatedDisk {
         SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms }
     }
 
+    /// Makes the names of the oldest new files durable, as a file system does whenever it commits its own journal.
+    /// Returns their number, which is random.
+    pub fn persist_some_names(&self) -> u64 {
+        let State { files, names, created, torn: chance, .. } = &mut *self.state();
+        created.retain(|name| files.contains_key(name) && !names.contains(name));
+        let kept = chance.random_range(0..=created.len());
+        names.extend(created.drain(..kept));
+        kept as u64
+    }
+
     /// Simulates a power loss. Returns the number of lost bytes.
     ///
     /// Of the appended data that was not synced, a prefix of any length may remain. Files whose names were not synced
     /// are lost.
     pub fn lose_power(&self) -> u64 {
         let mut state = self.state();
-        let State { files, names, removed, file_system, torn: chance, .. } = &mut *state;
+        let State { files, names, removed, created, file_system, torn: chance, .. } = &mut *state;
+        created.clear();
         let mut lost = 0;
         for (name, file) in std::mem::take(removed) {
             files.entry(name).or_insert(file);

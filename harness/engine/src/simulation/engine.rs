@@ -1,6 +1,7 @@
 //! Runs the hosts with turmoil. The trait [`Engine`] hides turmoil, so that another simulator can replace it.
 
 mod shared_host;
+mod udp_hosts;
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -24,6 +25,7 @@ use super::tap::Content;
 use super::{host_context, spans, streams, time};
 
 pub use shared_host::{Driver, SharedHost};
+pub use udp_hosts::UdpHosts;
 
 /// The resolution of simulated time.
 const STEP: Duration = Duration::from_millis(1);
@@ -111,7 +113,7 @@ impl Turmoil {
         }
         // At the end of a long partition, all held messages arrive at once. turmoil panics if its buffers are too
         // small.
-        let mut sim = settings.tcp_capacity(1 << 16).udp_capacity(4096).build();
+        let mut sim = settings.tcp_capacity(1 << 16).udp_capacity(1 << 16).build();
         let names: Vec<Arc<str>> = hosts.iter().map(|(name, _)| Arc::clone(name)).collect();
         for (host, (name, process)) in hosts.into_iter().enumerate() {
             sim.host(&*name, move || {

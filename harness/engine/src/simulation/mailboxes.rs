@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
@@ -14,6 +15,7 @@ use shakedown_system::{Address, Datagrams, Sent, Socket};
 
 use super::fabric::{Due, Fabric};
 use super::host::{Host, Instance, LinkRules};
+use super::udp::{Endpoint, Transit, Udp};
 use super::{host_context, spans};
 
 /// The capacity of a port. Further datagrams are dropped, as in a kernel.
@@ -42,6 +44,8 @@ struct State {
     /// For each client and each of its traces, the latest message that the client has sent. The keys are the first
     /// spans of the traces.
     traces: FxHashMap<Client, BTreeMap<SpanId, SpanContext>>,
+    /// Only in a run whose datagrams travel on turmoil's links.
+    udp: Option<Udp>,
 }
 
 /// The host and the port of a client.
@@ -83,6 +87,10 @@ struct Datagram {
     message: usize,
     /// The span for which it was sent.
     cause: Option<SpanContext>,
+    /// Its number on a link of turmoil. The receiver then takes the bytes from turmoil's socket.
+    on_link: Option<u64>,
+    /// A random number that selects a bit to flip.
+    altered_by: Option<u64>,
 }
 
 #[derive(Default)]
@@ -136,10 +144,30 @@ impl Mailboxes {
             state.assigned.insert(process, number);
         }
         state.has_twins |= process.is_second;
+        let endpoint = state.udp.as_mut().map(|udp| udp.bind(process.host, number)).transpose()?;
         let own = (process, number);
         let port = Arc::clone(state.ports.entry(own).or_default());
         let (mailboxes, exchanges, has_warned) = (Arc::clone(self), Mutex::default(), AtomicBool::new(false));
-        Ok(Socket::new(Box::new(Bound { mailboxes, own, port, exchanges, has_warned })))
+        Ok(Socket::new(Box::new(Bound { mailboxes, own, port, endpoint, exchanges, has_warned })))
+    }
+
+    /// Makes all ports use turmoil's sockets. `addresses` has the address of each host.
+    pub(super) fn use_udp(&self, addresses: Vec<IpAddr>) {
+        lock(&self.state).udp = Some(Udp::new(addresses));
+    }
+
+    /// The state of a datagram on a link. One that arrives is forgotten.
+    pub(super) fn take_transit(&self, number: u64) -> Transit {
+        let Some(udp) = &mut lock(&self.state).udp else { return Transit::Lost };
+        match udp.in_transit.get(&number).copied() {
+            Some(Transit::Waits) => Transit::Waits,
+            _ => udp.in_transit.remove(&number).unwrap_or(Transit::Lost),
+        }
+    }
+
+    /// True if a process of the host has a port.
+    pub fn is_bound(&self, host: Host) -> bool {
+        lock(&self.state).ports.keys().any(|(process, _)| process.host == host)
     }
 
     /// Sorts the datagrams that a process sent while it was dropped, because their order is not deterministic.
@@ -154,6 +182,20 @@ impl Mailboxes {
         lock(&self.state).sent.retain(|datagram| datagram.from.0.host != host);
     }
 
+    /// Like [`Mailboxes::drop_sent`], but keeps the first few datagrams. `chance` decides how many. Returns the number
+    /// of the others.
+    pub fn split_sent(&self, host: Host, chance: u64) -> u64 {
+        let sent = &mut lock(&self.state).sent;
+        let is_own = |datagram: &Datagram| datagram.from.0.host == host;
+        let all = sent.iter().filter(|datagram| is_own(datagram)).count() as u64;
+        let (kept, mut seen) = (chance % (all + 1), 0);
+        sent.retain(|datagram| {
+            seen += u64::from(is_own(datagram));
+            !is_own(datagram) || seen <= kept
+        });
+        all - kept
+    }
+
     /// The step in which the last datagram that is on its way arrives.
     pub fn last_arrival(&self) -> Option<u64> {
         lock(&self.state).in_flight.by_arrival.back().map(|(due, _)| *due)
@@ -161,22 +203,27 @@ impl Mailboxes {
 
     /// Passes the datagrams sent since the last call to the fabric, and delivers those that arrive in the next step.
     pub fn carry(&self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
-        let State { sent, in_flight, ports, has_twins, .. } = &mut *lock(&self.state);
+        let State { sent, in_flight, ports, has_twins, udp, .. } = &mut *lock(&self.state);
         for mut datagram in sent.drain(..) {
             let (due, extra) = fabric.take_datagram(rules, datagram.from.0.host, datagram.to.0, &datagram.bytes, step);
             datagram.message = fabric.describe(datagram.bytes.len(), datagram.cause);
             let Due::At(due) = due else { continue };
+            // turmoil can neither copy nor alter a datagram, so both happen beside its links.
             for after in extra.copies_after {
-                in_flight.schedule(due + after, datagram.clone());
+                in_flight.schedule(due + after, Datagram { on_link: None, ..datagram.clone() });
             }
-            if let (Some(chance), false) = (extra.altered_by, datagram.bytes.is_empty()) {
-                let bit = chance % (8 * datagram.bytes.len() as u64);
-                datagram.bytes[(bit / 8) as usize] ^= 1 << (bit % 8);
+            datagram.altered_by = extra.altered_by;
+            if let Some((udp, number)) = udp.as_mut().zip(datagram.on_link) {
+                udp.in_transit.insert(number, Transit::Waits);
+                datagram.bytes = Vec::new();
             }
             in_flight.schedule(due + extra.late_by, datagram);
         }
         in_flight.deliver_until(step + 1, |datagram| {
             fabric.deliver(rules, datagram.message, step);
+            if let Some((udp, number)) = udp.as_mut().zip(datagram.on_link) {
+                udp.in_transit.insert(number, Transit::Arrives);
+            }
             let (host, number) = datagram.to;
             let mut port = |is_second| {
                 let process = Instance { host, is_second };
@@ -206,6 +253,7 @@ struct Bound {
     mailboxes: Arc<Mailboxes>,
     own: (Instance, u16),
     port: Arc<Mutex<Port>>,
+    endpoint: Option<Arc<Endpoint>>,
     exchanges: Mutex<FxHashMap<Client, Exchange>>,
     /// True after a datagram to an unknown host.
     has_warned: AtomicBool,
@@ -263,7 +311,11 @@ impl Datagrams for Bound {
             if let Some(cause) = cause.filter(|_| !self.serves()) {
                 state.traces.entry((self.own.0.host, self.own.1)).or_default().insert(cause.root, cause);
             }
-            state.sent.push(Datagram { from: self.own, to, bytes: bytes.to_vec(), message: 0, cause });
+            // A datagram to the own host uses no link.
+            let endpoint = self.endpoint.as_deref().filter(|_| host != self.own.0.host);
+            let on_link = state.udp.as_mut().zip(endpoint).map(|(udp, endpoint)| udp.send(endpoint, to, bytes));
+            let (from, bytes) = (self.own, bytes.to_vec());
+            state.sent.push(Datagram { from, to, bytes, message: 0, cause, on_link, altered_by: None });
             host_context::count_activity();
         } else if !self.has_warned.swap(true, Ordering::Relaxed) {
             let names = self.mailboxes.names.join(", ");
@@ -281,7 +333,15 @@ impl Datagrams for Bound {
     }
 
     fn try_receive(&self) -> Option<(Address, Vec<u8>)> {
-        let Datagram { from, bytes, message, cause, .. } = lock(&self.port).arrived.pop_front()?;
+        let Datagram { from, mut bytes, message, cause, on_link, altered_by, .. } =
+            lock(&self.port).arrived.pop_front()?;
+        if let Some((endpoint, number)) = self.endpoint.as_deref().zip(on_link) {
+            let State { udp, has_twins, .. } = &mut *lock(&self.mailboxes.state);
+            bytes = udp.as_mut()?.receive(endpoint, number, *has_twins)?;
+        }
+        if let Some(bit) = altered_by.and_then(|chance| chance.checked_rem(8 * bytes.len() as u64)) {
+            bytes[(bit / 8) as usize] ^= 1 << (bit % 8);
+        }
         if let Some(cause) = cause.filter(|_| self.serves()) {
             let received = cause.with(SpanId::message(message));
             spans::handle(Some(received));

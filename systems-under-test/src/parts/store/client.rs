@@ -38,6 +38,12 @@ pub trait Trust<P> {
 
     /// Judges a datagram that has arrived.
     fn hear(&mut self, packet: P) -> Heard;
+
+    /// Like [`Trust::hear`], with the node that sent the datagram.
+    fn hear_from(&mut self, sender: NodeId, packet: P) -> Heard {
+        _ = sender;
+        self.hear(packet)
+    }
 }
 
 /// The conclusion from the datagrams that have arrived so far.
@@ -52,6 +58,7 @@ pub enum Heard {
 }
 
 /// Asks one node at a time, and believes it.
+#[derive(Clone, Copy, Hash)]
 pub struct TrustsEachNode;
 
 impl<P: StorePacket> Trust<P> for TrustsEachNode {
@@ -115,12 +122,12 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
         let packets = self.trust.ask(node, request);
         let questions: Vec<(usize, &P)> = packets.iter().map(|(node, packet)| (usize::from(*node), packet)).collect();
         let (caller, trust, clock) = (&mut self.caller, &mut self.trust, &self.context.clock);
-        let accept = |packet: P| match trust.hear(packet) {
+        let accept = |sender: usize, packet: P| match trust.hear_from(sender as NodeId, packet) {
             Heard::TooLittle => None,
             Heard::Reply(reply) => caller.reply(&reply, clock.now()).map(|step| (Some(reply), step)),
             Heard::Contradiction => Some((None, caller.contradiction(clock.now()))),
         };
-        match self.asker.ask_all(&questions, ATTEMPT, accept).await {
+        match self.asker.ask_nodes(&questions, ATTEMPT, accept).await {
             Some((reply, step)) => {
                 reply.iter().for_each(|reply| self.report_answer(reply));
                 step

@@ -36,10 +36,10 @@ impl Logs {
                     None => _ = self.0.insert(node.to_owned(), (index, vec![held])),
                 }
             }
-            // A snapshot replaces the log, unless the log contains the snapshot's last entry and later ones.
+            // A snapshot replaces the log, unless the node reports that it keeps the entries that follow it.
             "snapshot-installed"
                 if let Some((index, chain)) = position()
-                    && (self.end(node).is_none_or(|end| end <= index)
+                    && (seen.number("follows").is_none()
                         || self.at(node, index).is_none_or(|held| held.chain != chain)) =>
             {
                 self.0.insert(node.to_owned(), (index, vec![Held { term: None, chain }]));

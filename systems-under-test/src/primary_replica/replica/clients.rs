@@ -15,7 +15,7 @@ use super::{Output, Replica, ReplicaEvent};
 const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
 /// The answer to an operation whose entry is applied.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Answer {
     pub index: Index,
     pub client: Address,
@@ -77,7 +77,7 @@ impl Replica {
     }
 
     /// Returns true if the node is the primary and has a lease, if it needs one.
-    fn may_answer(&self, now: Duration) -> bool {
+    pub fn may_answer(&self, now: Duration) -> bool {
         self.leading.is_some() && (!self.has_lease_ended(now) || self.bug == Some(Bug::OldPrimaryUnfenced))
     }
 

@@ -14,12 +14,13 @@ use crate::parts::store::machine::Machine;
 use crate::parts::store::message::Command;
 use crate::raft::{Configuration, Index, Log, NodeId, Place, Snapshot, SnapshotHead};
 
+use super::super::Bug;
 use super::super::leading::Leading;
 use super::super::message::{Appended, Epoch, Packet, Piece, Position, Wanted};
 use super::{Output, Replica, ReplicaEvent};
 
 /// The number of entries between two checkpoints. The log holds one to two times as many applied entries.
-const SPAN: Index = 128;
+pub(super) const SPAN: Index = 128;
 /// The size of a piece in bytes. A UDP datagram carries at most 65,507.
 const PIECE: usize = 4 * 1024;
 
@@ -35,19 +36,31 @@ pub struct Start {
 }
 
 /// A partly received state.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Incoming {
     head: SnapshotHead,
     state: Vec<u8>,
 }
 
 impl Replica {
+    /// Sets the number of entries between two checkpoints.
+    #[must_use]
+    pub(in crate::primary_replica) fn with_span(self, span: Index) -> Replica {
+        Replica { span, ..self }
+    }
+
+    /// The state on the disk, once all outputs are carried out.
+    pub(in crate::primary_replica) fn on_disk(&self) -> Start {
+        let cut = self.log.base().index;
+        Start { epoch: self.epoch, snapshot: (cut > 0).then(|| self.snapshot(cut, &self.base)), log: self.log.clone() }
+    }
+
     /// Makes a checkpoint if the last one is old enough, and cuts the log at the last one.
     pub(super) fn compact(&mut self, out: &mut Vec<Output>) {
         let last = self.checkpoint.as_ref().map_or(self.log.base().index, |(index, _)| *index);
         // Clients wait for entries that have too few copies. With a planted defect, the state may lack an entry.
         let must_wait = self.leading.as_ref().is_some_and(|leading| leading.copied < last) || self.late.is_some();
-        if self.applied < last + self.machine.snapshot_interval(SPAN) || must_wait {
+        if self.applied < last + self.machine.snapshot_interval(self.span) || must_wait {
             return;
         }
         let Some((index, machine)) = self.checkpoint.replace((self.applied, self.machine.clone())) else { return };
@@ -127,11 +140,9 @@ impl Replica {
             return out.push(Output::Send(from, Packet::Appended(refusal)));
         }
         self.primary = Some(from);
-        // A late piece must not replace newer entries. In modes that lose no writes, all compacted entries are
-        // committed.
-        let known = self.matched.max(if self.policy.keeps_writes() { self.log.base().index } else { 0 });
+        let known = self.matched.max(self.matching_base(index, out));
         if index > known && self.log.chain_at(index) != Some(piece.head.chain) {
-            let Some(snapshot) = self.receive(piece) else {
+            let Some(snapshot) = self.add_piece(piece) else {
                 let offset = self.incoming.as_ref().map_or(0, |incoming| incoming.state.len() as u64);
                 return out.push(Output::Send(from, Packet::Wanted(Wanted { epoch, index, offset })));
             };
@@ -142,8 +153,25 @@ impl Replica {
         out.push(Output::Send(from, Packet::Appended(reply)));
     }
 
+    /// The end of the entries that were cut off, if they are known to match the primary's log; otherwise 0. A late piece
+    /// must not replace them, also after a restart, which forgets `matched`.
+    ///
+    /// In modes that lose no writes, those entries are committed. In any mode, a log that ends in the current epoch is a
+    /// prefix of its primary's log.
+    fn matching_base(&self, piece: Index, out: &mut Vec<Output>) -> Index {
+        let base = self.log.base().index;
+        match (self.policy.keeps_writes(), self.log.last_term() == self.epoch) {
+            (false, true) if self.bug == Some(Bug::LatePieceInstalled) => {
+                out.extend((self.matched < piece && piece < base).then_some(Output::Tell(ReplicaEvent::DefectBit)));
+                0
+            }
+            (false, false) => 0,
+            _ => base,
+        }
+    }
+
     /// Adds a piece. Returns the state if it is complete.
-    fn receive(&mut self, piece: Piece) -> Option<Snapshot> {
+    fn add_piece(&mut self, piece: Piece) -> Option<Snapshot> {
         let Piece { head, offset, bytes, is_last, .. } = piece;
         if self.incoming.as_ref().is_none_or(|incoming| incoming.head != head) {
             self.incoming = Some(Incoming { head, state: Vec::new() });

@@ -177,7 +177,7 @@ impl Coordinator {
         match progress {
             Progress::Aborted => self.decide(id, Err(Reason::VotedNo), context),
             Progress::Committed(at) => self.decide(id, Ok(at), context),
-            Progress::Prepared | Progress::PreCommitted(_) => {}
+            Progress::Prepared | Progress::PreCommitted(_) | Progress::Recovered(_) => {}
         }
     }
 

@@ -4,21 +4,20 @@
 //! Two-phase commit asks the coordinator and, with cooperative termination, all other participants (Bernstein,
 //! Hadzilacos & Goodman 1987, §7.4). One that knows the decision passes it on, one that hasn't voted will never vote
 //! yes, and one that is in doubt too can't help. Three-phase commit continues without a coordinator that seems dead
-//! (Skeen 1981). With consensus, any node may request a decision.
+//! (`termination`). With consensus, any node may request a decision.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::super::defects::Bug;
 use super::super::message::{Body, Ending, Epoch, NodeId, Progress, Timestamp, TransactionId};
-use super::super::output::{Context, Prepared, Record, TransactionEvent};
+use super::super::output::{Context, Prepared, TransactionEvent};
 use super::super::{Protocol, Settings};
+use super::termination::ANSWERS;
 use super::{Open, Participant, Stage};
 
 /// The time without a decision after which a shard asks, and the interval between its requests.
 pub const DOUBT: Duration = Duration::from_millis(120);
-/// The time to wait for the answers of other participants, in modes where they decide without a coordinator.
-const ANSWERS: Duration = Duration::from_millis(50);
 /// The time after which a shard decides on its own, in modes that allow it.
 pub const HEURISTIC: Duration = Duration::from_millis(300);
 /// The time after which prepared transactions are dropped with [`Bug::PreparedReaped`].
@@ -36,9 +35,11 @@ pub(super) struct Doubt {
     /// True if it voted in an earlier epoch, and so can't know what the others have done since.
     pub is_recovered: bool,
     since: Duration,
-    ask_at: Duration,
+    pub ask_at: Duration,
     /// The deadline for answers of other participants, and those received so far with the epoch of their sender.
-    answers: Option<(Duration, Answers)>,
+    pub answers: Option<(Duration, Answers)>,
+    /// The participants that were uncertain when they last answered.
+    pub uncertain: BTreeSet<NodeId>,
     is_reported: bool,
 }
 
@@ -53,6 +54,7 @@ impl Doubt {
             since: now,
             ask_at: now + DOUBT + ANSWERS * 2 * rank,
             answers: None,
+            uncertain: BTreeSet::new(),
             is_reported: false,
         }
     }
@@ -95,10 +97,7 @@ impl Participant {
                     context.send(other, id, Body::InquirePeer { epoch });
                 });
             }
-            Protocol::ThreePhase => {
-                others.for_each(|other| context.send(other, id, Body::AskState { epoch }));
-                doubt.answers = Some((now + ANSWERS, BTreeMap::new()));
-            }
+            Protocol::ThreePhase => self.ask_for_states(id, context),
             Protocol::ReplicatedLog | Protocol::PaxosCommit => {
                 self.unresolved.push((id, doubt.participants.clone()));
             }
@@ -125,7 +124,7 @@ impl Participant {
     /// Makes sure that this shard never votes yes from now on, because another participant is about to rely on that. An
     /// unknown transaction counts as one without a vote only in modes where all participants acknowledge commits:
     /// there, a shard remembers a commit for as long as any participant is in doubt.
-    fn refuse_unless_voted(&mut self, id: TransactionId) {
+    pub(super) fn refuse_unless_voted(&mut self, id: TransactionId) {
         let has_not_voted = match self.open.get(&id) {
             Some(open) => open.doubt().is_none(),
             None => {
@@ -136,73 +135,5 @@ impl Participant {
         if has_not_voted {
             self.close(id, Ending::Aborted);
         }
-    }
-
-    // Termination of three-phase commit without the coordinator.
-
-    /// Handles the coordinator's message that all voted yes.
-    pub(super) fn pre_commit(&mut self, id: TransactionId, at: Timestamp, context: &mut Context) {
-        if let Some(Open { stage: Stage::Prepared(doubt), .. }) = self.open.get_mut(&id) {
-            if doubt.pre_committed.is_none() {
-                doubt.pre_committed = Some(at);
-                context.write(Record::PreCommitted(id, at), true);
-            }
-            doubt.ask_at = doubt.ask_at.max(context.now + DOUBT);
-        }
-        // The participants may have ended it without their coordinator.
-        let ended = match self.ended.get(&id) {
-            Some(Ending::Aborted) => Some(Progress::Aborted),
-            Some(Ending::Committed(at)) => Some(Progress::Committed(*at)),
-            Some(Ending::Untold) | None => None,
-        };
-        let answer = match ended {
-            Some(progress) => Body::State { epoch: self.epoch, progress },
-            None => Body::PreCommitted,
-        };
-        context.send(id.coordinator, id, answer);
-    }
-
-    /// Answers another participant that considers the coordinator dead.
-    pub(super) fn tell_progress(&mut self, from: NodeId, id: TransactionId, context: &mut Context) {
-        self.refuse_unless_voted(id);
-        let progress = match (self.open.get(&id).and_then(Open::doubt), self.ended.get(&id)) {
-            (Some(doubt), _) => doubt.pre_committed.map_or(Progress::Prepared, Progress::PreCommitted),
-            (None, Some(Ending::Committed(at))) => Progress::Committed(*at),
-            (None, Some(Ending::Aborted)) => Progress::Aborted,
-            (None, Some(Ending::Untold) | None) => return,
-        };
-        context.send(from, id, Body::State { epoch: self.epoch, progress });
-    }
-
-    pub(super) fn hear_progress(&mut self, from: NodeId, id: TransactionId, epoch: Epoch, progress: Progress) {
-        if let Some(Open { stage: Stage::Prepared(doubt), .. }) = self.open.get_mut(&id)
-            && let Some((_, answers)) = &mut doubt.answers
-        {
-            answers.insert(from, (epoch, progress));
-        }
-    }
-
-    /// Decides from the states of the participants that answered (Skeen 1981). If one of them knows that all voted yes,
-    /// nobody has aborted; if none does, nobody has committed. This is only correct if the participants that didn't
-    /// answer are dead.
-    fn terminate(&mut self, id: TransactionId, context: &mut Context) {
-        let Some(Open { stage: Stage::Prepared(doubt), .. }) = self.open.get_mut(&id) else { return };
-        let Some((_, answers)) = doubt.answers.take() else { return };
-        let own = doubt.pre_committed.map_or(Progress::Prepared, Progress::PreCommitted);
-        let states = || answers.values().map(|(_, progress)| *progress).chain([own]);
-        let is_complete = answers.len() + 1 >= doubt.participants.len();
-        let commit = match states().max() {
-            Some(Progress::Committed(at)) => Some(at),
-            _ if states().any(|state| state == Progress::Aborted) => None,
-            // The participants that seem dead may know more than one that has itself restarted.
-            _ if doubt.is_recovered && !is_complete => return,
-            Some(Progress::PreCommitted(at)) => Some(at),
-            _ => None,
-        };
-        context.tell(TransactionEvent::Terminated(id));
-        for (other, (epoch, _)) in answers {
-            context.send(other, id, Body::Decided { epoch, commit });
-        }
-        self.end(id, commit, context);
     }
 }

@@ -23,7 +23,7 @@ pub(in crate::commands) struct RunArguments {
     #[arg(long, value_name = "N|A..B")]
     pub(in crate::commands) seeds: Option<String>,
     /// Read the runs from a suite file: see `docs/file-formats.md`
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "mode", "workload", "faults", "nodes", "regions", "rtt", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "mode", "workload", "faults", "nodes", "regions", "rtt", "network", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
     pub(in crate::commands) suite: Option<PathBuf>,
     /// Continue an interrupted campaign in the same directory, or begin a new one; the time of --for starts over
     #[arg(long)]
@@ -83,7 +83,7 @@ impl RunArguments {
         }
     }
 
-    fn is_default_suite(&self) -> bool {
+    pub fn is_default_suite(&self) -> bool {
         self.suite.is_none() && is_default_suite(&self.what)
     }
 

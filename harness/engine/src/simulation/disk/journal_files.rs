@@ -7,7 +7,7 @@ use std::path::Path;
 
 use shakedown_system::{Files, Sent};
 
-use super::SimulatedDisk;
+use super::{SimulatedDisk, State};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
@@ -34,10 +34,13 @@ impl Files for SimulatedDisk {
 
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.check_room(bytes.len())?;
-        let files = &mut self.state().files;
+        let State { files, created, .. } = &mut *self.state();
         match files.get_mut(name) {
             Some(file) => file.content.extend_from_slice(bytes),
-            None => _ = files.insert(name.to_owned(), File { content: bytes.to_vec(), ..File::default() }),
+            None => {
+                files.insert(name.to_owned(), File { content: bytes.to_vec(), ..File::default() });
+                created.push(name.to_owned());
+            }
         }
         Ok(())
     }
@@ -99,6 +102,7 @@ impl Files for SimulatedDisk {
             let mut state = self.state();
             state.names = state.files.keys().cloned().collect();
             state.removed.clear();
+            state.created.clear();
             Ok(())
         })
     }

@@ -28,6 +28,22 @@ fn synced_data_survives_a_power_loss_and_the_rest_may_be_torn() {
 }
 
 #[test]
+fn files_whose_names_were_not_synced_may_survive_in_the_order_of_their_creation() {
+    let mut outcomes = BTreeSet::new();
+    for seed in 0..50 {
+        let disk = SimulatedDisk::new([0, 0], Seed(seed));
+        disk.append("older", b"content").unwrap();
+        disk.append("newer", b"content").unwrap();
+        disk.persist_some_names();
+        disk.lose_power();
+        outcomes.insert(["older", "newer"].map(|name| disk.read(name).ok().map(|left| left.len() == 7)));
+    }
+    assert!(outcomes.contains(&[None, None]) && outcomes.contains(&[Some(false), None]), "{outcomes:?}");
+    assert!(outcomes.iter().any(|[_, newer]| newer.is_some()));
+    assert!(outcomes.iter().all(|[older, newer]| older.is_some() || newer.is_none()));
+}
+
+#[test]
 fn data_of_a_failed_sync_is_lost_even_if_the_next_one_succeeds() {
     let disk = disk();
     run(async {

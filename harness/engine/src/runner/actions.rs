@@ -1,0 +1,105 @@
+//! Carries out the actions of the nemesis on processes, disks and clocks.
+
+use super::Run;
+use crate::chance::{Seed, mix};
+use crate::clients::FaultCommand;
+use crate::faults::DiskLoss;
+use crate::nemesis::Action;
+use crate::simulation::host::Host;
+use crate::simulation::host_context::{self, FieldValue};
+use crate::simulation::tap::Cut;
+
+impl Run {
+    pub(super) fn perform(&mut self, actions: Vec<Action>) {
+        self.perform_at(actions, false);
+    }
+
+    /// With `sudden`, a stopped process loses the messages that it sent in this step.
+    pub(super) fn perform_at(&mut self, actions: Vec<Action>, sudden: bool) {
+        for action in actions {
+            match action {
+                Action::Stop { node, loss, fault } => self.interrupt(node, loss, fault, sudden),
+                Action::Start { node } => {
+                    self.engine.start(node);
+                    self.emit(node, "started", Vec::new());
+                }
+                Action::BeginTwin { node } => {
+                    let machine = &self.machines[node];
+                    machine.second.set(Some(machine.disk.copy()));
+                    self.emit(node, "twinned", Vec::new());
+                }
+                Action::EndTwin { node } => {
+                    self.machines[node].second.set(None);
+                    self.emit(node, "twin-ended", Vec::new());
+                }
+                Action::Install { node, version } => {
+                    self.machines[node].version.set(version);
+                    self.emit(node, "installed", vec![("version", FieldValue::Number(version.into()))]);
+                }
+                Action::Pause { node, suspended } => {
+                    host_context::pause(node, suspended);
+                    self.emit(node, if suspended { "paused" } else { "resumed" }, Vec::new());
+                }
+                Action::Disk { node, fault, what } => match what {
+                    Some(what) => {
+                        let (id, seed) = fault;
+                        let chance = Seed(seed).stream(&format!("disk/{}", self.nodes[node]));
+                        self.machines[node].disk.start_fault(id, what, chance);
+                    }
+                    None => self.machines[node].disk.end_fault(fault.0),
+                },
+                Action::MoveClock { node, by } => self.machines[node].clock.jump(by),
+                Action::SpeedClock { node, factor } => self.machines[node].clock.speed_up(factor),
+                Action::Operate { fault, command, ends_fault } => {
+                    self.shared.commands.push(FaultCommand { fault, command, ends_fault });
+                }
+                Action::Reset { hosts, fault } => {
+                    hosts.iter().for_each(|host| self.record_cut(*host, Cut::Reset));
+                    let connections = self.engine.reset(&hosts);
+                    self.nemesis.count_effect(fault, "connections reset", connections);
+                }
+                Action::Churn => self.shared.churns.set(self.shared.churns.get() + 1),
+                Action::Burst { by } => self.shared.more.set(self.shared.more.get().saturating_add_signed(by)),
+                Action::Note { function, value } => self.shared.note(function, &value),
+            }
+        }
+    }
+
+    /// True if the actions must wait until the hosts have run in this step, so that they can split a broadcast.
+    pub(super) fn may_split(&self, actions: &[Action]) -> bool {
+        let stops_sender =
+            |action: &Action| matches!(action, Action::Stop { node, .. } if self.mailboxes.is_bound(*node));
+        self.simulation.splits_broadcasts && actions.iter().any(stops_sender)
+    }
+
+    /// Stops a process because of a fault, which may also affect its disk.
+    fn interrupt(&mut self, node: Host, loss: DiskLoss, fault: u32, sudden: bool) {
+        if self.simulation.splits_broadcasts && self.has_stepped {
+            let unsent = self.mailboxes.split_sent(node, mix(&[self.seed, fault.into(), node as u64]));
+            self.nemesis.count_effect(fault, "datagrams not sent", unsent);
+        } else if sudden {
+            self.mailboxes.drop_sent(node);
+        }
+        self.stop(node, sudden);
+        self.emit(node, "stopped", Vec::new());
+        let disk = &self.machines[node].disk;
+        if loss == DiskLoss::Unsynced && self.simulation.keeps_unsynced_names {
+            self.nemesis.count_effect(fault, "unsynced files kept", disk.persist_some_names());
+        }
+        let (event, lost) = match loss {
+            DiskLoss::Nothing => return,
+            DiskLoss::Unsynced => ("lost-power", disk.lose_power()),
+            DiskLoss::Everything => ("wiped", disk.lose_everything()),
+        };
+        self.nemesis.count_effect(fault, "bytes lost", lost);
+        self.emit(node, event, vec![("bytes", FieldValue::Number(lost))]);
+    }
+
+    pub(super) fn stop(&mut self, node: Host, sudden: bool) {
+        self.record_cut(node, Cut::Stop);
+        self.machines[node].disk.set_stopped(true);
+        self.engine.stop(node, sudden, &mut self.fabric, &mut self.nemesis, self.step);
+        self.machines[node].disk.set_stopped(false);
+        self.mailboxes.sort_last_messages();
+    }
+}
