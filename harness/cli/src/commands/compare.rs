@@ -10,14 +10,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use shakedown_checkers::parallel;
+use shakedown_compare::contestant::Contestant;
+use shakedown_compare::guarantees;
+use shakedown_compare::load::FINAL_REGISTERS;
 use shakedown_engine::plan::offered;
 use shakedown_results::comparison::{COMPARISON_SCHEMA, LEAST_REQUESTS, LoadRecord, MeasuredMode, Study};
 use shakedown_results::{directory, plural};
 
 use super::{CliError, Status, command, print, print_line, real};
-use crate::compare::contestant::Contestant;
-use crate::compare::guarantees;
-use crate::compare::load::FINAL_REGISTERS;
 use options::Options;
 use question::Question;
 use runs::Outcome;

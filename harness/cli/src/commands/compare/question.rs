@@ -4,6 +4,9 @@ use std::fmt::Display;
 use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
 
+use shakedown_compare::failure::Failure;
+use shakedown_compare::load::{Load, Requests};
+use shakedown_compare::setting::Setting;
 use shakedown_engine::plan::{MOST_NODES, Regions, offered};
 use shakedown_results::comparison::{LEAST_REQUESTS, LoadRecord, ScenarioRecord};
 use shakedown_workloads::OpenLoad;
@@ -12,9 +15,6 @@ use super::options::Options;
 use crate::commands::durations::{milliseconds, simulated_time};
 use crate::commands::regions::regions;
 use crate::commands::{CliError, seeds};
-use crate::compare::failure::Failure;
-use crate::compare::load::{Load, Requests};
-use crate::compare::setting::Setting;
 
 const NODES: usize = 5;
 const PLANS: usize = 5;

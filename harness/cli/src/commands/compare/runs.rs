@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use shakedown_checkers::parallel;
+use shakedown_compare::contestant::Contestant;
+use shakedown_compare::examples;
 use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::comparison::{MeasuredMode, ModeRecord};
@@ -13,8 +15,6 @@ use shakedown_results::{RunRecord, VerdictWord};
 
 use crate::commands::progress::Progress;
 use crate::commands::{CliError, warn};
-use crate::compare::contestant::Contestant;
-use crate::compare::examples;
 
 /// The results of a mode.
 pub(super) struct Outcome {

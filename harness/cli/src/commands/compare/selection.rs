@@ -1,6 +1,11 @@
 //! Selects the modes of a comparison, each with its workload and its failures.
 
 use shakedown_built_in::LOCK_SERVER;
+use shakedown_compare::SamePlans;
+use shakedown_compare::contestant::Contestant;
+use shakedown_compare::failure::{ALL_VOTED, Failure};
+use shakedown_compare::load::Requests;
+use shakedown_compare::plans::{is_lock_service, node_names};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::plan::offered;
 use shakedown_engine::scenario::{Rollout, Scenario};
@@ -10,11 +15,6 @@ use super::options::Options;
 use super::question::Question;
 use crate::commands::selection::{rollout_named, split_name};
 use crate::commands::{CliError, limits, real, unknown};
-use crate::compare::SamePlans;
-use crate::compare::contestant::Contestant;
-use crate::compare::failure::{ALL_VOTED, Failure};
-use crate::compare::load::Requests;
-use crate::compare::plans::{is_lock_service, node_names};
 
 /// Stands for all strategies that a mode supports.
 const ALL: &str = "all";

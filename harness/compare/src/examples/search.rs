@@ -11,7 +11,7 @@ use shakedown_system::SystemInfo;
 use super::kept::Kept;
 use super::trial::Trial;
 use super::{Examples, plans, quorums};
-use crate::compare::guarantees::breach;
+use crate::guarantees::breach;
 
 /// The limits of a search.
 #[derive(Clone, Copy)]

@@ -10,18 +10,27 @@
 //! from the mode. A partition shows whether it chooses availability or consistency (Gilbert & Lynch 2002), and the run
 //! without a failure shows what consistency costs (Abadi 2012).
 
-pub(crate) mod contestant;
-pub(crate) mod examples;
-pub(crate) mod failure;
+#[doc(hidden)]
+pub mod contestant;
+#[doc(hidden)]
+pub mod examples;
+#[doc(hidden)]
+pub mod failure;
 mod freshness;
-pub(crate) mod guarantees;
-pub(crate) mod load;
-pub(crate) mod plans;
+#[doc(hidden)]
+pub mod guarantees;
+#[doc(hidden)]
+pub mod load;
+#[doc(hidden)]
+pub mod plans;
 mod rollouts;
 mod sample;
-pub(crate) mod setting;
+#[doc(hidden)]
+pub mod setting;
 mod statistics;
 mod totals;
 
+#[doc(hidden)]
 pub use plans::SamePlans;
+#[doc(hidden)]
 pub use totals::Measured;

@@ -6,7 +6,7 @@ use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::runner::MILLISECOND;
 use shakedown_results::AnomalyRecord;
 
-use crate::compare::guarantees::{self, STALENESS_BOUNDED};
+use crate::guarantees::{self, STALENESS_BOUNDED};
 
 /// The bound of `staleness-bounded`.
 pub const BOUND_MS: u64 = 200;

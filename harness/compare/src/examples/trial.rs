@@ -8,7 +8,7 @@ use shakedown_results::{AnomalyRecord, VerdictWord};
 use shakedown_system::ModeInfo;
 
 use super::reads;
-use crate::compare::guarantees::{WRITES_KEPT, breach};
+use crate::guarantees::{WRITES_KEPT, breach};
 
 /// The workloads that read and write registers, and write no value twice.
 pub const REGISTERS: [&str; 2] = ["registers", "kv"];

@@ -8,9 +8,9 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::search::{Effort, FAULTS};
 use super::*;
-use crate::compare::guarantees::{Guarantees, STALENESS_BOUNDED};
+use crate::guarantees::{Guarantees, STALENESS_BOUNDED};
 
-const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo test --release -p shakedown-cli kept_plans -- --include-ignored";
+const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo test --release -p shakedown-compare kept_plans -- --include-ignored";
 
 const THOROUGH: Effort = Effort { faults: FAULTS.len(), plans: 24, reductions: 600 };
 
@@ -71,7 +71,7 @@ fn renewed(trial: &Trial<'_>, row: &ModeRecord, stored: &[Kept], new: &[Kept]) -
 #[test]
 #[ignore = "searches for minutes if SHAKEDOWN_RENEW is set"]
 fn kept_plans_are_renewed_on_request() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/compare/examples/kept.jsonl");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/examples/kept.jsonl");
     let before = fs::read_to_string(&path).unwrap();
     let stored: Vec<Kept> = before.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let (pairings, asked) = (pairings(), std::env::var("SHAKEDOWN_RENEW").unwrap_or_default());
