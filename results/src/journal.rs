@@ -65,6 +65,12 @@ impl Subject {
     pub fn run(&self, seed: u64) -> String {
         self.runs.replace("{seed}", &seed.to_string())
     }
+
+    /// Returns the command that executes the run of a seed.
+    #[doc(hidden)]
+    pub fn command_for(&self, seed: u64) -> String {
+        self.command.replace("{seed}", &seed.to_string())
+    }
 }
 
 impl CampaignRecord {
@@ -84,11 +90,8 @@ impl CampaignRecord {
     /// Returns the names of all runs in order, each with its command.
     pub fn runs(&self) -> impl Iterator<Item = (String, String)> {
         let [from, to] = self.seeds;
-        let of_seed = |seed: u64| {
-            let command = move |subject: &Subject| subject.command.replace("{seed}", &seed.to_string());
-            self.subjects.iter().map(move |subject| (subject.run(seed), command(subject)))
-        };
-        (from..to).flat_map(of_seed)
+        (from..to)
+            .flat_map(|seed| self.subjects.iter().map(move |subject| (subject.run(seed), subject.command_for(seed))))
     }
 }
 

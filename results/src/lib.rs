@@ -51,6 +51,8 @@ pub mod perfetto;
 #[doc(hidden)]
 pub mod real;
 pub mod record;
+#[doc(hidden)]
+pub mod replay;
 pub mod saturation;
 #[cfg(feature = "exports")]
 pub mod shiviz;

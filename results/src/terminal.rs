@@ -21,6 +21,7 @@ use crate::explanation::Explanation;
 use crate::page::text::{anomaly_words, operation_words};
 use crate::page::witness::letter as letter_of;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord, VerdictWord};
+use crate::replay::ReplayCommand;
 use crate::trace::TraceLine;
 use crate::{plural, visible};
 
@@ -69,7 +70,7 @@ pub fn explained_failure(
     if !above.is_empty() {
         lines.push(label("not", &above.join(", ")));
     }
-    lines.push(label("replay", &record.replay.replacen("shakedown", program, 1)));
+    lines.push(label("replay", &ReplayCommand::of(record).line(program)));
     if let Some(directory) = &record.directory {
         lines.push(label("report", &format!("{directory}/report.html")));
     }

@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use cpu_time::ThreadTime;
 use shakedown_checkers::parallel;
 use shakedown_results::directory::WriteError;
+use shakedown_results::replay::ReplayCommand;
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::determinism::Recorded;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
-use crate::shell::quoted;
 use crate::simulation::machine;
 
 #[derive(Clone, Copy)]
@@ -124,7 +124,7 @@ impl Campaign<'_> {
 
 /// The command that replays the run in a directory.
 pub fn replay(folder: &Path) -> String {
-    format!("shakedown replay {}", quoted(&folder.display().to_string()))
+    ReplayCommand::new(folder).to_string()
 }
 
 /// The key that groups failing runs: system, mode, workload, defect and first anomaly.

@@ -12,6 +12,7 @@ use shakedown_checkers::{
     Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, OperationId, Question, Undecided,
     Verdict, check,
 };
+use shakedown_results::replay::ReplayCommand;
 use shakedown_results::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, OrderRecord, Outcomes, RUN_SCHEMA,
     RefusalRecord, RuledOut, RunRecord, VerdictWord, ZoneRecord,
@@ -21,7 +22,6 @@ use shakedown_workloads::{Check, Workload};
 
 use crate::plan::Plan;
 use crate::runner::{Execution, Finding};
-use crate::shell::quoted;
 
 /// The search budget for one run. It is deterministic, and much larger than valid histories of this size need. It also
 /// limits bytes, because a single state can be large, such as the content of a shopping cart.
@@ -76,7 +76,7 @@ fn record(
     let run = plan.name_with(&plan_hash);
     RunRecord {
         schema: RUN_SCHEMA.to_owned(),
-        replay: format!("shakedown replay {}", quoted(&run)),
+        replay: ReplayCommand::new(run.as_ref()).to_string(),
         run,
         system: plan.system.clone(),
         mode: plan.mode.clone(),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::failures::{Failure, Reduction, Reductions, page_of};
 use crate::record::RunRecord;
+use crate::replay::ReplayCommand;
 use crate::{directory, visible};
 
 /// Writes a campaign's reports for CI systems, with the reduced run of each failure.
@@ -55,7 +56,7 @@ impl<'a> Reports<'a> {
         if failure.reduced().is_some() {
             return reduction;
         }
-        let replay = format!("Replay  {}", visible(&failure.run.replay.replacen("shakedown", self.program, 1)));
+        let replay = format!("Replay  {}", visible(&ReplayCommand::of(failure.run).line(self.program)));
         let other = format!(
             "\nThis run was not reduced. Another one failed with the same anomaly: seed {} ({}). Its reduction:\n",
             original.seed,

@@ -10,6 +10,7 @@ use super::verdict::is_precaution;
 use crate::explanation::Explanation;
 use crate::names::{both_names, common_name_in};
 use crate::record::{AnomalyRecord, ClaimRecord, RunRecord, VerdictWord};
+use crate::replay::ReplayCommand;
 
 /// The content of the column.
 pub struct Aside {
@@ -33,7 +34,7 @@ impl Aside {
         let facts = name.into_iter().chain(facts(record, history, trace.len(), analysis.end));
         Aside {
             replay: visible(&record.replay),
-            replays_test: record.replay.contains("SHAKEDOWN_REPLAY="),
+            replays_test: ReplayCommand::of(record).is_test(),
             facts: facts.chain(regions(record, plan)).collect(),
             claims: claims(record, analysis.explanation),
             claims_note: claims_note(record, analysis.explanation),

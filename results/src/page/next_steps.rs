@@ -1,9 +1,10 @@
 //! The steps from a failure to its fix: the events to read, the commands to run and the code to search for.
 
 use super::analysis::Analysis;
-use super::sentences;
 use super::text::{clipped, seconds, visible};
 use super::witness::Witness;
+use crate::record::RunRecord;
+use crate::replay::ReplayCommand;
 use crate::trace::TraceLine;
 
 pub struct NextSteps {
@@ -29,13 +30,29 @@ impl NextSteps {
         let from = analysis.needed_faults().into_iter().fold(from, u64::min);
         // Every system reports these events, and from many places.
         let is_specific = |event: &&TraceLine| !["role", "started", "stopped"].contains(&&*event.event);
+
+        let replay = ReplayCommand::of(record);
         Some(NextSteps {
             during: format!("{}..{}", seconds(from), seconds(to)),
-            search: sentences::turning_point(record),
-            shrink: sentences::shrink(record),
+            search: search(record, &replay),
+            shrink: shrink(record, &replay),
             place: cause.place.as_deref().map(|place| clipped(place, 100)),
             event: cause.trigger.as_ref().filter(is_specific).map(|trigger| clipped(&trigger.event, 60)),
             defect: record.defect.as_deref().map(visible),
         })
     }
+}
+
+fn search(record: &RunRecord, replay: &ReplayCommand) -> Option<String> {
+    if record.turning_point.is_some() || record.is_real() {
+        return None;
+    }
+    replay.turning_point().as_deref().map(visible)
+}
+
+fn shrink(record: &RunRecord, replay: &ReplayCommand) -> Option<String> {
+    if record.faults == 0 || record.is_reduced() {
+        return None;
+    }
+    replay.shrink().as_deref().map(visible)
 }

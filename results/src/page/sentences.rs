@@ -14,23 +14,6 @@ pub fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {
     Some(format!("{}: {}{}", visible(&claim.claim), first, visible(letters.as_str())))
 }
 
-/// Returns the command that removes the faults that a failure doesn't need, unless that has been tried.
-pub fn shrink(record: &RunRecord) -> Option<String> {
-    (record.faults > 0 && !record.is_reduced()).then(|| instead_of_replay(record, " shrink "))?
-}
-
-/// Returns the command that finds the time at which the failure became unavoidable, unless that has been done.
-pub fn turning_point(record: &RunRecord) -> Option<String> {
-    let is_missing = record.turning_point.is_none() && !record.is_real();
-    is_missing.then(|| instead_of_replay(record, " report "))?.map(|command| command + " --turning-point")
-}
-
-/// Returns the replay command of a run with another subcommand.
-fn instead_of_replay(record: &RunRecord, command: &str) -> Option<String> {
-    let replay = visible(&record.replay);
-    replay.contains(" replay ").then(|| replay.replacen(" replay ", command, 1))
-}
-
 pub fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {
     match (failing, record.verdict) {
         // The sentence of a cycle repeats those of its edges, which are listed below anyway.

@@ -13,6 +13,7 @@ use crate::page::nearest::{Nearest, Row};
 use crate::page::text::{anomaly_words, counted, seconds, visible};
 use crate::page::verdict::{failing, is_precaution};
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord, VerdictWord};
+use crate::replay::ReplayCommand;
 use crate::trace::TraceLine;
 
 /// The width of short texts, on terminals and elsewhere.
@@ -57,7 +58,7 @@ pub fn explained_finding(
         lines.extend(record.mixed_versions.iter().flat_map(|mixed| labelled("Version", &mixed.describe(), 1)));
     }
     lines.extend(record.shrunk.iter().flat_map(|shrunk| labelled("Needs", &shrunk.size(), 1)));
-    lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&record.replay.replacen("shakedown", program, 1))));
+    lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&ReplayCommand::of(record).line(program))));
     lines.join("\n")
 }
 

@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use shakedown_engine::campaign::{self, cause};
+use shakedown_engine::campaign::cause;
 use shakedown_results::directory::WriteError;
 use shakedown_results::export::Reports;
 use shakedown_results::index::{self, Again, Gaps};
 use shakedown_results::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
 use shakedown_results::owned::Folder;
+use shakedown_results::replay::ReplayCommand;
 use shakedown_results::saturation::Saturation;
 use shakedown_results::terminal::{self, Overview};
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal, plural, visible};
@@ -109,7 +110,7 @@ impl Ending<'_> {
         notes.extend(self.exclusions.iter().chain(&self.advice).filter(|_| summary.status() == Status::Held).cloned());
         notes.extend(out.map(|out| format!("Report  {}", out.join(INDEX).display())));
         let repeated =
-            |run: &RunRecord| RunRecord { replay: replay(run).replacen("shakedown", program(), 1), ..run.clone() };
+            |run: &RunRecord| RunRecord { replay: ReplayCommand::shortest(run).line(program()), ..run.clone() };
         let failures: Vec<RunRecord> = failures.iter().map(repeated).collect();
         let failures: Vec<&RunRecord> = failures.iter().collect();
         let overview = Overview { runs: self.runs, failures: &failures, finding: finding.as_deref(), notes: &notes };
@@ -322,12 +323,5 @@ fn report_to_ci(runs: &Tally, reports: &Reports<'_>, since: Option<&[String]>, j
 }
 
 fn with_short_replay(run: &RunRecord) -> RunRecord {
-    RunRecord { replay: replay(run), ..run.clone() }
-}
-
-/// Returns the command that replays a run. A run in the default directory is given by its name alone.
-fn replay(run: &RunRecord) -> String {
-    let replay =
-        run.directory.as_ref().map_or_else(|| run.replay.clone(), |folder| campaign::replay(Path::new(folder)));
-    replay.replacen("replay results/runs/", "replay ", 1)
+    RunRecord { replay: ReplayCommand::shortest(run).to_string(), ..run.clone() }
 }

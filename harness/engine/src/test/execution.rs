@@ -26,7 +26,7 @@ use super::progress::Progress;
 use super::{Summary, TestFailure};
 
 /// A run's directory, or a `plan.json`: runs this plan instead of the test's seeds.
-pub const REPLAY: &str = "SHAKEDOWN_REPLAY";
+pub const REPLAY: &str = shakedown_results::replay::REPLAY_VARIABLE;
 /// Selects the test to replay, from 1, when one function runs several.
 pub const CALL: &str = "SHAKEDOWN_CALL";
 /// The directory in which a child process leaves its run, for the parent to compare.

@@ -81,7 +81,7 @@ pub(in crate::commands) fn found(mut records: Vec<RunRecord>, of: &CampaignRecor
         if let Some(folder) = &record.directory {
             record.replay = campaign::replay(Path::new(folder));
         } else if let Some(subject) = of.subjects.iter().find(|subject| subject.run(record.seed) == record.run) {
-            record.replay = subject.command.replace("{seed}", &record.seed.to_string());
+            record.replay = subject.command_for(record.seed);
         }
     }
     records
