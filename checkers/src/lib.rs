@@ -41,6 +41,8 @@ pub mod invariants;
 pub mod levels;
 pub mod linearizability;
 pub mod locks;
+#[doc(hidden)]
+pub mod measure;
 pub mod model;
 #[doc(hidden)]
 pub mod parallel;

@@ -19,6 +19,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use rand::Rng;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use shakedown_checkers::measure::time_figure;
 use shakedown_checkers::{Budget, History, Rule, Undecided, Value, Verdict};
 
 use crate::{Check, FinalRead, Invocation, Outcome, Workload};
@@ -269,7 +270,7 @@ where
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(calls) = Calls::of(history, &log) else { return Vec::new() };
         let figure = |(goal, is_reached): &(Rule, Reaching<O, R>)| {
-            Some((printed::keep(format!("{}-ns", goal.name)), rules::reached_at(&calls, &**is_reached)?))
+            Some((printed::keep(time_figure(goal.name)), rules::reached_at(&calls, &**is_reached)?))
         };
         self.goals.iter().filter_map(figure).collect()
     }

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use serde_json::{Map, Value as Json};
+use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_history::internal::printable;
 
@@ -160,14 +161,17 @@ pub fn fields(fields: &Map<String, Json>) -> String {
 
 /// Formats an effect of a fault: `1 process stopped`, `paused for 813 ms`.
 fn effect(name: &str, count: u64) -> String {
-    let (name, number) = (visible(&name.replace('_', " ")), grouped(count));
-    if let Some(what) = name.strip_prefix("milliseconds of ") {
-        return if what == "standing still" {
-            format!("paused for {number} ms")
-        } else {
-            format!("{number} ms of {what}")
+    let stored = visible(&name.replace('_', " "));
+    let Measure { name, unit, .. } = Measure::of_effect(&stored);
+    let number = grouped(count);
+
+    if unit == Unit::Milliseconds {
+        return match name {
+            "standing still" => format!("paused for {number} ms"),
+            _ => format!("{number} ms of {name}"),
         };
     }
+
     match name.split_once(' ') {
         None => format!("{name} {number}"),
         Some((things, rest)) if count == 1 => {

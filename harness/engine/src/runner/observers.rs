@@ -1,5 +1,6 @@
 //! Feeds the events of nodes and clients to the system's own invariants.
 
+use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Claim, History};
 use shakedown_system::{Invariant, Observation, Violation};
 
@@ -90,10 +91,13 @@ impl Observers {
     }
 
     pub fn figures(&self) -> Vec<(&'static str, u64)> {
-        let in_true_time = |(name, figure): (&'static str, u64)| {
-            (name, if name.ends_with("-ns") { figure.saturating_mul(self.timeout_factor) } else { figure })
-        };
-        self.invariants.iter().flat_map(|(invariant, _)| invariant.figures()).map(in_true_time).collect()
+        let mut figures: Vec<_> = self.invariants.iter().flat_map(|(invariant, _)| invariant.figures()).collect();
+        for (name, figure) in &mut figures {
+            if Measure::of_figure(name).unit == Unit::Nanoseconds {
+                *figure = figure.saturating_mul(self.timeout_factor);
+            }
+        }
+        figures
     }
 }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use shakedown_checkers::Rule;
+use shakedown_checkers::measure::time_figure;
 
 use super::execution::ErasedTest;
 use super::{Summary, TestFailure};
@@ -23,7 +24,7 @@ const SEEDS_PER_AIM: usize = 2;
 
 /// The seeds that reached a goal, each with the time in milliseconds.
 fn moments(goal: &Rule, summary: &Summary) -> Vec<(u64, u64)> {
-    let figure = format!("{}-ns", goal.name);
+    let figure = time_figure(goal.name);
     summary.runs.iter().filter_map(|run| Some((run.seed, run.figures.get(&figure)? / MILLISECOND))).collect()
 }
 

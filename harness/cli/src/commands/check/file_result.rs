@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use shakedown_checkers::check::{AllWrong, Unconfirmed, Wrong};
+use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Anomaly, Answer, Consistency, History, Level, Undecided, Verdict};
 use shakedown_engine::judge;
 use shakedown_results::names::common_name_in;
@@ -131,9 +132,9 @@ impl FileResult {
             };
             lines.push(format!("  {returned} not recorded, and {were} not checked"));
         }
-        let figures = self.answer.figures().iter().map(|(name, count)| match name.strip_suffix("-ns") {
-            Some(name) => format!("{name} {:.3} s", *count as f64 / 1e9),
-            None => format!("{name} {count}"),
+        let figures = self.answer.figures().iter().map(|(name, count)| match Measure::of_figure(name) {
+            Measure { name, unit: Unit::Nanoseconds, .. } => format!("{name} {:.3} s", *count as f64 / 1e9),
+            _ => format!("{name} {count}"),
         });
         let figures: Vec<String> = figures.collect();
         if !figures.is_empty() {
