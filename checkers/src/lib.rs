@@ -36,6 +36,8 @@ pub mod claim;
 mod components;
 pub mod convergence;
 pub mod fingerprint;
+#[doc(hidden)]
+pub mod freshness;
 pub mod history;
 pub mod invariants;
 pub mod levels;

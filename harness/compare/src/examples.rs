@@ -11,7 +11,6 @@
 mod kept;
 mod plans;
 mod quorums;
-mod reads;
 mod search;
 #[cfg(test)]
 mod tests;

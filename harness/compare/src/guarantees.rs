@@ -9,9 +9,12 @@ use shakedown_engine::catalogue::Pairing;
 use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord};
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, SystemInfo};
+use shakedown_systems::quorum_cache::staleness::BOUNDED;
 
 pub const WRITES_KEPT: &str = shakedown_workloads::set::WRITES_KEPT.name;
-pub const STALENESS_BOUNDED: &str = "staleness-bounded";
+pub(crate) const STALENESS_BOUNDED: &str = BOUNDED.name;
+/// The bound of [`STALENESS_BOUNDED`].
+pub(crate) const BOUND_MS: u64 = 200;
 
 /// The columns of every key-value store, the strongest first.
 const OF_STORES: &[&str] = &[

@@ -16,7 +16,6 @@ pub mod contestant;
 pub mod examples;
 #[doc(hidden)]
 pub mod failure;
-mod freshness;
 #[doc(hidden)]
 pub mod guarantees;
 #[doc(hidden)]

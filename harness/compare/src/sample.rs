@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use shakedown_checkers::freshness::Writes;
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::faults::FaultKind;
@@ -9,7 +10,7 @@ use shakedown_engine::plan::{Deployment, Plan};
 use shakedown_engine::runner::MILLISECOND;
 
 use super::failure::Failure;
-use super::freshness::Writes;
+use super::load::Requests;
 use super::plans::LoadTest;
 
 /// A request. Times are in milliseconds.
@@ -51,7 +52,8 @@ impl Sample {
         let JudgedRun { plan, record, execution } = judged;
         let deployment = plan.deployment();
         let minority = minority(plan, &deployment);
-        let writes = Writes::of(execution, test.load.requests);
+        // The reads of orders return no values.
+        let writes = (test.load.requests != Requests::Orders).then(|| Writes::of(&execution.history));
         let request = |operation| {
             let request = Request::of(operation)?;
             let region = operation.process() as usize % plan.clients.len() % deployment.regions.len();
@@ -59,7 +61,7 @@ impl Sample {
             let staleness = writes.map(|writes| writes.staleness(operation) / MILLISECOND);
             Some(Request { region, is_in_minority: minority[region], staleness, ..request })
         };
-        let seen_lost = writes.as_ref().and_then(Writes::lost).map(|lost| lost as u64);
+        let seen_lost = writes.as_ref().and_then(|writes| writes.lost(execution.quiet?)).map(|lost| lost as u64);
         let leader = leader(judged, test).map(|node| match (&test.setting.regions, deployment.region_of(node)) {
             (Some(_), Some(region)) => deployment.regions[region].name.clone(),
             _ => node.to_owned(),

@@ -14,9 +14,8 @@ use shakedown_engine::faults::{CLIENTS, ClockJump, FaultKind, Partition};
 use shakedown_engine::plan::{Fault, Moment};
 
 use super::kept::{Clients, Kept};
-use super::reads::BOUND_MS;
 use super::trial::Trial;
-use crate::guarantees::WRITES_KEPT;
+use crate::guarantees::{BOUND_MS, WRITES_KEPT};
 
 /// A pause after which a read that misses a write also breaks the bound on staleness.
 const LONG_PAUSE_MS: u64 = BOUND_MS + 50;

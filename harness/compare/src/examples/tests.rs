@@ -8,7 +8,7 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::search::{Effort, FAULTS};
 use super::*;
-use crate::guarantees::{Guarantees, STALENESS_BOUNDED};
+use crate::guarantees::{BOUND_MS, Guarantees, STALENESS_BOUNDED};
 
 const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo test --release -p shakedown-compare kept_plans -- --include-ignored";
 
@@ -232,5 +232,5 @@ fn the_short_search_finds_a_minimal_example() {
 fn the_bound_on_staleness_is_that_of_the_rule() {
     let row = &rows(&pairings())[0];
     let cell = row.guarantees.iter().find(|cell| cell.name == STALENESS_BOUNDED).unwrap();
-    assert!(cell.summary.contains(&format!(" {} ms ", reads::BOUND_MS)), "{}", cell.summary);
+    assert!(cell.summary.contains(&format!(" {BOUND_MS} ms ")), "{}", cell.summary);
 }

@@ -1,14 +1,15 @@
 //! Runs plans in a mode, and judges them by guarantees that the mode does not claim.
 
+use shakedown_checkers::freshness::Reads;
 use shakedown_checkers::{Claim, Level};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
 use shakedown_engine::scenario::Scenario;
 use shakedown_results::{AnomalyRecord, VerdictWord};
 use shakedown_system::ModeInfo;
+use shakedown_systems::quorum_cache::staleness::BOUNDED;
 
-use super::reads;
-use crate::guarantees::{WRITES_KEPT, breach};
+use crate::guarantees::{self, BOUND_MS, WRITES_KEPT, breach};
 
 /// The workloads that read and write registers, and write no value twice.
 pub const REGISTERS: [&str; 2] = ["registers", "kv"];
@@ -64,7 +65,7 @@ impl<'a> Trial<'a> {
             }
             let Some((pairing, lender)) = self.lender(name, &run.plan.workload) else {
                 if self.shows_reads(&run.plan.workload) {
-                    run.record.anomalies.extend(reads::anomaly(&run, name));
+                    run.record.anomalies.extend(missed_write(&run, name));
                 }
                 continue;
             };
@@ -88,7 +89,7 @@ impl<'a> Trial<'a> {
         let is_apt = guarantee == WRITES_KEPT || run.plan.workload != "set" || self.shows_reads("set");
         let mut levels = self.mode.claims.iter().filter_map(|claim| claim.level());
         let shows_own_writes = levels.any(|level| level.implies(Level::ReadYourWrites));
-        is_apt && !(shows_own_writes && reads::cites_own_write(run, &anomaly))
+        is_apt && !(shows_own_writes && Reads::of(&run.execution.history).misses_own_write_among(&anomaly.operations))
     }
 
     /// True if the reads of a workload show the consistency of the mode. A mode with registers may store a set in one,
@@ -106,4 +107,22 @@ impl<'a> Trial<'a> {
             Some((*pairing, &*mode.name))
         })
     }
+}
+
+/// Checks a guarantee that workloads do not check: bounded staleness, or a session guarantee of a set.
+fn missed_write(run: &JudgedRun, guarantee: &str) -> Option<AnomalyRecord> {
+    // Later writes only test the recovery, and are not in the plan.
+    let reads = Reads::of(&run.execution.history).with_writes_before(run.record.phases.healed);
+
+    let miss = if guarantee == BOUNDED.name {
+        reads.first_too_stale(BOUNDED, BOUND_MS)?
+    } else if run.plan.workload == "set" {
+        reads.first_against_session(Level::from_name(guarantee)?)?
+    } else {
+        return None;
+    };
+
+    let operations = vec![miss.earlier.index(), miss.read.index()];
+    let anomaly = guarantees::anomaly(miss.name, miss.breaks.name(), miss.sentence, operations);
+    Some(AnomalyRecord { at: miss.read.completed_at(), ..anomaly })
 }
