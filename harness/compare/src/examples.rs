@@ -32,24 +32,7 @@ use trial::Trial;
 /// the runs that the examples name.
 pub fn complete(pairings: &[Box<dyn Pairing>], mode: &mut ModeRecord) -> Vec<JudgedRun> {
     let Some(trial) = Trial::new(pairings, &mode.system, &mode.mode) else { return Vec::new() };
-    let open = mode.guarantees.iter().filter(|guarantee| !guarantee.claimed);
-    let mut examples = Examples::new(open.map(|guarantee| guarantee.name.clone()).collect());
-    let is_listed = is_listed(&mode.system, &mode.mode);
-    if !is_listed {
-        search::try_textbook(&trial, &mut examples);
-    }
-    let suits = |kept: &&Kept| kept.system == mode.system && (!is_listed || kept.modes.contains(&mode.mode));
-    examples.replay(&trial, kept::all().iter().filter(suits));
-    if !is_listed {
-        search::search(&trial, &mut examples, search::SHORT);
-    }
-    for guarantee in &mut mode.guarantees {
-        let Some(run) = examples.run_for(&guarantee.name) else { continue };
-        guarantee.example = breach(&run.record, &guarantee.name)
-            .map(|anomaly| ExampleRecord { run: Some(run.record.run.clone()), ..example(&run.record, &anomaly) });
-    }
-    let runs = examples.runs.into_iter().enumerate();
-    runs.filter(|(index, _)| examples.chosen.values().any(|chosen| chosen == index)).map(|(_, run)| run).collect()
+    Examples::find(&trial, mode).record_in(mode)
 }
 
 /// Like [`complete`], for a real system. The examples come from its `measured` runs, and from one ordinary run, whose
@@ -85,6 +68,38 @@ struct Examples {
 impl Examples {
     fn new(open: Vec<String>) -> Examples {
         Examples { open, chosen: BTreeMap::new(), runs: Vec::new() }
+    }
+
+    /// No examples yet, for the guarantees that a mode does not promise.
+    fn wanted_by(mode: &ModeRecord) -> Examples {
+        let open = mode.guarantees.iter().filter(|guarantee| !guarantee.claimed);
+        Examples::new(open.map(|guarantee| guarantee.name.clone()).collect())
+    }
+
+    fn find(trial: &Trial<'_>, mode: &ModeRecord) -> Examples {
+        let mut examples = Examples::wanted_by(mode);
+        let of_system = kept::all().iter().filter(|kept| kept.system == mode.system);
+
+        if is_listed(&mode.system, &mode.mode) {
+            examples.replay(trial, of_system.filter(|kept| kept.modes.contains(&mode.mode)));
+        } else {
+            search::try_textbook(trial, &mut examples);
+            examples.replay(trial, of_system);
+            search::search(trial, &mut examples, search::SHORT);
+        }
+        examples
+    }
+
+    /// Gives each guarantee of a mode its example, and returns the runs that these name.
+    fn record_in(self, mode: &mut ModeRecord) -> Vec<JudgedRun> {
+        for guarantee in &mut mode.guarantees {
+            let Some(run) = self.run_for(&guarantee.name) else { continue };
+            guarantee.example = breach(&run.record, &guarantee.name)
+                .map(|anomaly| ExampleRecord { run: Some(run.record.run.clone()), ..example(&run.record, &anomaly) });
+        }
+
+        let runs = self.runs.into_iter().enumerate();
+        runs.filter(|(index, _)| self.chosen.values().any(|chosen| chosen == index)).map(|(_, run)| run).collect()
     }
 
     fn run_for(&self, guarantee: &str) -> Option<&JudgedRun> {

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use shakedown_built_in::{pairings, pairings_with};
 use shakedown_checkers::sorting::SharedSort;
+use shakedown_engine::plan::Plan;
 
 use super::search::{Effort, FAULTS};
 use super::*;
@@ -29,11 +30,6 @@ fn rows(pairings: &[Box<dyn Pairing>]) -> Vec<ModeRecord> {
     rows
 }
 
-fn without_examples(row: &ModeRecord) -> Examples {
-    let open = row.guarantees.iter().filter(|cell| !cell.claimed).map(|cell| cell.name.clone());
-    Examples::new(open.collect())
-}
-
 /// The plans that each give a mode a new example, if they are replayed in this order.
 fn useful<'a>(trial: &Trial<'_>, examples: &mut Examples, plans: impl Iterator<Item = &'a Kept>) -> Vec<Kept> {
     examples.replay(trial, plans).into_iter().cloned().collect()
@@ -55,16 +51,16 @@ fn sort(plans: &mut [Kept]) {
 
 /// Keeps the plans of a mode that still serve, and searches for the missing ones.
 fn renewed(trial: &Trial<'_>, row: &ModeRecord, stored: &[Kept], new: &[Kept]) -> Vec<Kept> {
-    let mut examples = without_examples(row);
+    let mut examples = Examples::wanted_by(row);
     let mut plans = useful(trial, &mut examples, plans_of(row, stored));
-    let textbook = search::try_textbook(trial, &mut without_examples(row));
+    let textbook = search::try_textbook(trial, &mut Examples::wanted_by(row));
     plans.extend(search::search(trial, &mut examples, THOROUGH));
     plans.extend(textbook);
     // The plan of another mode may show a violation that the search missed.
     let others = new.iter().chain(stored).filter(|kept| kept.system == row.system);
     plans.extend(useful(trial, &mut examples, others));
     sort(&mut plans);
-    useful(trial, &mut without_examples(row), plans.iter())
+    useful(trial, &mut Examples::wanted_by(row), plans.iter())
 }
 
 /// `SHAKEDOWN_RENEW` is 1 for all systems, or the name of one.
@@ -94,22 +90,77 @@ fn kept_plans_are_renewed_on_request() {
     }
 }
 
-#[test]
-fn each_kept_plan_still_breaks_a_guarantee() {
-    let pairings = pairings();
-    let mut replayed = 0;
-    for row in rows(&pairings) {
-        let trial = Trial::new(&pairings, &row.system, &row.mode).unwrap();
-        let useful = useful(&trial, &mut without_examples(&row), plans_of(&row, kept::all())).len();
-        assert_eq!(useful, plans_of(&row, kept::all()).count(), "{}/{}: run `{RENEW}`", row.system, row.mode);
-        replayed += useful;
+/// The row of a mode with its examples.
+struct Completed {
+    row: ModeRecord,
+    /// The plans of the runs that the examples name, by the name of the run.
+    plans: BTreeMap<String, Plan>,
+    /// The guarantees whose example is not clear.
+    unclear: Vec<String>,
+}
+
+impl Completed {
+    fn new(pairings: &[Box<dyn Pairing>], mut row: ModeRecord) -> Completed {
+        let trial = Trial::new(pairings, &row.system, &row.mode).unwrap();
+        let examples = Examples::find(&trial, &row);
+        let unclear = examples.open.iter().filter(|name| examples.run_for(name).is_some()).cloned().collect();
+
+        let runs = examples.record_in(&mut row);
+        each_example_names_a_run_that_shows_it(&row, &runs);
+
+        let plans = runs.into_iter().map(|run| (run.record.run, run.plan)).collect();
+        Completed { row, plans, unclear }
     }
+
+    fn plan_that_breaks(&self, guarantee: &str) -> &Plan {
+        let cell = self.row.guarantees.iter().find(|cell| cell.name == guarantee).unwrap();
+        let example = cell.example.as_ref().unwrap_or_else(|| panic!("{} keeps {guarantee}", self.row.name()));
+        &self.plans[example.run.as_ref().unwrap()]
+    }
+}
+
+/// All properties are in one test, so that the plans are replayed once even if each test has its own process.
+#[test]
+fn the_kept_examples_decide_the_matrix() {
+    let pairings = pairings();
+    let matrix: Vec<Completed> = rows(&pairings).into_iter().map(|row| Completed::new(&pairings, row)).collect();
+
+    each_kept_plan_still_breaks_a_guarantee(&matrix);
+    kept_examples_are_clear(&matrix);
+    undecided_cells_are_seldom(&matrix);
+    textbook_cells_break_under_plain_faults(&matrix);
+}
+
+fn each_kept_plan_still_breaks_a_guarantee(matrix: &[Completed]) {
+    let mut replayed = 0;
+    for Completed { row, plans, .. } in matrix {
+        assert_eq!(plans.len(), plans_of(row, kept::all()).count(), "{}: run `{RENEW}`", row.name());
+        replayed += plans.len();
+    }
+
     assert_eq!(replayed, kept::all().iter().map(|kept| kept.modes.len()).sum::<usize>(), "a mode is gone");
 }
 
-/// Completes the row of a mode, and checks that each example names a run that shows it.
-fn completed(pairings: &[Box<dyn Pairing>], mut row: ModeRecord) -> (ModeRecord, Vec<JudgedRun>) {
-    let runs = complete(pairings, &mut row);
+fn kept_examples_are_clear(matrix: &[Completed]) {
+    for Completed { row, unclear, .. } in matrix {
+        assert!(unclear.is_empty(), "{}: {unclear:?}", row.name());
+    }
+}
+
+fn undecided_cells_are_seldom(matrix: &[Completed]) {
+    let mut cells = 0;
+    let mut undecided = Vec::new();
+    for Completed { row, .. } in matrix {
+        cells += row.guarantees.len();
+        let open = row.guarantees.iter().filter(|cell| !cell.claimed && cell.example.is_none());
+        undecided.extend(open.map(|cell| format!("{}: {}", row.name(), cell.name)));
+    }
+
+    println!("{} of {cells} cells are undecided:\n{}", undecided.len(), undecided.join("\n"));
+    assert!(undecided.len() * 10 < cells);
+}
+
+fn each_example_names_a_run_that_shows_it(row: &ModeRecord, runs: &[JudgedRun]) {
     for cell in &row.guarantees {
         let Some(example) = &cell.example else { continue };
         let mut named = runs.iter().filter(|run| Some(&run.record.run) == example.run.as_ref());
@@ -117,12 +168,10 @@ fn completed(pairings: &[Box<dyn Pairing>], mut row: ModeRecord) -> (ModeRecord,
         assert!(!cell.claimed && cell.broken == 0 && run.plan.mode == row.mode && run.plan.defect.is_none());
         assert_eq!(breach(&run.record, &cell.name).unwrap().sentence, example.sentence);
     }
-    (row, runs)
 }
 
 /// Each cell names the least plain fault that its example may have.
-#[test]
-fn textbook_cells_break_under_plain_faults() {
+fn textbook_cells_break_under_plain_faults(matrix: &[Completed]) {
     let cells: &[(&str, &str, &str, &[&str])] = &[
         ("raft-kv", "follower-local", "read-your-writes", &[]),
         ("raft-kv", "leader-local", "linearizable", &["partition"]),
@@ -142,14 +191,11 @@ fn textbook_cells_break_under_plain_faults() {
         ("clocks", "wall", "causes-first", &[]),
         ("clocks", "lamport", "concurrency-shown", &[]),
     ];
-    let pairings = pairings();
-    let rows = rows(&pairings);
+
     for (system, mode, guarantee, at_most) in cells {
-        let row = rows.iter().find(|row| row.system == *system && row.mode == *mode).unwrap();
-        let (row, runs) = completed(&pairings, row.clone());
-        let cell = row.guarantees.iter().find(|cell| cell.name == *guarantee).unwrap();
-        let example = cell.example.as_ref().unwrap_or_else(|| panic!("{system}/{mode} keeps {guarantee}"));
-        let plan = &runs.iter().find(|run| Some(&run.record.run) == example.run.as_ref()).unwrap().plan;
+        let completed = matrix.iter().find(|one| one.row.system == *system && one.row.mode == *mode).unwrap();
+        let plan = completed.plan_that_breaks(guarantee);
+
         let rank = |kind: &str| FAULTS.iter().position(|kinds| kinds.contains(&kind));
         let is_plain =
             plan.faults.iter().all(|fault| rank(fault.fault.name()) <= at_most.first().and_then(|k| rank(k)));
@@ -163,7 +209,7 @@ fn quorums_of_any_size_break_what_their_numbers_permit() {
     for (n, r, w) in sizes.into_iter().chain([(9, 5, 5), (9, 1, 8), (2, 1, 2)]) {
         let mode = format!("n{n}-r{r}-w{w}");
         let pairings = pairings_with(&[&mode]).unwrap();
-        let (row, runs) = completed(&pairings, rows(&pairings).into_iter().find(|row| row.mode == mode).unwrap());
+        let completed = Completed::new(&pairings, rows(&pairings).into_iter().find(|row| row.mode == mode).unwrap());
         let expected = [
             ("linearizable", r < n),
             ("monotonic-reads", r < n),
@@ -171,41 +217,11 @@ fn quorums_of_any_size_break_what_their_numbers_permit() {
             (STALENESS_BOUNDED, r + w <= n),
         ];
         for (guarantee, _) in expected.iter().filter(|(_, breaks)| *breaks) {
-            let cell = row.guarantees.iter().find(|cell| cell.name == *guarantee).unwrap();
-            let example = cell.example.as_ref().unwrap_or_else(|| panic!("{mode} keeps {guarantee}"));
-            let plan = &runs.iter().find(|run| Some(&run.record.run) == example.run.as_ref()).unwrap().plan;
+            let plan = completed.plan_that_breaks(guarantee);
             let is_plain = plan.faults.iter().all(|fault| fault.fault.name() == "partition");
             assert!(is_plain && plan.operations() <= 3, "{mode}, {guarantee}: {plan:?}");
         }
     }
-}
-
-#[test]
-fn kept_examples_are_clear() {
-    let pairings = pairings();
-    let mut unclear = Vec::new();
-    for row in rows(&pairings) {
-        let trial = Trial::new(&pairings, &row.system, &row.mode).unwrap();
-        let mut examples = without_examples(&row);
-        examples.replay(&trial, plans_of(&row, kept::all()));
-        let names = examples.open.iter().filter(|name| examples.run_for(name).is_some());
-        unclear.extend(names.map(|name| format!("{}/{}: {name}", row.system, row.mode)));
-    }
-    assert!(unclear.is_empty(), "{unclear:#?}");
-}
-
-#[test]
-fn undecided_cells_are_seldom() {
-    let pairings = pairings();
-    let (mut cells, mut undecided) = (0, Vec::new());
-    for row in rows(&pairings) {
-        let (row, _) = completed(&pairings, row);
-        cells += row.guarantees.len();
-        let open = row.guarantees.iter().filter(|cell| !cell.claimed && cell.example.is_none());
-        undecided.extend(open.map(|cell| format!("{}/{}: {}", row.system, row.mode, cell.name)));
-    }
-    println!("{} of {cells} cells are undecided:\n{}", undecided.len(), undecided.join("\n"));
-    assert!(undecided.len() * 10 < cells);
 }
 
 #[test]
