@@ -10,6 +10,7 @@ mod comments;
 mod convergence;
 mod counter;
 mod definition;
+mod freshness;
 mod histories;
 mod kafka;
 mod keyed;
