@@ -6,7 +6,7 @@ use shakedown_history::{EventPosition, Place, ReadError};
 
 use crate::origin::Origin;
 use crate::problem::quoted;
-use crate::records::{Ignored, Tally};
+use crate::records::{Ignored, Remedy, Tally};
 
 /// How a source was understood. Each line was used, or is noise, or was not understood.
 #[derive(Clone, Debug, Default)]
@@ -57,6 +57,14 @@ pub struct Suspect {
     pub is_likely: bool,
 }
 
+/// Gives a new name the unit in which the name of the source's field ends.
+fn with_unit_of(field: &str, name: &str) -> String {
+    match ["_ns", "_us", "_ms", "_s"].into_iter().find(|unit| field.ends_with(unit)) {
+        Some(unit) => name.trim_end_matches("_ms").to_owned() + unit,
+        None => name.to_owned(),
+    }
+}
+
 /// The number of lines that are not understood after which the rest is not worth reading.
 const HOPELESS: u64 = 1_000;
 
@@ -79,28 +87,33 @@ impl Account {
 
     /// The fields that may change the verdict, the likely ones first.
     pub fn suspects(&self) -> Vec<Suspect> {
-        let suspect = |field: &Ignored| {
-            let (is_guess, _, meaning) = field.suspected?;
-            // A field that names objects divides the records into groups.
-            let varies = field.contents.len() > 1;
-            let groups = varies && field.contents.iter().any(|(_, count)| *count > 2 || self.records < 8 && *count > 1);
-            let unit = ["_ns", "_us", "_ms", "_s"].into_iter().find(|unit| field.name.ends_with(unit));
-            let is_name = !meaning.contains(' ');
-            let is_condition = ["if", "expect", "prev"].iter().any(|word| field.name.starts_with(word));
-            let suspect = Suspect {
-                field: field.name.clone(),
-                line: field.at,
-                meaning: is_name
-                    .then(|| unit.map_or(meaning.to_owned(), |unit| meaning.trim_end_matches("_ms").to_owned() + unit)),
-                understood: if is_name { "ignored" } else { meaning },
-                is_likely: !is_guess,
-            };
-            (if meaning == "key" && is_guess { groups } else { varies || is_name || is_condition }).then_some(suspect)
-        };
-        let mut suspects: Vec<Suspect> = self.ignored.iter().filter_map(suspect).collect();
+        let mut suspects: Vec<Suspect> = self.ignored.iter().filter_map(|field| self.suspect(field)).collect();
         suspects.extend(self.known_suspects.iter().cloned());
         suspects.sort_by_key(|suspect| !suspect.is_likely);
         suspects
+    }
+
+    fn suspect(&self, field: &Ignored) -> Option<Suspect> {
+        let (is_guess, _, remedy) = field.suspected?;
+
+        let varies = field.contents.len() > 1;
+        let matters = match remedy {
+            // A field that names objects divides the records into groups.
+            Remedy::Rename("key") if is_guess => {
+                varies && field.contents.iter().any(|(_, count)| *count > 2 || self.records < 8 && *count > 1)
+            }
+            Remedy::Rename(_) => true,
+            Remedy::Advice(_) => varies || ["if", "expect", "prev"].iter().any(|word| field.name.starts_with(word)),
+        };
+        if !matters {
+            return None;
+        }
+
+        let (meaning, understood) = match remedy {
+            Remedy::Rename(name) => (Some(with_unit_of(&field.name, name)), "ignored"),
+            Remedy::Advice(advice) => (None, advice),
+        };
+        Some(Suspect { field: field.name.clone(), line: field.at, meaning, understood, is_likely: !is_guess })
     }
 
     /// Adds the tally of the next piece of text. `place` converts its offsets.

@@ -27,7 +27,7 @@ mod tally;
 mod times;
 
 pub(crate) use cell::{Cell, json_of};
-pub(crate) use fields::{Field, Fields, Found, Lexicon, Meaning, Suspicion, named_in, plain};
+pub(crate) use fields::{Field, Fields, Found, Lexicon, Meaning, Remedy, Suspicion, named_in, plain};
 pub(crate) use lines::without_colours;
 pub use pattern::Pattern;
 pub(crate) use presets::{OF_LOCKS, OF_REQUESTS, Preset};

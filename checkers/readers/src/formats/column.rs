@@ -3,7 +3,7 @@
 use super::event_type;
 use super::first_object::FirstObject;
 use crate::records::outcome::{Answer, truth_of};
-use crate::records::{Moment, Suspicion, Vocabulary};
+use crate::records::{Moment, Remedy, Suspicion, Vocabulary};
 
 pub(crate) static VOCABULARY: Vocabulary = Vocabulary {
     is_field: |name| Column::with_unit(name).is_some(),
@@ -66,32 +66,41 @@ pub(crate) const fn suspicions<F>(
         Moment::of(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
     }
     [
-        Suspicion { meaning: "status", lacks: outcome, by_name: (OUTCOME, is_outcome), by_content: Some(is_word) },
         Suspicion {
-            meaning: "success",
+            remedy: Remedy::Rename("status"),
+            lacks: outcome,
+            by_name: (OUTCOME, is_outcome),
+            by_content: Some(is_word),
+        },
+        Suspicion {
+            remedy: Remedy::Rename("success"),
             lacks: outcome,
             by_name: (TRUTH, |text| truth_of(text).is_some()),
             by_content: None,
         },
         Suspicion {
-            meaning: "may say that an operation failed: translate it and its words, as in --rename rc=status,0=ok,1=fail",
+            remedy: Remedy::Advice(
+                "may say that an operation failed: translate it and its words, as in --rename rc=status,0=ok,1=fail",
+            ),
             lacks: outcome,
             by_name: (FAILURE, |_| true),
             by_content: None,
         },
         Suspicion {
-            meaning: time,
+            remedy: Remedy::Rename(time),
             lacks: times,
             by_name: (TIME, |text| Moment::of(text, None).is_some()),
             by_content: Some(is_date),
         },
         Suspicion {
-            meaning: r#"may be a condition: record such a write with the value {"if-version":1,"value":7}"#,
+            remedy: Remedy::Advice(
+                r#"may be a condition: record such a write with the value {"if-version":1,"value":7}"#,
+            ),
             lacks: &[],
             by_name: (VERSION, |text| text.parse::<u64>().is_ok()),
             by_content: None,
         },
-        Suspicion { meaning: "key", lacks: key, by_name: (KEY, |_| true), by_content: Some(|_| true) },
+        Suspicion { remedy: Remedy::Rename("key"), lacks: key, by_name: (KEY, |_| true), by_content: Some(|_| true) },
     ]
 }
 

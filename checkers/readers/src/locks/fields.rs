@@ -1,7 +1,7 @@
 //! The names that logs give to the fields and events of a lock.
 
 use crate::records::outcome::{is_error, truth_of};
-use crate::records::{self, Meaning, Moment, OF_LOCKS, Suspicion, Vocabulary, named_in, plain};
+use crate::records::{self, Meaning, Moment, OF_LOCKS, Remedy, Suspicion, Vocabulary, named_in, plain};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field {
@@ -81,13 +81,13 @@ const ENDS: &[Field] = &[Field::Released, Field::Expires, Field::Lasts];
 impl records::Field for Field {
     const SUSPICIONS: &'static [Suspicion<Field>] = &[
         Suspicion {
-            meaning: "event",
+            remedy: Remedy::Rename("event"),
             lacks: &[Field::Event, Field::Acquired],
             by_name: (&[""], |text| Kind::of(text).is_some()),
             by_content: None,
         },
         Suspicion {
-            meaning: "ttl",
+            remedy: Remedy::Rename("ttl"),
             lacks: ENDS,
             by_name: (&["ttl", "lease", "duration", "timeout", "held", "valid"], |text| {
                 text.starts_with(|first: char| first.is_ascii_digit())
@@ -95,13 +95,13 @@ impl records::Field for Field {
             by_content: Some(|text| records::moment::duration_of(text, None).is_some()),
         },
         Suspicion {
-            meaning: "token",
+            remedy: Remedy::Rename("token"),
             lacks: &[Field::Token],
             by_name: (&["token", "fenc", "epoch", "term", "version", "rev", "gen", "seq", "index"], is_number),
             by_content: None,
         },
         Suspicion {
-            meaning: "released",
+            remedy: Remedy::Rename("released"),
             lacks: ENDS,
             by_name: (&["releas", "until", "expir", "end", "stop", "free", "left", "deadline"], is_time),
             by_content: Some(|text| {
@@ -109,7 +109,7 @@ impl records::Field for Field {
             }),
         },
         Suspicion {
-            meaning: "lock",
+            remedy: Remedy::Rename("lock"),
             lacks: &[Field::Lock],
             by_name: (
                 &[
@@ -131,14 +131,24 @@ impl records::Field for Field {
             by_content: None,
         },
         Suspicion {
-            meaning: "mode",
+            remedy: Remedy::Rename("mode"),
             lacks: &[Field::Mode],
             by_name: (&[""], |text| is_shared(text) == Some(true) && text.len() > 1),
             by_content: None,
         },
-        Suspicion { meaning: "token", lacks: &[Field::Token], by_name: (&[], is_number), by_content: Some(is_number) },
+        Suspicion {
+            remedy: Remedy::Rename("token"),
+            lacks: &[Field::Token],
+            by_name: (&[], is_number),
+            by_content: Some(is_number),
+        },
         // `Names::finish` confirms or drops this one.
-        Suspicion { meaning: "lock", lacks: &[Field::Lock], by_name: (&[], |_| false), by_content: Some(|_| true) },
+        Suspicion {
+            remedy: Remedy::Rename("lock"),
+            lacks: &[Field::Lock],
+            by_name: (&[], |_| false),
+            by_content: Some(|_| true),
+        },
     ];
 
     fn number(self) -> u32 {

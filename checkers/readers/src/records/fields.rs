@@ -33,14 +33,22 @@ pub(crate) struct Meaning<F> {
 
 /// The signs by which an unknown field may have a meaning that changes the verdict.
 pub(crate) struct Suspicion<F: 'static> {
-    /// The name to try for the field, or a sentence of advice if no name has that meaning.
-    pub meaning: &'static str,
+    pub remedy: Remedy,
     /// The record has none of these.
     pub lacks: &'static [F],
     /// Parts of a name that suggest the meaning (`=rc` is a whole name), and the contents that fit such a name.
     pub by_name: (&'static [&'static str], fn(&str) -> bool),
     /// The contents that suggest the meaning under any name.
     pub by_content: Option<fn(&str) -> bool>,
+}
+
+/// What a user can do about a suspected field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Remedy {
+    /// The name to try for the field.
+    Rename(&'static str),
+    /// A sentence of advice, if no name has the meaning of the field.
+    Advice(&'static str),
 }
 
 /// Parts of the names that loggers and tests give to fields which describe a record without changing its meaning.
@@ -234,7 +242,7 @@ impl<'r, F: Field> Fields<'r, F> {
             }
             let is_likely = by_name >> rank & 1 == 1 && suspicion.by_name.1(&text);
             let is_possible = || by_content >> rank & 1 == 1 && suspicion.by_content.is_some_and(|fits| fits(&text));
-            (is_likely || is_possible()).then_some((!is_likely, rank, suspicion.meaning))
+            (is_likely || is_possible()).then_some((!is_likely, rank, suspicion.remedy))
         })
     }
 }

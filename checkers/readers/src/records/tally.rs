@@ -1,5 +1,6 @@
 //! Counts what became of the lines of one piece of text. An [`Account`](crate::Account) adds up the pieces.
 
+use super::fields::Remedy;
 use super::record::Named;
 use crate::problem::Problem;
 
@@ -44,8 +45,8 @@ impl Tally {
     }
 }
 
-/// The meaning that a field may have: true if only contents suggest that, the rank of the suspicion, and its name.
-pub(crate) type Suspected = (bool, usize, &'static str);
+/// The meaning that a field may have: true if only contents suggest that, the rank of the suspicion, and its remedy.
+pub(crate) type Suspected = (bool, usize, Remedy);
 
 /// A field that was not used.
 #[derive(Clone, Debug)]
