@@ -12,6 +12,7 @@ mod matrix;
 mod overload;
 mod own;
 mod page;
+mod report;
 mod respects;
 mod rollouts;
 mod service;
@@ -30,6 +31,8 @@ use serde::{Deserialize, Serialize};
 use crate::page::text::{counted, visible};
 use crate::record::ONLY_MODE;
 
+#[doc(hidden)]
+pub use report::{Report, Section};
 pub use rollouts::RolloutRecord;
 pub use situation::{Course, Figure, Group, Interval, LEAST_REQUESTS, Service, Situation};
 pub use study::{LoadRecord, MeasuredMode, ScenarioRecord, Study};

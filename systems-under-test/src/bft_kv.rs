@@ -45,8 +45,8 @@ use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::system::{
-    Client, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
+    Recovery, System, SystemWithModes,
 };
 
 use client::EqualAnswers;
@@ -158,6 +158,10 @@ impl System for BftKv {
 
     fn name(&self) -> String {
         BftKv::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::default().with_consensus(Consensus::Byzantine)
     }
 
     fn properties(&self) -> Properties {

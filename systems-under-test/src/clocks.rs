@@ -34,8 +34,8 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
-    self, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
-    System, SystemWithModes,
+    self, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
+    Node, Properties, System, SystemWithModes,
 };
 
 use client::Client;
@@ -125,6 +125,10 @@ impl System for Clocks {
 
     fn name(&self) -> String {
         Clocks::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::of(Mechanism::Timestamps)
     }
 
     fn properties(&self) -> Properties {

@@ -48,8 +48,8 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::raft::DRIFT_BOUND;
 use crate::system::{
-    Address, Client, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes,
+    Address, Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
+    Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 pub use layout::LOCK_SERVER;
@@ -199,6 +199,10 @@ impl System for LockService {
 
     fn name(&self) -> String {
         LockService::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::of(Mechanism::Lock { server: LOCK_SERVER, resource: "resource" })
     }
 
     fn properties(&self) -> Properties {

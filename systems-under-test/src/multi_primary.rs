@@ -49,8 +49,8 @@ use crate::parts::summary;
 use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
+    Properties, Recovery, System, SystemWithModes,
 };
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
@@ -156,6 +156,15 @@ impl System for MultiPrimary {
 
     fn name(&self) -> String {
         MultiPrimary::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        let design = Design::of(Mechanism::ConflictResolution);
+        if self.policy == Policy::Certify {
+            design.with_consensus(Consensus::CrashTolerant).electing("leader")
+        } else {
+            design
+        }
     }
 
     fn properties(&self) -> Properties {

@@ -37,8 +37,8 @@ use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, Command, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
+    Properties, Recovery, System, SystemWithModes,
 };
 
 use invariants::Agreement;
@@ -141,6 +141,10 @@ impl System for PaxosKv {
 
     fn name(&self) -> String {
         PaxosKv::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::default().with_consensus(Consensus::CrashTolerant).electing("leader")
     }
 
     fn properties(&self) -> Properties {

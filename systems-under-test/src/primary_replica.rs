@@ -53,8 +53,8 @@ use crate::raft_kv::invariants::{
     WRITES_KEPT,
 };
 use crate::system::{
-    Client, ComparedUnder, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes,
+    Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
+    Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};
@@ -183,6 +183,10 @@ impl System for PrimaryReplica {
 
     fn name(&self) -> String {
         PrimaryReplica::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::of(Mechanism::Failover { lost_writes: "writes-lost" })
     }
 
     fn properties(&self) -> Properties {

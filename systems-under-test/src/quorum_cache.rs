@@ -71,8 +71,8 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
+    Properties, Recovery, System, SystemWithModes,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -298,6 +298,10 @@ impl System for QuorumCache {
 
     fn name(&self) -> String {
         QuorumCache::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::of(Mechanism::Quorums { write: self.settings.writes.into() })
     }
 
     fn properties(&self) -> Properties {

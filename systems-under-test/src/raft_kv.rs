@@ -41,8 +41,8 @@ use crate::parts::boxed::boxed;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, Command, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
+    Properties, Recovery, System, SystemWithModes,
 };
 
 use crate::parts::packet;
@@ -217,6 +217,10 @@ impl System for RaftKv {
 
     fn name(&self) -> String {
         RaftKv::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::default().with_consensus(Consensus::CrashTolerant).electing("leader")
     }
 
     fn properties(&self) -> Properties {

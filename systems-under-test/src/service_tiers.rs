@@ -53,8 +53,8 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
-    Client, Command, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
+    Recovery, System, SystemWithModes,
 };
 
 use client::User;
@@ -219,6 +219,11 @@ impl System for ServiceTiers {
 
     fn name(&self) -> String {
         ServiceTiers::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        // Only this mode has all the policies that a service needs during a rollout.
+        if self.policy == Policy::LAYERED { Design::default().for_rollouts() } else { Design::default() }
     }
 
     fn properties(&self) -> Properties {

@@ -64,8 +64,8 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::raft;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
+    Recovery, System, SystemWithModes,
 };
 
 use client::TwoPhaseCommitClient;
@@ -115,6 +115,11 @@ impl System for TwoPhaseCommit {
 
     fn name(&self) -> String {
         TwoPhaseCommit::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        let design = Design::of(Mechanism::AtomicCommit { all_voted: "all-voted", blocked: "blocked-longest-ns" });
+        if self.settings.protocol == Protocol::ReplicatedLog { design.electing("leader") } else { design }
     }
 
     fn properties(&self) -> Properties {

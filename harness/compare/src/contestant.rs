@@ -5,12 +5,12 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::scenario::Scenario;
-use shakedown_results::comparison::{Figure, MeasuredMode, ModeRecord, Situation};
-use shakedown_system::{ComparedUnder, ModeInfo};
+use shakedown_results::comparison::{Figure, MeasuredMode, ModeRecord, Section, Situation};
+use shakedown_system::{Consensus, Design, Mechanism, ModeInfo};
 
 use super::failure::Failure;
 use super::load::{Load, Requests};
-use super::plans::{LoadTest, SamePlans, is_lock_service};
+use super::plans::{LoadTest, SamePlans};
 use super::sample::Sample;
 use super::setting::Setting;
 use super::statistics::{self, Selection, percentile, sorted};
@@ -29,10 +29,44 @@ pub struct Contestant<'a> {
 }
 
 impl Contestant<'_> {
+    fn design(&self) -> Design {
+        self.pairing.design(&self.mode.name)
+    }
+
     fn tests(&self) -> Vec<LoadTest<'_>> {
+        let Some(load) = &self.load else { return Vec::new() };
+
         let Contestant { pairing, mode, setting, .. } = *self;
-        let test = |failure| Some(LoadTest { pairing, mode, setting, load: self.load.as_ref()?, failure });
-        self.failures.iter().filter_map(test).collect()
+        let design = self.design();
+        self.failures.iter().map(|failure| LoadTest { pairing, mode, design, setting, load, failure }).collect()
+    }
+
+    /// The sections of the report that the mode appears in, beside the common ones.
+    pub fn sections(&self) -> Vec<Section> {
+        let design = self.design();
+        let mut sections = match design.mechanism {
+            Some(Mechanism::Lock { .. }) => vec![Section::Holders],
+            Some(Mechanism::Failover { .. }) => vec![Section::Failovers],
+            Some(Mechanism::ConflictResolution) => vec![Section::Conflicts],
+            Some(Mechanism::Timestamps) => vec![Section::Clocks],
+            _ => Vec::new(),
+        };
+
+        if design.consensus.is_some() {
+            sections.push(Section::Agreement);
+        }
+        sections
+    }
+
+    /// The index of the situation whose first run shows how a lock or the role of primary changes hands.
+    fn timeline_situation(&self) -> Option<usize> {
+        let mut failures = self.failures.iter();
+        let best = match self.design().mechanism? {
+            Mechanism::Lock { .. } => failures.position(|failure| *failure == Failure::Pause),
+            Mechanism::Failover { .. } => failures.position(|failure| matches!(failure, Failure::Partition(_))),
+            _ => return None,
+        };
+        best.or(self.failures.len().checked_sub(1))
     }
 
     /// The source of the plans for each situation.
@@ -54,7 +88,12 @@ impl Contestant<'_> {
     pub fn results(&self) -> Results<'_> {
         let kinds: Vec<&str> = self.failures.iter().filter_map(Failure::kind).collect();
         let totals = Measured::under(self.pairing, &self.mode.name, &kinds).during(self.scenario.rollout());
-        Results { mode: self.mode, totals, tests: self.tests().into_iter().map(|test| (test, Vec::new())).collect() }
+        Results {
+            mode: self.mode,
+            totals,
+            timeline_situation: self.timeline_situation(),
+            tests: self.tests().into_iter().map(|test| (test, Vec::new())).collect(),
+        }
     }
 }
 
@@ -62,6 +101,7 @@ impl Contestant<'_> {
 pub struct Results<'a> {
     mode: &'a ModeInfo,
     totals: Measured,
+    timeline_situation: Option<usize>,
     tests: Vec<(LoadTest<'a>, Vec<Sample>)>,
 }
 
@@ -73,32 +113,31 @@ impl Results<'_> {
 
     /// Adds a run of one of the [situations](Contestant::situations), given by its index.
     pub fn add(&mut self, situation: usize, judged: &JudgedRun) {
-        let shows_handovers = |(test, _): &(LoadTest<'_>, _)| match is_lock_service(test.mode) {
-            true => *test.failure == Failure::Pause,
-            false => matches!(test.failure, Failure::Partition(_)),
-        };
-        let drawn = self.tests.iter().position(shows_handovers).unwrap_or(self.tests.len().saturating_sub(1));
         let Some((test, samples)) = self.tests.get_mut(situation) else { return self.totals.add(judged) };
+
         self.totals.add_verdict(judged);
         if *test.failure == Failure::None {
             self.totals.add_traffic(judged, &test.measured());
         }
-        if situation == drawn && samples.is_empty() {
+        if Some(situation) == self.timeline_situation && samples.is_empty() {
             self.totals.draw_timeline(judged);
         }
+
         samples.push(Sample::of(judged, test));
     }
 
     pub fn finish(mut self) -> MeasuredMode {
-        let blocking = self.tests.pop_if(|(test, _)| *test.failure == Failure::Coordinator);
+        let blocking = self.tests.pop_if(|(test, _)| test.failure.hits_coordinator());
         let blocked = blocking.into_iter().flat_map(|(_, samples)| samples).filter_map(|sample| sample.blocked_ms);
         let coordinator_blocks_ms = Figure::of(blocked.map(|time| time as f64));
+
         let mut record = self.totals.finish();
         let headline = headline(self.mode, &record).unwrap_or_default();
         let Some((first, _)) = self.tests.first() else {
             return MeasuredMode { record, headline, ..MeasuredMode::default() };
         };
         record.client_waits_ms = record.client_waits_ms.map(|time| time * f64::from(first.setting.timeout_factor));
+
         let situations: Vec<Situation> =
             self.tests.iter().map(|(test, samples)| statistics::situation(samples, test)).collect();
         // Of two failures of one kind, the first one counts.
@@ -106,13 +145,16 @@ impl Results<'_> {
             add_merged_figures(&mut record, test, samples);
             add_outage(&mut record, test, situation);
         }
+
         let writes = |(test, samples): &(LoadTest<'_>, Vec<Sample>)| {
             Selection::measured(samples, test).only(|request| !request.is_read)
         };
         let during_failures = self.tests[1..].iter().map(writes).reduce(Selection::and);
         record.writes = during_failures.map(|writes| writes.record()).unwrap_or_default();
         let all = self.tests.iter().map(writes).reduce(Selection::and).map(|all| all.record()).unwrap_or_default();
-        (record.writes.p50_ms, record.writes.p99_ms) = (all.p50_ms, all.p99_ms);
+        record.writes.p50_ms = all.p50_ms;
+        record.writes.p99_ms = all.p99_ms;
+
         MeasuredMode {
             record,
             headline,
@@ -165,19 +207,22 @@ fn add_outage(record: &mut ModeRecord, test: &LoadTest<'_>, situation: &Situatio
     if test.mode.roles.is_empty() {
         return;
     }
+
     let window = test.measured();
     let ended = situation.write_outage_ms.filter(|outage| outage.mean < (window.end - window.start) as f64);
     record.figures.extend(ended.map(|outage| (name.to_owned(), (outage.mean * MILLISECOND as f64) as u64)));
-    // These formulas hold only for consensus over a log that every node keeps.
-    let is_consensus = !test.pairing.is_real()
-        && test.mode.compared_under == ComparedUnder::CommonFaults
-        && test.load.requests == Requests::Registers;
-    if is_consensus {
-        let others = test.setting.nodes as u64 - 1;
-        let (name, count) = match test.mode.endures.contains(&"twin") {
-            true => ("lying-nodes-endured", others / 3),
-            false => ("stopped-nodes-endured", others / 2),
-        };
-        record.figures.insert(name.to_owned(), count);
+
+    if test.load.requests == Requests::Registers {
+        add_tolerated_nodes(record, test);
     }
+}
+
+fn add_tolerated_nodes(record: &mut ModeRecord, test: &LoadTest<'_>) {
+    let others = test.setting.nodes as u64 - 1;
+    let (name, count) = match test.design.consensus {
+        Some(Consensus::CrashTolerant) => ("stopped-nodes-endured", others / 2),
+        Some(Consensus::Byzantine) => ("lying-nodes-endured", others / 3),
+        _ => return,
+    };
+    record.figures.insert(name.to_owned(), count);
 }

@@ -16,9 +16,6 @@ const STILL_MS: u64 = 50;
 /// The duration of a pause, which exceeds every lease.
 const PAUSE_MS: u64 = 450;
 
-/// The event of a coordinator that has all votes, and has not decided yet.
-pub const ALL_VOTED: &str = "all-voted";
-
 /// A failure. Its target is a node or a region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
@@ -34,7 +31,10 @@ pub enum Failure {
     Pause,
     /// A coordinator dies before its decision. This measures only how long transactions block, and has no name in
     /// `--lose`.
-    Coordinator,
+    Coordinator {
+        /// The event that follows the last vote.
+        after: &'static str,
+    },
 }
 
 /// A fault with its start and its duration in milliseconds.
@@ -53,7 +53,7 @@ impl fmt::Display for Failure {
             Failure::SlowNode => f.write_str("slow-node"),
             Failure::Bridge => f.write_str("bridge"),
             Failure::Pause => f.write_str("pause"),
-            Failure::Coordinator => f.write_str("coordinator"),
+            Failure::Coordinator { .. } => f.write_str("coordinator"),
         }
     }
 }
@@ -122,7 +122,7 @@ impl Failure {
             Failure::Partition(None) => "a minority of the nodes is cut off, with half of the clients".to_owned(),
             Failure::SlowNode => format!("one node works only once in {} ms, {in_turn}", setting.scaled(STILL_MS)),
             Failure::Bridge => "one follower reaches all nodes, which do not reach each other".to_owned(),
-            Failure::Coordinator => "a coordinator dies after the last vote".to_owned(),
+            Failure::Coordinator { .. } => "a coordinator dies after the last vote".to_owned(),
             Failure::Pause => format!("the leader or lock holder is paused twice for {} ms", setting.scaled(PAUSE_MS)),
         }
     }
@@ -131,7 +131,7 @@ impl Failure {
     pub fn kind(&self) -> Option<&'static str> {
         match self {
             Failure::None => None,
-            Failure::Node(_) | Failure::Leader | Failure::Region(_) | Failure::Coordinator => Some("kill"),
+            Failure::Node(_) | Failure::Leader | Failure::Region(_) | Failure::Coordinator { .. } => Some("kill"),
             Failure::Partition(_) => Some("partition"),
             Failure::SlowNode => Some("slow-node"),
             Failure::Bridge => Some("bridge"),
@@ -139,9 +139,13 @@ impl Failure {
         }
     }
 
+    pub fn hits_coordinator(&self) -> bool {
+        matches!(self, Failure::Coordinator { .. })
+    }
+
     /// True if the faults follow events that requests cause. The load then begins with the failure.
     pub fn follows_requests(&self, mode: &ModeInfo) -> bool {
-        *self == Failure::Coordinator
+        self.hits_coordinator()
             || *self == Failure::Pause && matches!(mode.compared_under, ComparedUnder::Pauses { .. })
     }
 
@@ -193,8 +197,8 @@ impl Failure {
             }
             Failure::Bridge => bridges(nodes, &nodes[1 + turn % (nodes.len() - 1)]).map(throughout).collect(),
             Failure::Pause => pauses(setting, mode, &leader).into(),
-            Failure::Coordinator => {
-                let begins = Moment::On { on: ALL_VOTED.to_owned(), node: None, nth: 1 + turn as u32 % 5, plus_ms: 0 };
+            Failure::Coordinator { after } => {
+                let begins = Moment::On { on: (*after).to_owned(), node: None, nth: 1 + turn as u32 % 5, plus_ms: 0 };
                 vec![(begins, setting.failure_ms, FaultKind::Kill(Kill { nodes: vec![THERE.to_owned()] }))]
             }
         }

@@ -13,6 +13,8 @@
 #[doc(hidden)]
 pub mod contestant;
 #[doc(hidden)]
+pub mod defaults;
+#[doc(hidden)]
 pub mod examples;
 #[doc(hidden)]
 pub mod failure;

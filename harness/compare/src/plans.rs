@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use shakedown_built_in::LOCK_SERVER;
 use shakedown_engine::catalogue::{Pairing, Replanned};
 use shakedown_engine::chance::Seed;
 use shakedown_engine::faults::{ClockDrift, ClockJump, EmptyCache, FaultKind};
@@ -10,7 +9,7 @@ use shakedown_engine::plan::{Deployment, Fault, Moment, Plan, PlanError};
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::scenario::rollouts;
 use shakedown_processes::Origin;
-use shakedown_system::{ComparedUnder, ModeInfo};
+use shakedown_system::{ComparedUnder, Design, Mechanism, ModeInfo};
 use shakedown_workloads::OpenLoad;
 
 use super::failure::{Failure, Timed};
@@ -22,6 +21,7 @@ use super::setting::Setting;
 pub struct LoadTest<'a> {
     pub pairing: &'a dyn Pairing,
     pub mode: &'a ModeInfo,
+    pub design: Design,
     pub setting: &'a Setting,
     pub load: &'a Load,
     pub failure: &'a Failure,
@@ -52,22 +52,24 @@ impl LoadTest<'_> {
             let slow = FaultKind::ClockDrift(ClockDrift { nodes: node(turn + 1), rate: 0.95 });
             return [ahead, slow].map(|fault| from_start(self.loaded().end, fault)).into();
         }
+        if self.design.elected_role.is_none() {
+            return Vec::new();
+        }
+
         // With a fast clock, the node's election timeout ends first. The clock is right again before the load begins.
         let hurried = FaultKind::ClockDrift(ClockDrift { nodes: node(0), rate: 4.0 });
-        let is_elected = self.mode.roles.contains(&"leader") && !self.pairing.is_real();
-        is_elected.then(|| from_start(self.setting.load_begins() / 3, hurried)).into_iter().collect()
+        vec![from_start(self.setting.load_begins() / 3, hurried)]
     }
 }
 
-/// The names of the nodes. A lock server and the resource get one each, so that either can fail alone.
-pub fn node_names(mode: &ModeInfo, count: usize) -> Vec<String> {
-    let special: &[&str] = if is_lock_service(mode) { &[LOCK_SERVER, "resource"] } else { &[] };
-    let numbered = (1..=count - special.len()).map(|node| format!("n{node}"));
-    numbered.chain(special.iter().map(|name| (*name).to_owned())).collect()
-}
+/// The names of the nodes. Those that the design names come last.
+pub fn node_names(design: Design, count: usize) -> Vec<String> {
+    let named = match design.mechanism {
+        Some(Mechanism::Lock { server, resource }) => vec![server.to_owned(), resource.to_owned()],
+        _ => Vec::new(),
+    };
 
-pub fn is_lock_service(mode: &ModeInfo) -> bool {
-    matches!(mode.compared_under, ComparedUnder::Pauses { .. })
+    (1..=count - named.len()).map(|node| format!("n{node}")).chain(named).collect()
 }
 
 impl Replanned for LoadTest<'_> {
@@ -76,16 +78,16 @@ impl Replanned for LoadTest<'_> {
     }
 
     fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let LoadTest { pairing, mode, setting, load, failure } = *self;
+        let LoadTest { pairing, mode, design, setting, load, failure } = *self;
         let usual = pairing.draw(&Scenario { clients: 1, operations: Some(1), ..without_faults(scenario) }, seed)?;
-        let nodes = node_names(mode, setting.nodes);
+        let nodes = node_names(design, setting.nodes);
         let turn = (seed % nodes.len() as u64) as usize;
         let deployment = failure.deployment(setting, &nodes, turn);
         let faults = failure.faults(setting, mode, &deployment, &nodes, turn);
         // The writes that a failure loses are those around its start.
         let watched_ms = setting.failure().start - setting.scaled(20);
         // Read-only transactions prepare nothing, so they would not block.
-        let writes = (*failure == Failure::Coordinator).then(|| load.without_reads());
+        let writes = failure.hits_coordinator().then(|| load.without_reads());
         let (parameters, clients) =
             writes.as_ref().unwrap_or(load).draw(seed, setting.clients(&load.record), self.loaded(), watched_ms);
         let failure = failure.to_string().replace(':', "-");

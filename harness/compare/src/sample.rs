@@ -8,8 +8,9 @@ use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::faults::FaultKind;
 use shakedown_engine::plan::{Deployment, Plan};
 use shakedown_engine::runner::MILLISECOND;
+use shakedown_results::RunRecord;
+use shakedown_system::Mechanism;
 
-use super::failure::Failure;
 use super::load::Requests;
 use super::plans::LoadTest;
 
@@ -54,6 +55,7 @@ impl Sample {
         let minority = minority(plan, &deployment);
         // The reads of orders return no values.
         let writes = (test.load.requests != Requests::Orders).then(|| Writes::of(&execution.history));
+
         let request = |operation| {
             let request = Request::of(operation)?;
             let region = operation.process() as usize % plan.clients.len() % deployment.regions.len();
@@ -61,22 +63,18 @@ impl Sample {
             let staleness = writes.map(|writes| writes.staleness(operation) / MILLISECOND);
             Some(Request { region, is_in_minority: minority[region], staleness, ..request })
         };
+
         let seen_lost = writes.as_ref().and_then(|writes| writes.lost(execution.quiet?)).map(|lost| lost as u64);
         let leader = leader(judged, test).map(|node| match (&test.setting.regions, deployment.region_of(node)) {
             (Some(_), Some(region)) => deployment.regions[region].name.clone(),
             _ => node.to_owned(),
         });
-        // A fault that follows an event may begin late, or never. Its blocking time would then be too short.
-        let lasted = record.applied_faults.first().and_then(|fault| Some(fault.ended? - fault.began?));
-        let has_lasted = *test.failure != Failure::Coordinator || lasted >= Some(test.setting.failure_ms * MILLISECOND);
+
         Sample {
             // The probes of the recovery and the final reads follow the planned operations.
             requests: execution.history.operations().take(plan.operations()).filter_map(request).collect(),
-            // Final reads do not show a lost write that was overwritten later. Some systems count those.
-            lost_writes: seen_lost
-                .max(record.figures.get("writes-lost").copied())
-                .filter(|_| test.load.record.reads < 1.0),
-            blocked_ms: record.figures.get("blocked-longest-ns").filter(|_| has_lasted).map(|time| time / MILLISECOND),
+            lost_writes: if test.load.record.reads < 1.0 { seen_lost.max(counted_lost(record, test)) } else { None },
+            blocked_ms: blocked_ms(record, test),
             leader,
         }
     }
@@ -99,6 +97,27 @@ impl Sample {
             |from: u64| writes.get(writes.partition_point(|write| write.at < from)).map(|write| write.at);
         moments.windows(2).filter_map(|pair| pair[1].checked_sub(next_arrival(pair[0])?)).max().unwrap_or(0)
     }
+}
+
+/// The lost writes that the system counts. Final reads do not show those that were overwritten later.
+fn counted_lost(record: &RunRecord, test: &LoadTest<'_>) -> Option<u64> {
+    let Mechanism::Failover { lost_writes } = test.design.mechanism? else { return None };
+    record.figures.get(lost_writes).copied()
+}
+
+/// The longest time for which a participant of a transaction was blocked.
+fn blocked_ms(record: &RunRecord, test: &LoadTest<'_>) -> Option<u64> {
+    let Mechanism::AtomicCommit { blocked, .. } = test.design.mechanism? else { return None };
+
+    // A fault that follows an event may begin late, or never. Its blocking time would then be too short.
+    if test.failure.hits_coordinator() {
+        let fault = record.applied_faults.first()?;
+        if fault.ended? - fault.began? < test.setting.failure_ms * MILLISECOND {
+            return None;
+        }
+    }
+
+    Some(record.figures.get(blocked)? / MILLISECOND)
 }
 
 /// For each region, true if the plan's partition leaves it on the side with fewer nodes.

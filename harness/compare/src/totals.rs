@@ -60,6 +60,7 @@ impl Traffic {
 }
 
 impl Measured {
+    /// Starts the measurements of a mode.
     pub fn new(pairing: &dyn Pairing, mode: &str) -> Measured {
         Measured::under(pairing, mode, &[])
     }
@@ -137,11 +138,9 @@ impl Measured {
         self.firsts.extend(execution.history.operations().filter_map(|operation| answered(&operation)).min());
     }
 
-    /// Shows the lock holders or primaries of this run, if the system has them.
+    /// Shows the lock holders or primaries of this run.
     pub(super) fn draw_timeline(&mut self, judged: &JudgedRun) {
-        if ["holders-overlapped", "writes-lost"].iter().any(|name| judged.record.figures.contains_key(*name)) {
-            self.record.timeline = TimelineRecord::of(&judged.record, &judged.trace());
-        }
+        self.record.timeline = TimelineRecord::of(&judged.record, &judged.trace());
     }
 
     /// Computes the medians and rates.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Once};
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
 use shakedown_results::{RunRecord, terminal};
-use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};
+use shakedown_system::{Design, ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::plan::{Plan, PlanError, invalid_at};
@@ -54,6 +54,11 @@ pub trait Pairing: Send + Sync {
     #[doc(hidden)]
     fn is_real(&self) -> bool {
         self.real_options().is_some()
+    }
+    /// The design that the system declares for a mode.
+    #[doc(hidden)]
+    fn design(&self, _mode: &str) -> Design {
+        Design::default()
     }
     /// The name of a seed's run.
     #[doc(hidden)]
@@ -311,6 +316,10 @@ where
 
     fn has_open_load(&self) -> bool {
         self.workload.open_load().is_some()
+    }
+
+    fn design(&self, mode: &str) -> Design {
+        self.source.build(mode, None).compared_as()
     }
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Client, Command, FaultName, Glossary, Invariant, MessageSummary, Node, Properties};
+use super::{Client, Command, Design, FaultName, Glossary, Invariant, MessageSummary, Node, Properties};
 
 /// The error with which a node's process ended.
 pub type Failure = Box<dyn Error>;
@@ -141,6 +141,12 @@ pub trait System: 'static {
     /// The words in which reports describe the system's events and invariants.
     fn glossary(&self) -> Glossary {
         Glossary::default()
+    }
+
+    /// What `shakedown compare` needs to know about a built-in system.
+    #[doc(hidden)]
+    fn compared_as(&self) -> Design {
+        Design::default()
     }
 
     /// Use [`Properties::roles`].
@@ -285,6 +291,7 @@ impl<S: System> System for Arc<S> {
         properties: Properties,
         invariants: Vec<Box<dyn Invariant>>,
         glossary: Glossary,
+        compared_as: Design,
         roles: &'static [&'static str],
         moments: &'static [&'static str],
         frequent_moments: &'static [&'static str],

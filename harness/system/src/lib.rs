@@ -16,6 +16,7 @@ mod client;
 mod clock;
 mod contract;
 mod defect;
+mod design;
 mod disk;
 pub mod explored;
 mod glossary;
@@ -34,6 +35,8 @@ pub use client::Client;
 pub use clock::Clock;
 pub use contract::{Failure, Recovery, System};
 pub use defect::{Defect, DefectInfo};
+#[doc(hidden)]
+pub use design::{Consensus, Design, Mechanism};
 pub use disk::{Disk, Files};
 #[doc(hidden)]
 pub use glossary::{CauseRule, FailedRun};

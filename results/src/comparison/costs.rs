@@ -2,9 +2,9 @@
 
 use super::cell::{Cell, DASH};
 use super::table::{NO_TOPIC, Table};
-use super::{MeasuredMode, Study, distinct};
+use super::{MeasuredMode, Report, Section, distinct};
 
-impl Study {
+impl Report<'_> {
     pub(super) fn costs<'a>(&self, modes: &[&'a MeasuredMode]) -> Table<'a> {
         let mut table = self.main_costs(modes);
         table.add(NO_TOPIC, "idle", "messages/s", &|mode| Cell::value(Some(mode.idle_messages_per_second)));
@@ -15,9 +15,9 @@ impl Study {
 
     /// Returns the costs if several systems agree on a log, because they differ in little else.
     pub(super) fn agreement<'a>(&self, modes: &[&'a MeasuredMode]) -> Option<Table<'a>> {
-        let has_leader = |mode: &MeasuredMode| mode.figures.contains_key("leaders") && !mode.fails_over();
+        let all_agree = self.modes.iter().all(|mode| self.is_in(mode, Section::Agreement));
         let systems = distinct(self.modes.iter().map(|mode| &mode.system));
-        (systems.len() > 1 && self.modes.iter().all(has_leader)).then(|| self.main_costs(modes))
+        (systems.len() > 1 && all_agree).then(|| self.main_costs(modes))
     }
 
     fn main_costs<'a>(&self, modes: &[&'a MeasuredMode]) -> Table<'a> {

@@ -9,23 +9,28 @@ use shakedown_checkers::measure::{Measure, Unit};
 
 use super::cell::Cell;
 use super::table::Table;
-use super::{MeasuredMode, ModeRecord, Study};
+use super::{MeasuredMode, ModeRecord, Report, Section, Study};
 
-impl Study {
+type Tabulate = for<'a> fn(&Study, &[&'a MeasuredMode]) -> Table<'a>;
+
+const TABLES: [(Section, Tabulate); 4] = [
+    (Section::Holders, holders::table),
+    (Section::Failovers, failovers::table),
+    (Section::Conflicts, conflicts::table),
+    (Section::Clocks, clocks::table),
+];
+
+impl Report<'_> {
     /// Returns the tables for those of the modes that have one.
     pub(super) fn own_tables<'a>(&self, modes: &[&'a MeasuredMode]) -> Vec<Table<'a>> {
-        type Kind<'a> = (fn(&ModeRecord) -> bool, fn(&Study, &[&'a MeasuredMode]) -> Table<'a>);
-        let kinds: [Kind<'a>; 4] = [
-            (ModeRecord::has_lock, holders::table),
-            (ModeRecord::fails_over, failovers::table),
-            (ModeRecord::has_conflicts, conflicts::table),
-            (ModeRecord::has_stamps, clocks::table),
-        ];
-        let table = |(belongs, table): Kind<'a>| {
-            let modes: Vec<&MeasuredMode> = modes.iter().copied().filter(|mode| belongs(mode)).collect();
-            (!modes.is_empty()).then(|| table(self, &modes))
-        };
-        kinds.into_iter().filter_map(table).collect()
+        let mut tables = Vec::new();
+        for (section, tabulate) in TABLES {
+            let modes: Vec<&MeasuredMode> = modes.iter().copied().filter(|mode| self.is_in(mode, section)).collect();
+            if !modes.is_empty() {
+                tables.push(tabulate(self, &modes));
+            }
+        }
+        tables
     }
 }
 

@@ -11,7 +11,7 @@ use super::overload::OverloadRow;
 use super::service::situations;
 use super::table::Table;
 use super::workloads::Workload;
-use super::{MeasuredMode, Study, distinct};
+use super::{MeasuredMode, Report, Study, distinct};
 use crate::page::policy;
 use crate::page::text::{grouped, visible};
 
@@ -80,7 +80,7 @@ struct Part<'a> {
     costs: Table<'a>,
 }
 
-impl Study {
+impl Report<'_> {
     /// Renders the HTML page. The runs' reports are linked as `RUN/report.html`.
     pub fn page(&self) -> String {
         let (workloads, choices) = (self.workloads(), self.selectable());

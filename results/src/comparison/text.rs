@@ -5,7 +5,7 @@ use super::conditions::Conditions;
 use super::service::situations;
 use super::table::Table;
 use super::workloads::Workload;
-use super::{MeasuredMode, Study, distinct};
+use super::{MeasuredMode, Report, distinct};
 use crate::page::text::{counted, listed, visible};
 use crate::terminal::paragraph;
 
@@ -16,7 +16,7 @@ const MODES: usize = 8;
 const NARROW: usize = 80;
 const WIDE: usize = 120;
 
-impl Study {
+impl Report<'_> {
     /// Returns the answer in 80 columns, on about one screen. Of many modes, it shows the most important ones.
     pub fn summary(&self) -> String {
         let workloads = self.workloads();

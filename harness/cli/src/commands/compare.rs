@@ -14,7 +14,7 @@ use shakedown_compare::contestant::Contestant;
 use shakedown_compare::guarantees;
 use shakedown_compare::load::FINAL_REGISTERS;
 use shakedown_engine::plan::offered;
-use shakedown_results::comparison::{COMPARISON_SCHEMA, LEAST_REQUESTS, LoadRecord, MeasuredMode, Study};
+use shakedown_results::comparison::{COMPARISON_SCHEMA, LEAST_REQUESTS, LoadRecord, MeasuredMode, Report, Study};
 use shakedown_results::{directory, plural};
 
 use super::{CliError, Status, command, print, print_line, real};
@@ -56,6 +56,7 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
     let contestants = selection::contestants(&options, &question, &pairings).map_err(located)?;
     let need = need(&options, &contestants)?;
     let _root = directory::prepare(&arguments.out)?;
+
     // Real runs would slow each other down, and so change their figures.
     let has_real = contestants.iter().any(|contestant| contestant.pairing.is_real());
     let threads = arguments.jobs.map_or(if has_real { 1 } else { parallel::cores() }, |jobs| jobs as usize);
@@ -67,6 +68,7 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
         guarantees::add_implied(&mut outcome.mode.record, contestant.mode, &need);
     }
     let unwritten = runs::save_examples(&contestants, &mut outcomes, &pairings, (&arguments.out, threads))?;
+
     let study = Study {
         schema: COMPARISON_SCHEMA.to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -76,17 +78,21 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
         scenario: question.record(need, notes(&question, &outcomes)),
         modes: outcomes.into_iter().map(|outcome| outcome.mode).collect(),
     };
-    let page = directory::write_beside(&arguments.out, "compare.html", &study.page())?;
+
+    let report = Report::new(&study, contestants.iter().map(Contestant::sections).collect());
+    let page = directory::write_beside(&arguments.out, "compare.html", &report.page())?;
     let examples = study.modes.iter().flat_map(|mode| &mode.record.guarantees).filter_map(|of| of.example.as_ref());
     let folders: BTreeSet<&String> = examples.filter_map(|example| example.run.as_ref()).collect();
     let link = |folder| directory::link_comparison(&arguments.out.join(folder), &page);
     super::ending::warn_if_unlinked(folders.into_iter().try_for_each(link));
+
     if json {
         print(serde_json::to_string(&study)?);
     } else {
-        print(if arguments.verbose { study.text() + "\n" } else { study.summary() });
+        print(if arguments.verbose { report.text() + "\n" } else { report.summary() });
         print_line(format_args!("Report  {}", page.display()));
     }
+
     Ok(match study.modes.iter().any(|mode| mode.failed > 0) {
         true => Status::Broken,
         false if unwritten > 0 => Status::Bad,

@@ -9,7 +9,7 @@ use shakedown_engine::chance::Seed;
 use shakedown_engine::faults::{ClockDrift, ClockJump, FaultKind, HALVES, Partition, Pause};
 use shakedown_engine::plan::{Fault, Moment, Plan};
 use shakedown_engine::scenario::Scenario;
-use shakedown_system::{ComparedUnder, ModeInfo};
+use shakedown_system::ComparedUnder;
 
 use super::trial::{REGISTERS, Trial};
 
@@ -25,7 +25,7 @@ pub fn draw(trial: &Trial<'_>, faults: &[&'static str], seed: u64) -> Option<Pla
     let nodes = trial.least_nodes() + if round % 5 >= 3 { 2 } else { 0 };
     let scenario = Scenario { operations: Some(70), stop_ms: 1_500, ..trial.scenario(nodes, CLIENTS, faults) };
     let mut plan = pairing.draw(&scenario, seed).ok().filter(|plan| plan.faults.is_empty() == faults.is_empty())?;
-    let aimed = faults.iter().zip(0..).map(|(kind, id)| aimed_fault(trial.mode, &plan, kind, id));
+    let aimed = faults.iter().zip(0..).map(|(kind, id)| aimed_fault(trial, &plan, kind, id));
     if let Some(aimed) = aimed.collect::<Option<Vec<Fault>>>().filter(|aimed| !aimed.is_empty() && round % 2 == 0) {
         plan.faults = aimed;
         // Longer pauses keep the clients busy until the faults end.
@@ -66,13 +66,16 @@ fn plainest<'a>(trial: &Trial<'a>) -> Vec<&'a dyn Pairing> {
 }
 
 /// The textbook case of a kind of fault, which random schedules seldom hold for long enough.
-fn aimed_fault(mode: &ModeInfo, plan: &Plan, kind: &str, id: u32) -> Option<Fault> {
-    let (at, first) = (|at_ms| Moment::At { at_ms }, &plan.nodes[0]);
+fn aimed_fault(trial: &Trial<'_>, plan: &Plan, kind: &str, id: u32) -> Option<Fault> {
+    let mode = trial.mode;
+    let first = &plan.nodes[0];
     let leader = match mode.compared_under {
         ComparedUnder::Failovers { role } | ComparedUnder::Pauses { role, .. } => role.to_owned(),
-        _ => mode.roles.iter().copied().find(|role| *role == "leader").unwrap_or(first).to_owned(),
+        _ => trial.design.elected_role.unwrap_or(first).to_owned(),
     };
-    let (soon, long) = (at(plan.stop_ms / 4), plan.stop_ms * 2 / 3);
+
+    let soon = Moment::At { at_ms: plan.stop_ms / 4 };
+    let long = plan.stop_ms * 2 / 3;
     let (begins, lasts_ms, fault) = match (kind, mode.compared_under) {
         ("partition", _) => {
             (soon, long, FaultKind::Partition(Partition { sides: vec![vec![leader, HALVES[1].to_owned()]] }))
@@ -80,9 +83,11 @@ fn aimed_fault(mode: &ModeInfo, plan: &Plan, kind: &str, id: u32) -> Option<Faul
         ("clock-drift", _) if mode.drift_bound.is_none() => {
             (soon, long, FaultKind::ClockDrift(ClockDrift { nodes: vec![leader], rate: 0.2 }))
         }
-        ("clock-jump", _) => {
-            (at(0), plan.stop_ms, FaultKind::ClockJump(ClockJump { nodes: vec![first.clone()], by_ms: -1_500 }))
-        }
+        ("clock-jump", _) => (
+            Moment::At { at_ms: 0 },
+            plan.stop_ms,
+            FaultKind::ClockJump(ClockJump { nodes: vec![first.clone()], by_ms: -1_500 }),
+        ),
         ("pause", ComparedUnder::Pauses { after, .. }) => {
             let begins = Moment::On { on: after.to_owned(), node: None, nth: 2 + plan.seed as u32, plus_ms: 6 };
             (begins, 450, FaultKind::Pause(Pause { nodes: vec![leader] }))

@@ -12,6 +12,7 @@ use serde_json::{Value as Json, json};
 use shakedown_checkers::Level;
 use shakedown_engine::faults::{CLIENTS, ClockJump, FaultKind, Partition};
 use shakedown_engine::plan::{Fault, Moment};
+use shakedown_system::Mechanism;
 
 use super::kept::{Clients, Kept};
 use super::trial::Trial;
@@ -30,10 +31,14 @@ const BREAKS_AT_MS: [u64; 6] = [250, 270, 290, 50, 70, 90];
 /// The plans for a mode with replicas, the plainest first. Each comes with the guarantee that it aims at.
 pub fn plans(trial: &Trial<'_>) -> Vec<(&'static str, Kept)> {
     let Some(copies) = trial.mode.copies else { return Vec::new() };
-    let (nodes, mut plans) = (trial.least_nodes(), Vec::new());
+    let nodes = trial.least_nodes();
+
+    let mut plans = Vec::new();
     // With more nodes than replicas, `n1` stores only some of the keys.
     for key in 0..if copies < nodes as usize { 4 } else { 1 } {
-        if let Some(writers) = write_quorum(trial).filter(|writers| *writers < nodes) {
+        if let Some(Mechanism::Quorums { write: writers }) = trial.design.mechanism
+            && writers < nodes
+        {
             // A client tries nodes at random, so it finds a small side only with some seeds.
             let seeds = 0..u64::from(4 * nodes / (nodes - writers));
             let plan = disjoint_quorums(trial, key, writers);
@@ -41,14 +46,10 @@ pub fn plans(trial: &Trial<'_>) -> Vec<(&'static str, Kept)> {
         }
         plans.extend(BREAKS_AT_MS.map(|at_ms| (Level::MonotonicReads.name(), partial_write(trial, key, at_ms))));
     }
+
     plans.extend([Level::Linearizable.name(), WRITES_KEPT].map(|aim| (aim, lost_write(trial))));
     plans.push((Level::Sequential.name(), lost_write_in_order(trial)));
     plans
-}
-
-/// The W of a mode whose name ends in it, such as `n5-r2-w4`.
-fn write_quorum(trial: &Trial<'_>) -> Option<u32> {
-    trial.mode.name.rsplit_once("-w")?.1.parse().ok()
 }
 
 fn disjoint_quorums(trial: &Trial<'_>, key: u32, writers: u32) -> Kept {

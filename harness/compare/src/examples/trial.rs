@@ -6,7 +6,7 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
 use shakedown_engine::scenario::Scenario;
 use shakedown_results::{AnomalyRecord, VerdictWord};
-use shakedown_system::ModeInfo;
+use shakedown_system::{Design, ModeInfo};
 use shakedown_systems::quorum_cache::staleness::BOUNDED;
 
 use crate::guarantees::{self, BOUND_MS, WRITES_KEPT, breach};
@@ -18,6 +18,7 @@ pub const REGISTERS: [&str; 2] = ["registers", "kv"];
 pub struct Trial<'a> {
     pub system: &'a str,
     pub mode: &'a ModeInfo,
+    pub design: Design,
     pairings: Vec<&'a dyn Pairing>,
 }
 
@@ -25,8 +26,10 @@ impl<'a> Trial<'a> {
     pub fn new(pairings: &'a [Box<dyn Pairing>], system: &str, mode: &str) -> Option<Trial<'a>> {
         let pairings: Vec<&dyn Pairing> =
             pairings.iter().map(|pairing| &**pairing).filter(|pairing| pairing.system().name == system).collect();
-        let mode = pairings.iter().find_map(|pairing| pairing.system().mode(mode))?;
-        Some(Trial { system: &pairings[0].system().name, mode, pairings })
+        let serving = *pairings.iter().find(|pairing| pairing.system().mode(mode).is_some())?;
+
+        let system = serving.system();
+        Some(Trial { system: &system.name, mode: system.mode(mode)?, design: serving.design(mode), pairings })
     }
 
     /// The pairings that can run the mode.

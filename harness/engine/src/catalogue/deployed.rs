@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
-use shakedown_system::SystemInfo;
+use shakedown_system::{Design, SystemInfo};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{JudgedRun, Pairing};
@@ -97,6 +97,10 @@ impl Pairing for Deployed<'_> {
 
     fn workload_summary(&self) -> &'static str {
         self.base.workload_summary()
+    }
+
+    fn design(&self, mode: &str) -> Design {
+        self.base.design(mode)
     }
 
     fn has_open_load(&self) -> bool {

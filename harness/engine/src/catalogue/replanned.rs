@@ -1,6 +1,6 @@
 //! Runs a system with custom plans instead of its usual ones.
 
-use shakedown_system::SystemInfo;
+use shakedown_system::{Design, SystemInfo};
 
 use super::{JudgedRun, Pairing};
 use crate::plan::{Plan, PlanError};
@@ -30,6 +30,10 @@ impl<R: Replanned> Pairing for R {
 
     fn workload_summary(&self) -> &'static str {
         self.base().workload_summary()
+    }
+
+    fn design(&self, mode: &str) -> Design {
+        self.base().design(mode)
     }
 
     fn has_open_load(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use super::{cell, median};
 use crate::comparison::table::{NO_TOPIC, Table};
-use crate::comparison::{MeasuredMode, ModeRecord, Study};
+use crate::comparison::{MeasuredMode, Study};
 use crate::page::text::{grouped, listed, visible};
 
 const COLUMNS: [(&str, &str, &str); 5] = [
@@ -15,13 +15,6 @@ const COLUMNS: [(&str, &str, &str); 5] = [
 
 const LEGEND: &str = "Effect first: the clock orders an effect before its cause; later first: a later write before an \
                       earlier one; older won: writes that lost to an older one";
-
-impl ModeRecord {
-    /// Returns true if the system counts the pairs of writes that its clock orders wrongly.
-    pub(super) fn has_stamps(&self) -> bool {
-        self.figures.contains_key("pairs-effect-first")
-    }
-}
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Clocks", modes);

@@ -2,17 +2,11 @@
 
 use crate::comparison::cell::{Cell, DASH};
 use crate::comparison::table::{NO_TOPIC, Table};
-use crate::comparison::{GuaranteeRecord, MeasuredMode, ModeRecord, Study};
+use crate::comparison::{GuaranteeRecord, MeasuredMode, Study};
 
 /// The figures that say how conflicts were resolved, with the word for each.
 const RESOLVED: [(&str, &str); 3] =
     [("conflicts-overwritten", "overwritten"), ("conflicts-merged", "merged"), ("conflicts-refused", "refused")];
-
-impl ModeRecord {
-    pub(super) fn has_conflicts(&self) -> bool {
-        self.figures.contains_key("conflicts")
-    }
-}
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Conflicts", modes);

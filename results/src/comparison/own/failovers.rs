@@ -2,14 +2,7 @@
 
 use crate::comparison::cell::Cell;
 use crate::comparison::table::{NO_TOPIC, Table};
-use crate::comparison::{MeasuredMode, ModeRecord, Study};
-
-impl ModeRecord {
-    /// Returns true if the system counts the acknowledged writes that its failovers lose.
-    pub fn fails_over(&self) -> bool {
-        self.figures.contains_key("writes-lost")
-    }
-}
+use crate::comparison::{MeasuredMode, Study};
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Failovers", modes);

@@ -8,13 +8,6 @@ use crate::page::text::{counted, listed, visible};
 
 const HARMLESS: &str = "Two at once is harmless where the resource refuses or cuts off a former holder";
 
-impl ModeRecord {
-    /// Returns true if nodes competed for a lock.
-    pub fn has_lock(&self) -> bool {
-        self.figures.contains_key("holders-overlapped")
-    }
-}
-
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Lock holders", modes);
     table.add(NO_TOPIC, "two at", "once, ms", &|mode| {

@@ -1,15 +1,15 @@
 //! Selects the modes of a comparison, each with its workload and its failures.
 
-use shakedown_built_in::LOCK_SERVER;
 use shakedown_compare::SamePlans;
 use shakedown_compare::contestant::Contestant;
-use shakedown_compare::failure::{ALL_VOTED, Failure};
+use shakedown_compare::defaults::{self, Row};
+use shakedown_compare::failure::Failure;
 use shakedown_compare::load::Requests;
-use shakedown_compare::plans::{is_lock_service, node_names};
+use shakedown_compare::plans::node_names;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::plan::offered;
 use shakedown_engine::scenario::{Rollout, Scenario};
-use shakedown_system::{ComparedUnder, ModeInfo};
+use shakedown_system::{Design, ModeInfo};
 
 use super::options::Options;
 use super::question::Question;
@@ -87,7 +87,8 @@ pub(super) fn contestants<'a>(
                 if table.iter().any(|(pairing, _)| pairing.is_real()) {
                     question.limit_for_real_servers(&mut load);
                 }
-                contestants.push(contestant(scenario, Some(load), failures(mode, &table, question)?));
+                let failures = failures(pairing.design(&mode.name), &table, question)?;
+                contestants.push(contestant(scenario, Some(load), failures));
             }
             None if pairing.is_real() => {
                 let name = &pairing.system().name;
@@ -131,11 +132,8 @@ fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<
     // Filters the modes of a system that was named without a mode.
     let is_wanted = |candidate: &Mode<'_>| {
         let (pairing, mode) = *candidate;
-        // Under a constant load, only the last mode has all the policies that a service needs during a rollout.
-        let usual =
-            if pairing.has_open_load() { pairing.system().modes.last() } else { pairing.system().modes.first() };
         match options.modes.is_empty() {
-            true => options.rollout.is_empty() || usual == Some(mode),
+            true => options.rollout.is_empty() || rollout_mode(pairing) == Some(mode),
             false => options.modes.iter().any(|name| is_listed(candidate, name)),
         }
     };
@@ -151,6 +149,12 @@ fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<
         named.for_each(|mode| add_once(&mut modes, mode));
     }
     Ok(modes)
+}
+
+/// The mode in which the rollouts of a system are compared.
+fn rollout_mode(pairing: &dyn Pairing) -> Option<&ModeInfo> {
+    let modes = &pairing.system().modes;
+    modes.iter().find(|mode| pairing.design(&mode.name).suits_rollouts).or(modes.first())
 }
 
 fn add_once<'a>(modes: &mut Vec<Mode<'a>>, (pairing, mode): Mode<'a>) {
@@ -215,10 +219,13 @@ fn check_nodes((pairing, mode): Mode<'_>, question: &Question) -> Result<(), Cli
 }
 
 /// Normal operation, and then the requested failures or those in which the modes differ most.
-fn failures(mode: &ModeInfo, table: &[Mode<'_>], question: &Question) -> Result<Vec<Failure>, CliError> {
+fn failures(design: Design, table: &[Mode<'_>], question: &Question) -> Result<Vec<Failure>, CliError> {
+    let table: Vec<Row<'_>> = table.iter().copied().map(row).collect();
+    let wanted = question.failures.clone().unwrap_or_else(|| defaults::failures(design, &table, &question.setting));
+    let nodes = node_names(design, question.setting.nodes);
+
     let mut failures = vec![Failure::None];
-    for failure in question.failures.clone().unwrap_or_else(|| usual_failures(mode, table, question)) {
-        let nodes = node_names(mode, question.setting.nodes);
+    for failure in wanted {
         if let Failure::Node(Some(node)) = &failure
             && !nodes.contains(node)
         {
@@ -229,32 +236,13 @@ fn failures(mode: &ModeInfo, table: &[Mode<'_>], question: &Question) -> Result<
             failures.push(failure);
         }
     }
-    failures.extend(mode.frequent_moments.contains(&ALL_VOTED).then_some(Failure::Coordinator));
+
+    failures.extend(defaults::blocking(design));
     Ok(failures)
 }
 
-/// The modes of a table get the same failures, except that only locks have a lock server.
-fn usual_failures(mode: &ModeInfo, table: &[Mode<'_>], question: &Question) -> Vec<Failure> {
-    let all = |test: fn(&ModeInfo) -> bool| table.iter().all(|(_, mode)| test(mode));
-    let fails_over = |mode: &ModeInfo| matches!(mode.compared_under, ComparedUnder::Failovers { .. });
-    let systems_differ = table.iter().any(|(pairing, _)| pairing.system().name != table[0].0.system().name);
-    let own = if is_lock_service(mode) {
-        vec![Failure::Node(Some(LOCK_SERVER.to_owned())), Failure::Pause]
-    } else if all(|mode| mode.compared_under == ComparedUnder::WrongClocks) {
-        Vec::new()
-    } else if table.iter().any(|(_, mode)| fails_over(mode)) {
-        vec![Failure::Node(None), Failure::Leader]
-    } else if systems_differ && all(|mode| mode.roles.iter().any(|role| ["leader", "primary"].contains(role))) {
-        // Ways to agree on a log differ most when the leader is lost.
-        vec![Failure::Leader, Failure::Bridge]
-    } else {
-        vec![Failure::Node(None)]
-    };
-    let common = match question.setting.regions {
-        Some(_) => Failure::of_regions(false, None, &question.setting).unwrap_or_default(),
-        None => vec![Failure::Partition(None)],
-    };
-    [common, own].concat()
+fn row((pairing, mode): Mode<'_>) -> Row<'_> {
+    Row { system: &pairing.system().name, mode, design: pairing.design(&mode.name) }
 }
 
 /// The scenarios of a mode in each rollout, or under the load of its own workload.

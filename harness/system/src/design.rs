@@ -1,0 +1,89 @@
+//! What `shakedown compare` needs to know about a mode, beyond its [`Properties`](super::Properties).
+
+/// The design of a system in one mode. By default, a comparison measures only what clients see.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Design {
+    /// The mechanism in which the modes differ.
+    pub mechanism: Option<Mechanism>,
+    /// Set if all nodes agree on one log.
+    pub consensus: Option<Consensus>,
+    /// The role that goes to the node whose election timeout ends first, so that a fast clock decides who leads.
+    pub elected_role: Option<&'static str>,
+    /// True if rollouts are compared in this mode instead of the first one.
+    pub suits_rollouts: bool,
+}
+
+/// A mechanism that has failures, figures or examples of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mechanism {
+    /// Nodes compete for a lock. The server and the resource get a node each, so that either can fail alone.
+    Lock {
+        /// The name of the node that grants the lock.
+        server: &'static str,
+        /// The name of the node that the lock protects.
+        resource: &'static str,
+    },
+    /// A replica takes over from a primary.
+    Failover {
+        /// The figure that counts lost writes, including those that were overwritten later.
+        lost_writes: &'static str,
+    },
+    /// All nodes accept writes, and resolve their conflicts.
+    ConflictResolution,
+    /// The stamps of clocks order the writes.
+    Timestamps,
+    /// Reads and writes wait for some of the replicas.
+    Quorums {
+        /// The number of replicas that store a write before it is acknowledged.
+        write: u32,
+    },
+    /// A coordinator collects votes, and its death may block the participants.
+    AtomicCommit {
+        /// The event of a coordinator that has all votes, and has not decided yet.
+        all_voted: &'static str,
+        /// The figure of the longest time for which a participant was blocked, in nanoseconds.
+        blocked: &'static str,
+    },
+}
+
+/// The faulty nodes in spite of which the others agree.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Consensus {
+    /// Fewer than half of the nodes may stop.
+    CrashTolerant,
+    /// Fewer than a third of the nodes may lie.
+    Byzantine,
+}
+
+impl Design {
+    /// A design with this mechanism.
+    pub fn of(mechanism: Mechanism) -> Design {
+        Design { mechanism: Some(mechanism), ..Design::default() }
+    }
+
+    /// Sets [`Design::consensus`].
+    #[must_use]
+    pub fn with_consensus(self, consensus: Consensus) -> Design {
+        Design { consensus: Some(consensus), ..self }
+    }
+
+    /// Sets [`Design::elected_role`].
+    #[must_use]
+    pub fn electing(self, role: &'static str) -> Design {
+        Design { elected_role: Some(role), ..self }
+    }
+
+    /// Sets [`Design::suits_rollouts`].
+    #[must_use]
+    pub fn for_rollouts(self) -> Design {
+        Design { suits_rollouts: true, ..self }
+    }
+
+    /// True if nodes compete for a lock.
+    pub fn has_lock(&self) -> bool {
+        matches!(self.mechanism, Some(Mechanism::Lock { .. }))
+    }
+}
