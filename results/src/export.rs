@@ -2,10 +2,11 @@
 
 mod description;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::sorting::SharedSort;
@@ -122,7 +123,7 @@ impl<'a> Reports<'a> {
         let runs = plural(tally.totals().runs, "run");
         let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided\n\n");
         text.extend(tally.unexercised_note().map(|note| in_markdown(&note) + "\n\n"));
-        let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
+        let mut groups: LiteMap<String, Group<'_>> = LiteMap::new();
         for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict != VerdictWord::Valid) {
             groups.entry(identity(record)).or_default().0.push((record, runs));
         }

@@ -1,8 +1,9 @@
 //! The failing and undecided runs of a campaign, each with the reduction of its cause. The overview page and the
 //! reports for CI systems describe failures through this module.
 
-use std::collections::BTreeMap;
 use std::path::Path;
+
+use litemap::LiteMap;
 
 use crate::cause::harm_in;
 use crate::page::text::shortened;
@@ -25,11 +26,11 @@ pub struct Reduction<'a> {
 }
 
 /// The reductions of a campaign by cause. A merged campaign can have one from each shard.
-pub struct Reductions<'a>(BTreeMap<CauseKey<'a>, Vec<Reduction<'a>>>);
+pub struct Reductions<'a>(LiteMap<CauseKey<'a>, Vec<Reduction<'a>>>);
 
 impl<'a> Reductions<'a> {
     pub fn new(runs: &'a [RunRecord], reduced: &'a [RunRecord]) -> Reductions<'a> {
-        let mut causes: BTreeMap<CauseKey<'a>, Vec<Reduction<'a>>> = BTreeMap::new();
+        let mut causes: LiteMap<CauseKey<'a>, Vec<Reduction<'a>>> = LiteMap::new();
         for reduced in reduced {
             let is_original = |run: &&RunRecord| reduced.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == run.run);
             if let Some(original) = runs.iter().find(is_original) {

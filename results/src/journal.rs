@@ -8,7 +8,7 @@ mod earlier;
 mod takeover;
 mod writer;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::HashMap;
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
@@ -256,7 +256,7 @@ impl Journal {
         let Some(first) = parts.first() else {
             return Err(JournalError::Missing { missing: Seeds::default() });
         };
-        let mut known: BTreeMap<&str, (&RunRecord, &Path)> = BTreeMap::new();
+        let mut known: HashMap<&str, (&RunRecord, &Path)> = HashMap::new();
         for part in parts {
             if let Some(difference) = difference(&first.campaign, &part.campaign) {
                 let (one, other) = (first.folder.clone(), part.folder.clone());
@@ -270,8 +270,8 @@ impl Journal {
                 }
             }
         }
-        let parts: BTreeSet<[u64; 2]> = parts.iter().filter_map(|part| part.campaign.part).collect();
-        if let Some(&[_, count]) = parts.first()
+        let parts: Vec<[u64; 2]> = parts.iter().filter_map(|part| part.campaign.part).collect();
+        if let Some(&[_, count]) = parts.iter().min()
             && let Some(part) = (1..=count).find(|part| !parts.contains(&[*part, count]))
         {
             return Err(JournalError::NoPart { part, parts: count });

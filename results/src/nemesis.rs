@@ -10,6 +10,7 @@
 use std::collections::HashSet;
 
 use shakedown_checkers::history::{EventPosition, EventType, NEVER, NemesisEvent};
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Value};
 
 use crate::record::FaultRecord;
@@ -71,7 +72,7 @@ pub fn faults(history: &History) -> Vec<RecordedFault<'_>> {
     for fault in faults.iter_mut().filter(|fault| !fault.lasts) {
         fault.ended.get_or_insert(fault.began);
     }
-    faults.sort_by_key(RecordedFault::events);
+    faults.shared_sort_by_key(RecordedFault::events);
     faults
 }
 

@@ -3,9 +3,10 @@
 //! Each sample has a time, so that `promtool tsdb create-blocks-from openmetrics` turns a run into data for Prometheus.
 //! `promtool check metrics` reads only Prometheus' own text format, in which [`snapshot`] writes the final values.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::fmt::Write as _;
 
+use litemap::LiteMap;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation};
 
@@ -27,7 +28,7 @@ const LATENCY_HELP: &str = "Time until the answer, by the node that answered";
 type Changes = Vec<(u64, f64)>;
 
 /// Changes for each combination of labels, written as `node="n1",outcome="ok"`.
-type Series = BTreeMap<String, Changes>;
+type Series = LiteMap<String, Changes>;
 
 /// A metric family. All values are sums of changes, also those of gauges.
 struct Family {
@@ -93,15 +94,15 @@ fn families(
 }
 
 /// The node that answered each operation, by the index of its invocation.
-struct Answered<'a>(BTreeMap<u64, &'a str>);
+struct Answered<'a>(HashMap<u64, &'a str>);
 
 impl<'a> Answered<'a> {
     /// Believes the clients of a system that report who answered. Otherwise, it was the sender of the last message that
     /// reached them in time.
     fn of(history: &History, trace: &'a [TraceLine], spans: &'a [SpanLine]) -> Answered<'a> {
-        let completed: BTreeMap<u64, u64> =
+        let completed: HashMap<u64, u64> =
             history.operations().filter_map(|operation| Some((operation.index(), operation.completed_at()?))).collect();
-        let mut last: BTreeMap<u64, (u64, &str)> = BTreeMap::new();
+        let mut last: HashMap<u64, (u64, &str)> = HashMap::new();
         for span in spans.iter().filter(|span| span.kind == SpanKind::Message && span.name == "message to clients") {
             let (Some(operation), Some(arrived)) = (spans::operation(&span.trace), span.ended) else { continue };
             if completed.get(&operation).is_some_and(|completed| arrived <= *completed) {
@@ -139,7 +140,7 @@ fn in_progress(history: &History) -> Family {
         changes.extend(operation.invoked_at().map(|at| (at, 1.0)));
         changes.extend(operation.completed_at().map(|at| (at, -1.0)));
     }
-    let series = [(String::new(), changes)].into();
+    let series = Series::from_iter([(String::new(), changes)]);
     let help = "Operations whose clients wait for an answer";
     Family { name: "shakedown_operations_in_progress", kind: "gauge", help, series }
 }
@@ -226,8 +227,8 @@ impl Family {
 }
 
 /// Returns the end and the duration of each completed operation in nanoseconds, by the node that answered.
-fn answers_by_node<'a>(history: &History, answered: &Answered<'a>) -> BTreeMap<&'a str, Vec<(u64, u64)>> {
-    let mut nodes: BTreeMap<&str, Vec<(u64, u64)>> = BTreeMap::new();
+fn answers_by_node<'a>(history: &History, answered: &Answered<'a>) -> LiteMap<&'a str, Vec<(u64, u64)>> {
+    let mut nodes: LiteMap<&str, Vec<(u64, u64)>> = LiteMap::new();
     for operation in history.operations() {
         let (Some(from), Some(to)) = (operation.invoked_at(), operation.completed_at()) else { continue };
         nodes.entry(answered.by(operation)).or_default().push((to, to.saturating_sub(from)));

@@ -3,8 +3,9 @@
 //!
 //! Each operation is a trace. Each host is a service with the spans that began there.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
+use litemap::LiteMap;
 use serde_json::{Map, Value as Json, json};
 use shakedown_checkers::{History, Operation, Outcome};
 
@@ -25,13 +26,13 @@ const ERROR: u8 = 2;
 
 /// Returns the request as JSON.
 pub fn request(record: &RunRecord, history: &History, trace: &[TraceLine], spans: &[SpanLine]) -> String {
-    let mut events: BTreeMap<u64, Vec<Json>> = BTreeMap::new();
+    let mut events: HashMap<u64, Vec<Json>> = HashMap::new();
     for line in trace {
         if let Some(operation) = line.number("operation") {
             events.entry(operation).or_default().push(event(line));
         }
     }
-    let mut services: BTreeMap<&str, Vec<Json>> = BTreeMap::new();
+    let mut services: LiteMap<&str, Vec<Json>> = LiteMap::new();
     for operation in history.operations().filter(|operation| operation.invoked_at().is_some()) {
         let events = events.remove(&operation.index()).unwrap_or_default();
         services.entry("clients").or_default().push(of_operation(operation, record, events));

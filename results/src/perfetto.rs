@@ -3,7 +3,7 @@
 //!
 //! The format is Chrome's trace JSON, with simulated time in microseconds.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{History, Operation};
@@ -30,7 +30,7 @@ pub fn trace(record: &RunRecord, history: &History, trace: &[TraceLine]) -> Stri
             slice((process, 0), band.from..band.to, format!("{}{epoch}", band.word()), json!({}))
         }));
     }
-    let places: BTreeMap<&str, usize> = record.nodes.iter().map(String::as_str).zip(FIRST_NODE..).collect();
+    let places: HashMap<&str, usize> = record.nodes.iter().map(String::as_str).zip(FIRST_NODE..).collect();
     events.extend(trace.iter().filter_map(|line| {
         let process = places.get(line.node.as_str())?;
         let (at, fields) = (microseconds(line.time), &line.fields);

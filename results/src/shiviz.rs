@@ -3,9 +3,10 @@
 //! The first line of the file is the regular expression that ShiViz asks for, and the second is empty. ShiViz can
 //! display a few hundred events, so the export ends at the anomaly, or covers the beginning of a run without one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 
+use litemap::LiteMap;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation, Outcome};
 
@@ -56,8 +57,8 @@ pub fn log(record: &RunRecord, history: &History, trace: &[TraceLine], messages:
     let last = wrong.map_or(MOST, |at| events.partition_point(|event| event.time <= at)).min(events.len());
     let shown = &events[last.saturating_sub(MOST)..last];
 
-    let mut clocks: BTreeMap<&str, BTreeMap<&str, u64>> = BTreeMap::new();
-    let mut under_way: BTreeMap<usize, BTreeMap<&str, u64>> = BTreeMap::new();
+    let mut clocks: LiteMap<&str, BTreeMap<&str, u64>> = LiteMap::new();
+    let mut under_way: HashMap<usize, BTreeMap<&str, u64>> = HashMap::new();
     let mut text = format!("{EXPRESSION}\n\n");
     for ShivizEvent { time, kind, at, host } in shown {
         let clock = clocks.entry(host).or_default();

@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
+
 use crate::record::{RunRecord, VerdictWord};
 use crate::saturation::{Saturation, States};
 
@@ -21,13 +23,13 @@ pub struct Tally {
     /// For each listed run: the number of runs that it stands for, including itself.
     weights: Vec<usize>,
     /// For each kind: the position of its first run, and the number of its listed runs.
-    kinds: BTreeMap<Kind, (usize, usize)>,
-    reach: BTreeMap<Setup, BTreeMap<String, Reached>>,
+    kinds: LiteMap<Kind, (usize, usize)>,
+    reach: LiteMap<Setup, LiteMap<String, Reached>>,
     /// For each system and mode, its claims, each with true if some run exercised it.
-    claims: BTreeMap<(String, String), BTreeMap<String, bool>>,
+    claims: LiteMap<(String, String), LiteMap<String, bool>>,
     states: States,
     totals: Totals,
-    systems: BTreeMap<String, Totals>,
+    systems: LiteMap<String, Totals>,
 }
 
 /// The system, the mode, the workload and the defect of a run.
@@ -41,7 +43,7 @@ struct Kind {
     /// The name of the first anomaly of a failing or undecided run, and the guarantee that it breaks.
     first: Option<(String, String)>,
     /// The names of the anomalies that the mode allows.
-    allowed: BTreeSet<String>,
+    allowed: Vec<String>,
 }
 
 /// The counts of one state over a campaign.

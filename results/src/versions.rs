@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 
 use crate::page::text::seconds;
@@ -20,7 +21,7 @@ pub struct MixedVersions {
 impl MixedVersions {
     /// Describes the state: `2 on n1, 1 on n2 n3, from 0.912 s`.
     pub fn describe(&self) -> String {
-        let mut nodes: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
+        let mut nodes: LiteMap<u32, Vec<&str>> = LiteMap::new();
         for (node, version) in &self.versions {
             nodes.entry(*version).or_default().push(node);
         }

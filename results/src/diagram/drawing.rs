@@ -6,6 +6,7 @@ mod columns;
 mod label;
 
 use askama::Template;
+use shakedown_checkers::sorting::SharedSort;
 
 use super::statements::{self, Table};
 use super::view::View;
@@ -162,7 +163,7 @@ fn shapes(row: &Row, columns: &Columns<'_>, top: i32) -> Vec<Shape> {
     });
     // Longer arrows come first, so that they don't cover the tips of shorter ones.
     let mut arrows: Vec<&Arrow> = row.arrows.iter().collect();
-    arrows.sort_by_key(|arrow| -(columns.x(&arrow.to) - columns.x(&arrow.from)).abs());
+    arrows.shared_sort_by_key(|arrow| -(columns.x(&arrow.to) - columns.x(&arrow.from)).abs());
     marks.chain(arrows.into_iter().flat_map(|one| arrow(one, columns, top + ARROW))).collect()
 }
 

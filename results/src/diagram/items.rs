@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use shakedown_checkers::Outcome;
+use shakedown_checkers::sorting::SharedSort;
 
 use super::past::Past;
 use super::scene::{Actor, CLIENTS, Scene};
@@ -106,7 +107,7 @@ pub fn collect<'a>(scene: &'a Scene<'a>, past: &Past<'a>) -> Vec<Item<'a>> {
         let places = scene.detected_on.map(|node| on(Actor::Machine(node)));
         items.push(Item::new(Source::Failure, scene.end, places.into_iter().collect(), None));
     }
-    items.sort_by_key(|item| (item.at, item.kind()));
+    items.shared_sort_by_key(|item| (item.at, item.kind()));
     items
 }
 

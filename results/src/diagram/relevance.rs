@@ -6,6 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
+use shakedown_checkers::sorting::SharedSort;
+
 use super::items::{Item, Source, is_takeover};
 use super::scene::{Actor, Scene};
 use super::{Delivery, Kind};
@@ -99,7 +101,7 @@ impl<'a> Scorer<'a> {
         let onset = starts.map(|item| item.at).min().unwrap_or_default();
         let takeovers = scene.trace.iter().filter(|line| (onset..=scene.end).contains(&line.time));
         let mut proofs: Vec<&Proof> = scene.proofs.iter().collect();
-        proofs.sort_by_key(|proof| Reverse(proof.to.unwrap_or(proof.from)));
+        proofs.shared_sort_by_key(|proof| Reverse(proof.to.unwrap_or(proof.from)));
         Scorer {
             scene,
             leading: proofs.iter().take(LEADING).map(|proof| proof.index).collect(),

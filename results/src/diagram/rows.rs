@@ -1,7 +1,8 @@
 //! Puts the most relevant items into words.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome, Value};
 
 use super::items::{Item, Source};
@@ -120,11 +121,11 @@ fn log_words(line: &TraceLine) -> String {
     words.trim().to_owned() + &source
 }
 
-fn lanes(scene: &Scene<'_>, actors: BTreeSet<Actor<'_>>, rows: &[Row]) -> Vec<Lane> {
+fn lanes(scene: &Scene<'_>, actors: HashSet<Actor<'_>>, rows: &[Row]) -> Vec<Lane> {
     let bands = roles::bands(scene.record, scene.trace, scene.end);
     let position = |actor: &Actor<'_>| bands.iter().position(|(node, _)| Actor::Machine(node) == *actor);
     let mut actors: Vec<_> = actors.into_iter().map(|actor| (!actor.is_client(), position(&actor), actor)).collect();
-    actors.sort_unstable();
+    actors.shared_sort_by(Ord::cmp);
     let lane = |(is_node, position, actor): (bool, Option<usize>, Actor<'_>)| Lane {
         name: actor.name(),
         is_client: !is_node,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use shakedown_checkers::sorting::SharedSort;
 
 use super::scene::Scene;
 use crate::page::text::{seconds, visible};
@@ -45,11 +46,11 @@ pub fn collect(scene: &Scene<'_>) -> (Vec<Cell>, usize) {
         let overlaps = scene.proofs.iter().any(|proof| proof.from <= ended && proof.to.is_none_or(|to| began <= to));
         (*is_of_proof, overlaps, ended)
     };
-    transactions.sort_by_cached_key(priority);
+    transactions.shared_sort_by_key(priority);
     let mut cells: Vec<Cell> = transactions.into_iter().flat_map(|transaction| transaction.cells).collect();
     cells.drain(..cells.len().saturating_sub(MOST));
     // A statement that has waited continues after the one that released the lock.
-    cells.sort_by_key(|cell| (cell.at, cell.statement.is_empty()));
+    cells.shared_sort_by_key(|cell| (cell.at, cell.statement.is_empty()));
     let left_out = total - cells.len();
     (cells, left_out)
 }

@@ -1,6 +1,6 @@
 //! The text of a failure in reports for CI systems: that of the terminal for the reduced run, and the paths of the pages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use crate::failures::{Failure, Reduction, Reductions, page_of};
 use crate::record::RunRecord;
@@ -14,7 +14,7 @@ pub struct Reports<'a> {
     /// The command that calls Shakedown.
     program: &'a str,
     /// The terminal's text by run name. For other runs, it is read from their directories.
-    findings: BTreeMap<String, String>,
+    findings: HashMap<String, String>,
 }
 
 impl Default for Reports<'_> {
@@ -33,7 +33,7 @@ impl<'a> Reports<'a> {
     /// Adds the terminal's text for runs whose files were not kept, by run name.
     #[must_use]
     pub fn with_findings(mut self, findings: &BTreeMap<String, String>) -> Reports<'a> {
-        self.findings.extend(findings.clone());
+        self.findings.extend(findings.iter().map(|(run, finding)| (run.clone(), finding.clone())));
         self
     }
 

@@ -1,8 +1,8 @@
 //! The failures at the top of a campaign's page: an entry for each cause, linked to its reduced run.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use shakedown_checkers::sorting::SharedSort;
 
 use crate::failures::{CauseKey, Failure, Reductions, cause, folder_of};
@@ -34,7 +34,7 @@ impl CauseRow {
 /// Returns the reduced causes, the other failures, and the undecided runs, each with the most frequent first.
 pub fn rows(tally: &Tally, reduced: &[RunRecord]) -> Vec<CauseRow> {
     let reductions = Reductions::new(tally.listed(), reduced);
-    let mut causes: BTreeMap<CauseKey<'_>, Group<'_>> = BTreeMap::new();
+    let mut causes: LiteMap<CauseKey<'_>, Group<'_>> = LiteMap::new();
     for (run, runs) in tally.weighted().filter(|(run, _)| run.verdict != VerdictWord::Valid) {
         causes.entry(cause(run)).or_default().0.push((run, runs));
     }

@@ -1,6 +1,6 @@
 //! The verdict on a whole campaign, with which its page opens.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use crate::bound;
 use crate::page::text::{counted, grouped, visible};
@@ -73,9 +73,9 @@ impl Headline {
 
 /// Returns the fewest runs of any mode and workload. A bug in one of them cannot appear in the runs of the others.
 fn fewest_runs(tally: &Tally) -> usize {
-    let mut counts: BTreeMap<(&str, &str, &str), usize> = BTreeMap::new();
+    let mut counts: LiteMap<(&str, &str, &str), usize> = LiteMap::new();
     for (run, runs) in tally.weighted() {
         *counts.entry((&run.system, &run.mode, &run.workload)).or_default() += runs;
     }
-    counts.into_values().min().unwrap_or(0)
+    counts.values().copied().min().unwrap_or(0)
 }

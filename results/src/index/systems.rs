@@ -1,7 +1,8 @@
 //! A row for each system of a campaign. It unfolds to the modes, with their claims and the anomalies that they allowed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use litemap::LiteMap;
 use shakedown_checkers::Level;
 
 use crate::failures::folder_of;
@@ -49,7 +50,7 @@ impl WorstVerdict {
 
 /// Returns the systems in alphabetical order.
 pub fn rows(tally: &Tally) -> Vec<SystemRow> {
-    let mut systems: BTreeMap<&str, Group<'_>> = BTreeMap::new();
+    let mut systems: LiteMap<&str, Group<'_>> = LiteMap::new();
     for (run, runs) in tally.weighted() {
         systems.entry(&run.system).or_default().0.push((run, runs));
     }
@@ -57,7 +58,7 @@ pub fn rows(tally: &Tally) -> Vec<SystemRow> {
 }
 
 fn system_row(tally: &Tally, system: &str, group: &Group<'_>) -> SystemRow {
-    let mut modes: BTreeMap<&str, Group<'_>> = BTreeMap::new();
+    let mut modes: LiteMap<&str, Group<'_>> = LiteMap::new();
     for &(run, runs) in &group.0 {
         modes.entry(&run.mode).or_default().0.push((run, runs));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use shakedown_checkers::history::NEVER;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ValueId};
@@ -58,7 +59,7 @@ pub struct FunctionRow {
 
 /// Counts the operations by function.
 fn functions(history: &History) -> Vec<FunctionRow> {
-    let mut counts: BTreeMap<&str, [u64; 3]> = BTreeMap::new();
+    let mut counts: LiteMap<&str, [u64; 3]> = LiteMap::new();
     for operation in history.operations() {
         counts.entry(operation.function()).or_default()[operation.outcome() as usize] += 1;
     }
@@ -115,7 +116,7 @@ pub struct KindRow {
 
 /// Counts the faults by kind.
 fn kinds(faults: &[FaultRecord]) -> Vec<KindRow> {
-    let mut kinds: BTreeMap<&str, Vec<&FaultRecord>> = BTreeMap::new();
+    let mut kinds: LiteMap<&str, Vec<&FaultRecord>> = LiteMap::new();
     for fault in faults {
         kinds.entry(&fault.kind).or_default().push(fault);
     }

@@ -10,8 +10,9 @@
 //! An event can only influence another if a chain of messages leads from one to the other (Lamport 1978). Information
 //! carried by clients is ignored.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
+use litemap::LiteMap;
 use serde_json::Value as Json;
 use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
@@ -32,7 +33,7 @@ pub struct Knowledge<'a> {
     /// The time of the answer, in simulated nanoseconds.
     pub at: u64,
     /// For each other node, the latest time about which it could know anything.
-    pub newest: BTreeMap<&'a str, Option<u64>>,
+    pub newest: LiteMap<&'a str, Option<u64>>,
     /// The messages between nodes up to then. True if the message could have influenced the answer.
     pub messages: Vec<(&'a MessageLine, bool)>,
 }

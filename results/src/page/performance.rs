@@ -1,7 +1,6 @@
 //! The latency and availability seen by clients, by kind of active fault.
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use shakedown_checkers::{History, Outcome};
 
 use super::text::{grouped, visible};
@@ -24,7 +23,7 @@ pub struct PaceRow {
 /// Returns a row for the time without faults and one for each kind. A run without faults needs no table, since the
 /// chart shows everything.
 pub fn rows(history: &History, faults: &[FaultRecord], end: u64) -> Vec<PaceRow> {
-    let mut kinds: BTreeMap<&str, Vec<(u64, u64)>> = BTreeMap::new();
+    let mut kinds: LiteMap<&str, Vec<(u64, u64)>> = LiteMap::new();
     for fault in faults {
         let Some(began) = fault.began else { continue };
         kinds.entry(&fault.kind).or_default().push((began, fault.ended.unwrap_or(end)));

@@ -1,6 +1,6 @@
 //! The total of a bank over time: the sum of the balances that each read returned.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use shakedown_checkers::{History, Operation, Outcome, Value};
 
@@ -61,7 +61,7 @@ fn sum(accounts: &Value) -> Option<i64> {
 
 /// Among equally common totals, returns the first, as the checker does.
 fn most_common(totals: &[(u64, i64)]) -> Option<i64> {
-    let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
+    let mut counts: HashMap<i64, usize> = HashMap::new();
     totals.iter().for_each(|(_, total)| *counts.entry(*total).or_default() += 1);
     totals.iter().rev().map(|(_, total)| *total).max_by_key(|total| counts[total])
 }

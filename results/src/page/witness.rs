@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use shakedown_checkers::history::NEVER;
+use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, OperationId, Outcome};
 
 use super::roles::Answer;
@@ -82,7 +83,7 @@ impl Witness {
             .operations()
             .filter_map(|operation| wanted.get(&operation.index()).map(|&place| (place, operation.id())))
             .collect();
-        found.sort_unstable();
+        found.shared_sort_by(Ord::cmp);
         found.dedup_by_key(|(place, _)| *place);
         let is_numbered = is_numbered(anomaly, history);
         let label = |n: usize, id: OperationId| match is_numbered {

@@ -1,7 +1,7 @@
 //! The end of a campaign on one screen: the failures, the share of runs in which the claims held, and the page with
 //! the rest.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt::Write as _;
 
 use super::finding::COLUMNS;
@@ -92,9 +92,9 @@ impl Overview<'_> {
     /// Example: `160 runs, 40 modes: every claim held`.
     fn counts(&self) -> String {
         let count = |word| self.runs.with_verdict(word) as u64;
-        let modes: BTreeSet<(&str, &str)> = self.runs.listed().iter().map(|run| (&*run.system, &*run.mode)).collect();
+        let modes: HashSet<(&str, &str)> = self.runs.listed().iter().map(|run| (&*run.system, &*run.mode)).collect();
         let mut text = counted(self.runs.totals().runs as u64, "run");
-        let _ = match modes.first() {
+        let _ = match modes.iter().next() {
             Some((system, ONLY_MODE)) if modes.len() == 1 => write!(text, " of {system}"),
             Some((system, mode)) if modes.len() == 1 => write!(text, " of {system}/{mode}"),
             _ => write!(text, ", {}", counted(modes.len() as u64, "mode")),
@@ -141,7 +141,7 @@ impl Overview<'_> {
     /// Returns anomalies that the modes allow, and states that no run reached.
     fn weaknesses(&self) -> Option<String> {
         let allows = self.runs.listed().iter().filter(|run| run.anomalies.iter().any(|anomaly| !anomaly.claimed));
-        let allowing: BTreeSet<(&str, &str)> = allows.map(|run| (&*run.system, &*run.mode)).collect();
+        let allowing: HashSet<(&str, &str)> = allows.map(|run| (&*run.system, &*run.mode)).collect();
         let missed =
             self.runs.reach().iter().filter(|(mark, reached)| **mark != "defect-bit" && reached.runs == 0).count();
         let mut parts = Vec::new();

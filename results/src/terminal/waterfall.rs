@@ -1,6 +1,6 @@
 //! The trace of an operation as a tree with bars: what each node did for it, and when.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use shakedown_checkers::Operation;
 
@@ -18,7 +18,7 @@ const MOST: usize = 30;
 struct Waterfall<'a> {
     began: u64,
     ended: u64,
-    children: BTreeMap<&'a str, Vec<&'a SpanLine>>,
+    children: HashMap<&'a str, Vec<&'a SpanLine>>,
     rows: Vec<String>,
 }
 
@@ -30,7 +30,7 @@ pub fn waterfall(operation: Operation<'_>, spans: &[SpanLine], plan_hash: &str) 
     let began = operation.invoked_at().unwrap_or_default();
     let last = spans.iter().filter_map(|span| span.ended).max().unwrap_or(began);
     let ended = operation.completed_at().unwrap_or(last);
-    let mut children: BTreeMap<&str, Vec<&SpanLine>> = BTreeMap::new();
+    let mut children: HashMap<&str, Vec<&SpanLine>> = HashMap::new();
     for span in spans.iter().filter(|span| span.began <= ended) {
         children.entry(span.parent.as_deref().unwrap_or_default()).or_default().push(span);
     }
