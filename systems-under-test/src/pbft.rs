@@ -20,6 +20,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use serde::Serialize;
 
 mod agreement;
@@ -130,7 +131,7 @@ pub struct Replica<S: Service> {
     /// Requests that are not executed yet, oldest first.
     waiting: Vec<Waiting<S::Request>>,
     /// The last status of each node.
-    reports: BTreeMap<NodeId, Status>,
+    reports: LiteMap<NodeId, Status>,
     next_status: Duration,
     /// The time of the current step.
     now: Duration,
@@ -158,7 +159,7 @@ impl<S: Service> Replica<S> {
             states: BTreeMap::new(),
             checkpoints: BTreeMap::new(),
             waiting: Vec::new(),
-            reports: BTreeMap::new(),
+            reports: LiteMap::new(),
             next_status: Duration::ZERO,
             now: Duration::ZERO,
         };

@@ -23,10 +23,11 @@
 //! (thesis §3.8). The exception is a leader's entries on their way to followers (§10.2.1), whose durability the driver
 //! reports with [`Raft::synced`]. Only then does the leader count its own copy.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use rand::SeedableRng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
@@ -135,7 +136,7 @@ enum Role {
     },
     Leader {
         /// The state of every other member.
-        progress: BTreeMap<NodeId, Progress>,
+        progress: LiteMap<NodeId, Progress>,
         /// The time of the next heartbeat.
         heartbeat: Duration,
         reads: Reads,

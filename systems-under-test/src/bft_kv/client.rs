@@ -1,6 +1,6 @@
 //! The client's defence against lying nodes: it believes an answer once enough nodes have given the same one.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
 
 use crate::parts::process::NodeId;
 use crate::parts::store::client::{Heard, Trust};
@@ -23,13 +23,13 @@ pub struct EqualAnswers {
     is_query: bool,
     /// The answer of each node to the current request. For a read that bypasses agreement, it includes the index of the
     /// write that the value comes from.
-    answers: BTreeMap<NodeId, (Index, StoreAnswer)>,
+    answers: LiteMap<NodeId, (Index, StoreAnswer)>,
 }
 
 impl EqualAnswers {
     /// Creates the defence of a client in a cluster of this size.
     pub fn new(size: Size, reads: Reads, bug: Option<Bug>) -> EqualAnswers {
-        EqualAnswers { size, reads, bug, request: None, is_query: false, answers: BTreeMap::new() }
+        EqualAnswers { size, reads, bug, request: None, is_query: false, answers: LiteMap::new() }
     }
 
     /// The number of equal replies that prove a result. Of f + 1 nodes, one is correct.

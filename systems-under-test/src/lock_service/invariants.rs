@@ -1,10 +1,10 @@
 //! Checks the rules of locks against the events of holders and of the resource.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use shakedown_checkers::locks::{
     Breach, FENCED, LockEntry, LockEvent, ONE_SIDE_LIVES, SUCCESSOR_WAITS, TOKENS_GROW, fenced, holders,
     one_side_lives, successor_waits, tokens_grow,
@@ -42,7 +42,7 @@ struct Log {
     /// The position of each entry among the events of the run.
     positions: Vec<usize>,
     /// The time at which each node last asked for the lock.
-    asked: BTreeMap<Arc<str>, u64>,
+    asked: LiteMap<Arc<str>, u64>,
     /// The time of the last event.
     end: u64,
 }

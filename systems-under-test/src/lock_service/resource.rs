@@ -2,7 +2,9 @@
 //!
 //! If two holders each read it, add an element and write it back, one element is lost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use litemap::LiteMap;
 
 use super::message::{Access, Accessed, Process, Record, Token};
 
@@ -14,7 +16,7 @@ pub struct Resource {
     seen: Token,
     content: Vec<i64>,
     /// The number of the last write of each process, so that a late copy of an access has no effect.
-    written: BTreeMap<Process, u32>,
+    written: LiteMap<Process, u32>,
     /// The processes that have been cut off.
     fenced: BTreeSet<Process>,
 }

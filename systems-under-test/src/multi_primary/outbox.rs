@@ -1,8 +1,10 @@
 //! The writes of a primary on their way to the others. Each node gets one message at a time, which is repeated until the
 //! node has confirmed it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
+
+use litemap::LiteMap;
 
 use crate::raft::NodeId;
 
@@ -19,7 +21,7 @@ pub struct Outbox {
     writes: VecDeque<Write>,
     /// The number of the last write.
     end: u64,
-    peers: BTreeMap<NodeId, Progress>,
+    peers: LiteMap<NodeId, Progress>,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]

@@ -11,9 +11,10 @@
 //! that is quorum-connected (§5.1). Omni-Paxos compares the ballots of such nodes; this implementation asks whether
 //! they hear a leader.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
@@ -34,14 +35,14 @@ pub(super) struct Election {
     deadline: Duration,
     next_ping: Duration,
     /// The last answer of each node: its time, and whether the node heard a leader.
-    answers: BTreeMap<NodeId, (Duration, bool)>,
+    answers: LiteMap<NodeId, (Duration, bool)>,
     chance: Unhashed<Xoshiro256PlusPlus>,
 }
 
 impl Election {
     pub fn new(needs_connection: bool, seed: u64, now: Duration) -> Election {
         let chance = Unhashed(Xoshiro256PlusPlus::seed_from_u64(seed));
-        let (answers, next_ping) = (BTreeMap::new(), now);
+        let (answers, next_ping) = (LiteMap::new(), now);
         let mut election = Election { needs_connection, heard: None, deadline: now, next_ping, answers, chance };
         election.reset(now);
         election

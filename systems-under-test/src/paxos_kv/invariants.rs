@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
 use shakedown_checkers::Claim;
 
 use crate::raft_kv::invariants::WRITES_KEPT;
@@ -16,7 +17,7 @@ use crate::system::{Invariant, Observation, Violation};
 #[derive(Default)]
 pub struct Agreement {
     /// For each ballot, the members that decide in it.
-    voters: BTreeMap<u64, BTreeSet<String>>,
+    voters: LiteMap<u64, BTreeSet<String>>,
     /// By slot and ballot.
     proposals: BTreeMap<(u64, u64), Proposal>,
     /// For each ballot, the first slot with a proposal. Its leader knows the chosen values of all earlier ones.

@@ -8,9 +8,9 @@
 //! the primaries of older ones, so its log no longer changes while the next primary is chosen.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 
 use crate::raft::{DRIFT_BOUND, NodeId};
@@ -51,14 +51,14 @@ pub struct Witness {
     /// The time at which the lease ends, or from which the best of the known logs is chosen.
     until: Duration,
     /// The last report of each node that has joined the epoch.
-    joined: BTreeMap<NodeId, Report>,
+    joined: LiteMap<NodeId, Report>,
 }
 
 impl Witness {
     /// Starts the witness with the state on its disk. An earlier process may have granted a lease just before it died.
     pub fn new(grant: Grant, nodes: NodeId, (policy, bug): (Policy, Option<Bug>), now: Duration) -> Witness {
         let until = if grant.epoch == 0 { now } else { now + granted() };
-        Witness { grant, nodes, policy, bug, until, joined: BTreeMap::new() }
+        Witness { grant, nodes, policy, bug, until, joined: LiteMap::new() }
     }
 
     /// The state to be kept on disk.

@@ -12,6 +12,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use litemap::LiteMap;
+
 use super::Caching;
 use super::defects::Bug;
 use super::message::CellAnswer;
@@ -34,7 +36,7 @@ pub struct NearCache {
     entries: BTreeMap<u32, Entry>,
     /// The leases by operation.
     leases: BTreeMap<u64, Lease>,
-    received: BTreeMap<NodeId, Received>,
+    received: LiteMap<NodeId, Received>,
     uses: u64,
     capacity: usize,
     bug: Option<Bug>,

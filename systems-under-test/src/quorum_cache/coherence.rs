@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
+
 use crate::system::{Invariant, Observation, Violation};
 
 /// **Cache coherence:** a value that was invalidated while it was read is never served from the cache (Nishtala et al.,
@@ -9,7 +11,7 @@ use crate::system::{Invariant, Observation, Violation};
 #[derive(Default)]
 pub struct CacheCoherence {
     /// For each node, the reads during which a newer version was announced, with that version.
-    invalidated: BTreeMap<String, BTreeMap<u64, u64>>,
+    invalidated: LiteMap<String, BTreeMap<u64, u64>>,
 }
 
 impl Invariant for CacheCoherence {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
+
 use crate::system::{Invariant, Observation, Violation};
 
 /// **Deletions:** a replica that has collected a tombstone never stores an older version of the key again. Without the
@@ -9,7 +11,7 @@ use crate::system::{Invariant, Observation, Violation};
 #[derive(Default)]
 pub struct Deletions {
     /// For each node, the versions of the tombstones that it has collected, by key.
-    collected: BTreeMap<String, BTreeMap<u64, u64>>,
+    collected: LiteMap<String, BTreeMap<u64, u64>>,
 }
 
 impl Invariant for Deletions {

@@ -13,8 +13,9 @@
 
 mod reading;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use litemap::LiteMap;
 
 use crate::parts::node_set::NodeSet;
 
@@ -85,7 +86,7 @@ enum Phase {
         holders: NodeSet,
         /// The replica that each fallback node represents. A node represents only one, since otherwise a single copy
         /// would count as two.
-        stand_ins: BTreeMap<NodeId, NodeId>,
+        stand_ins: LiteMap<NodeId, NodeId>,
         answer: CellAnswer,
     },
 }
@@ -252,7 +253,7 @@ impl CoordinatedOperation {
         cx: &mut OperationContext<'_>,
         out: &mut Vec<Step>,
     ) {
-        self.phase = Phase::Store { cell, by, holders, stand_ins: BTreeMap::new(), answer };
+        self.phase = Phase::Store { cell, by, holders, stand_ins: LiteMap::new(), answer };
         (self.since, self.asked, self.has_used_fallbacks) = (cx.now, cx.now, false);
         self.ask(out);
     }

@@ -1,8 +1,9 @@
 //! Leader election (paper §5.2, §5.4.1; thesis §4.2.3, §6.2, §9.6).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use rand::RngExt;
 
 use super::{
@@ -151,7 +152,7 @@ impl<C: Command> Raft<C> {
     fn become_leader(&mut self, out: &mut Vec<Output<C>>) {
         let end = self.log.last_index();
         self.role = Role::Leader {
-            progress: BTreeMap::new(),
+            progress: LiteMap::new(),
             heartbeat: self.time.now + HEARTBEAT,
             reads: Reads::default(),
             transfer: None,

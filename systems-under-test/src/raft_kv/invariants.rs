@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
 use shakedown_checkers::{Claim, Rule};
 use smallvec::SmallVec;
 
@@ -133,7 +134,7 @@ pub struct Votes {
     /// The candidate by term, voter and the voter's incarnation.
     votes: BTreeMap<(u64, String, u64), String>,
     /// The term and index of the candidate's last entry, by term and candidate.
-    ends: BTreeMap<(u64, String), (u64, u64)>,
+    ends: LiteMap<(u64, String), (u64, u64)>,
     /// The nodes and incarnations that lost their disks.
     lost: BTreeSet<(String, u64)>,
 }

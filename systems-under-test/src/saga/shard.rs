@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use shakedown_workloads::saga::{Effect, Step};
 
 use super::Bug;
@@ -44,7 +45,7 @@ struct StepStatus {
 pub struct Shard {
     steps: BTreeMap<(SagaId, Step), StepStatus>,
     /// By orchestrator.
-    horizons: BTreeMap<NodeId, SagaId>,
+    horizons: LiteMap<NodeId, SagaId>,
     /// The effects of each step of an order, with their logical times.
     effects: BTreeMap<(u32, Step), Vec<(u64, Effect)>>,
     /// The latest logical time seen.

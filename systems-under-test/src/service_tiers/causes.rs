@@ -1,8 +1,9 @@
 //! Causes of an overload. They show in the rates of thousands of requests, and in no single message.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
+use litemap::LiteMap;
 use shakedown_checkers::requests::RECOVERS;
 use shakedown_system::{CauseRule, FailedRun, Observation};
 
@@ -37,7 +38,7 @@ fn useless_work(run: &FailedRun<'_>) -> Option<String> {
     let time = after_faults(run)?;
     let mut given_up = HashSet::new();
     // For each node, the requests that it began too late, and all that it began.
-    let mut work: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+    let mut work: LiteMap<&str, (usize, usize)> = LiteMap::new();
     for seen in run.events {
         match (seen.event(), seen.number("attempt")) {
             ("attempt-ended", Some(attempt)) => _ = given_up.insert(attempt),
@@ -58,7 +59,7 @@ fn useless_work(run: &FailedRun<'_>) -> Option<String> {
 }
 
 fn repeated_requests(run: &FailedRun<'_>) -> Option<String> {
-    let mut attempts: BTreeMap<&str, HashMap<u64, usize>> = BTreeMap::new();
+    let mut attempts: LiteMap<&str, HashMap<u64, usize>> = LiteMap::new();
     // A call that was not sent has no number.
     let sent = events(run, "attempt", after_faults(run)?).filter(|seen| seen.number("attempt").is_some());
     for seen in sent.filter(|seen| seen.node() != "clients") {

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use shakedown_checkers::requests::{
     Attempt, AttemptOutcome, BREAKER_OPENS, BreakerOptions, DEADLINE_KEPT, Judgement, RETRIES_BOUNDED, RetryOptions,
     breaker_opens, deadline_kept, retries_bounded,
@@ -112,7 +113,7 @@ struct Log {
     /// The process that made each attempt, such as `n1` and, after a restart, `n1 (process 2)`.
     processes: Vec<Arc<str>>,
     /// The current process of each node.
-    current: BTreeMap<Arc<str>, Arc<str>>,
+    current: LiteMap<Arc<str>, Arc<str>>,
     by_number: BTreeMap<u64, usize>,
     names: BTreeSet<Arc<str>>,
     /// The times that requests waited for a worker, in nanoseconds.

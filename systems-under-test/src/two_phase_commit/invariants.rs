@@ -23,7 +23,7 @@ const FOR_EVER: u64 = 700_000_000;
 #[derive(Default)]
 pub struct AtomicCommitment {
     /// The number of each node, by name.
-    nodes: BTreeMap<String, u32>,
+    nodes: LiteMap<String, u32>,
     open: BTreeMap<u64, Transaction>,
     /// The time in doubt of shards before they crashed, by transaction and node.
     before_restart: BTreeMap<(u64, u32), u64>,
@@ -37,7 +37,7 @@ pub struct AtomicCommitment {
     spent: [u64; 2],
     /// The number of transactions whose coordinator crashed after all had voted yes and before it decided.
     lost_undecided: u64,
-    reasons: BTreeMap<&'static str, u64>,
+    reasons: LiteMap<&'static str, u64>,
     now: u64,
     /// The position of the latest event.
     position: usize,

@@ -39,7 +39,7 @@ struct Round {
     ballot: Ballot,
     participants: BTreeSet<NodeId>,
     /// By acceptor.
-    promises: BTreeMap<NodeId, BTreeMap<NodeId, (Ballot, Vote)>>,
+    promises: LiteMap<NodeId, BTreeMap<NodeId, (Ballot, Vote)>>,
     accepted_by: BTreeSet<NodeId>,
     /// The highest round that an acceptor reported when it refused this ballot.
     refused_for: u32,
@@ -75,7 +75,7 @@ impl Acceptor {
         let round = Round {
             ballot,
             participants,
-            promises: BTreeMap::new(),
+            promises: LiteMap::new(),
             accepted_by: BTreeSet::new(),
             refused_for: 0,
             until,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use litemap::LiteMap;
 use shakedown_workloads::txn::Step;
 
 use super::super::defects::Bug;
@@ -73,7 +74,7 @@ impl Coordinator {
     pub(super) fn ask_for_votes(&mut self, id: TransactionId, context: &mut Context) {
         let horizon = self.horizon();
         let Some(open) = self.open.get(&id) else { return };
-        let mut deferred: BTreeMap<NodeId, Vec<Step>> = BTreeMap::new();
+        let mut deferred: LiteMap<NodeId, Vec<Step>> = LiteMap::new();
         for write in &open.deferred {
             deferred.entry(shard_of(write.key(), self.nodes)).or_default().push(*write);
         }
