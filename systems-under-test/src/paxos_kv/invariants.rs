@@ -147,7 +147,7 @@ mod tests {
     /// Returns the result of the last event. The members are all nodes, and only `n3` from ballot 3 on.
     fn last(events: &[Event]) -> Result<(), Violation> {
         let all = || ["n1", "n2", "n3"].map(str::to_owned).into();
-        let voters = [(1, all()), (2, all()), (3, ["n3".to_owned()].into())].into();
+        let voters = LiteMap::from_iter([(1, all()), (2, all()), (3, ["n3".to_owned()].into())]);
         let mut agreement = Agreement { voters, ..Agreement::default() };
         let mut last = Ok(());
         for (node, event, slot, ballot, digest) in events {
