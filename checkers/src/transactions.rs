@@ -53,6 +53,8 @@ mod list_append;
 mod micro;
 mod neighbours;
 mod order;
+#[doc(hidden)]
+pub mod phenomena;
 mod polygraph;
 mod rw_register;
 mod search;

@@ -1,19 +1,7 @@
 //! The common names of anomalies, such as "write skew", which reports show beside Adya's.
-//!
-//! ```text
-//!   rw wr          read skew     a transaction saw one write of another and missed a second, of another key
-//!   rw rw          write skew    each of two transactions missed a write of the other, and they wrote different keys
-//!   rw ww          lost update   both edges are on one key
-//!   wr rw wr rw    long fork     two readers saw two writes in opposite orders
-//!   rw realtime    stale read    a transaction missed a write that had completed before it began
-//! ```
-//!
-//! The shapes are those of Berenson et al., "A critique of ANSI SQL isolation levels", 1995, and of Cerone, Bernardi &
-//! Gotsman, CONCUR 2015. Other cycles have no common name.
 
-use std::collections::BTreeMap;
-
-use shakedown_checkers::{History, Outcome, Value};
+use shakedown_checkers::History;
+use shakedown_checkers::transactions::phenomena::{self, Dependency};
 
 use crate::page::text::anomaly_words;
 use crate::record::{AnomalyRecord, EdgeRecord};
@@ -29,38 +17,32 @@ pub fn common_name(anomaly: &AnomalyRecord) -> Option<&'static str> {
         "write-skew" => return Some("write skew"),
         _ => {}
     }
-    let kinds: Vec<&str> = cycle(anomaly)?.iter().map(|edge| &*edge.kind).collect();
-    match kinds[..] {
-        ["rw", "wr"] => Some("read skew"),
-        ["rw", "realtime"] => Some("stale read"),
-        ["rw", "wr", "rw", "wr"] => Some("long fork"),
-        _ => None,
+
+    let kinds: Vec<Dependency> = cycle(anomaly)?.into_iter().map(dependency).collect();
+    phenomena::by_edges(&kinds)
+}
+
+/// Decodes the stored kind of an edge.
+fn dependency(edge: &EdgeRecord) -> Dependency {
+    match &*edge.kind {
+        "rw" => Dependency::ReadWrite,
+        "wr" => Dependency::WriteRead,
+        "ww" => Dependency::WriteWrite,
+        "realtime" => Dependency::RealTime,
+        _ => Dependency::Other,
     }
 }
 
 /// Returns the common name of an anomaly, from its edges and the keys of its transactions.
 pub fn common_name_in(anomaly: &AnomalyRecord, history: &History) -> Option<&'static str> {
     let by_edges = common_name(anomaly);
-    let Some([missed, back]) = cycle(anomaly).and_then(|edges| <[_; 2]>::try_from(edges).ok()) else { return by_edges };
-    let (Some(reader), Some(writer)) = (Keys::of(history, missed.from), Keys::of(history, missed.to)) else {
-        return by_edges;
-    };
-    let read: Vec<&Value> = reader.read.keys().copied().filter(|key| writer.written.contains_key(key)).collect();
-    let written: Vec<&Value> = reader.written.keys().copied().filter(|key| writer.written.contains_key(key)).collect();
-    let is_read_alike =
-        |key: &&Value| reader.first_read(key).is_some_and(|value| writer.first_read(key) == Some(value));
-    // For each read of a key, whether it shows a write of the writer.
-    let seen =
-        |key: &&Value| -> Vec<bool> { reader.read[key].iter().map(|read| writer.is_shown_by(key, read)).collect() };
-    let seen: Vec<Vec<bool>> = read.iter().map(seen).collect();
-    let is_seen_and_missed = |seen: &[bool]| seen.contains(&true) && seen.contains(&false);
-    match &*back.kind {
-        "wr" if seen.iter().any(|of_key| is_seen_and_missed(of_key)) => Some("non-repeatable read"),
-        "wr" => is_seen_and_missed(&seen.concat()).then_some("read skew"),
-        "rw" if written.is_empty() => Some("write skew"),
-        "rw" | "ww" if written.iter().any(is_read_alike) => Some("lost update"),
-        "ww" if read.len() == 1 && read == written => Some("lost update"),
-        _ => by_edges,
+    let Some(&[missed, back]) = cycle(anomaly).as_deref() else { return by_edges };
+    let Some(conflict) = phenomena::Conflict::between(history, missed.from, missed.to) else { return by_edges };
+
+    match dependency(back) {
+        // The keys can also refute the read skew that the edges suggest.
+        Dependency::WriteRead => conflict.name(Dependency::WriteRead),
+        back => conflict.name(back).or(by_edges),
     }
 }
 
@@ -83,47 +65,6 @@ fn cycle(anomaly: &AnomalyRecord) -> Option<Vec<&EdgeRecord>> {
     edges.rotate_left(first);
     let is_closed = edges.iter().zip(edges.iter().cycle().skip(1)).all(|(edge, next)| edge.to == next.from);
     (is_of_transactions && is_closed).then_some(edges)
-}
-
-/// The keys of a committed transaction.
-#[derive(Default)]
-struct Keys<'a> {
-    /// The values that it read from each key, in order.
-    read: BTreeMap<&'a Value, Vec<&'a Value>>,
-    written: BTreeMap<&'a Value, Vec<&'a Value>>,
-}
-
-impl<'a> Keys<'a> {
-    fn of(history: &'a History, index: u64) -> Option<Keys<'a>> {
-        let operation = history.operations().find(|operation| operation.index() == index)?;
-        let has_result = operation.outcome() == Outcome::Ok && *operation.result() != Value::Nil;
-        let Value::List(steps) = (if has_result { operation.result() } else { operation.argument() }) else {
-            return None;
-        };
-        let mut keys = Keys::default();
-        for step in steps {
-            let Value::List(parts) = step else { return None };
-            match &parts[..] {
-                [Value::Text(word), key, value] if &**word == "r" && has_result => {
-                    keys.read.entry(key).or_default().push(value);
-                }
-                [Value::Text(word), _, _] if &**word == "r" => {}
-                [_, key, value] => keys.written.entry(key).or_default().push(value),
-                _ => {}
-            }
-        }
-        Some(keys)
-    }
-
-    fn first_read(&self, key: &Value) -> Option<&'a Value> {
-        self.read.get(key)?.first().copied()
-    }
-
-    /// True if a value that was read from a key is a write of this transaction, or a list that contains one.
-    fn is_shown_by(&self, key: &Value, read: &Value) -> bool {
-        let is_shown = |written: &&Value| *written == read || matches!(read, Value::List(all) if all.contains(written));
-        self.written.get(key).is_some_and(|written| written.iter().any(is_shown))
-    }
 }
 
 #[cfg(test)]
