@@ -12,7 +12,8 @@
     let rest = all("tr:not(.out)", body).sort((one, other) => one.dataset.id - other.dataset.id);
     while (rest.length) {
       const isBehind = (row) => rest.some((other) => words(row.dataset.behind).includes(other.dataset.id));
-      const compare = (one, other) => isBehind(one) - isBehind(other) || one.dataset.latency - other.dataset.latency;
+      const compare = (one, other) =>
+        Number(isBehind(one)) - Number(isBehind(other)) || one.dataset.latency - other.dataset.latency;
       const next = isRanked ? [...rest].sort(compare)[0] : rest[0];
       body.append(next);
       rest = rest.filter((row) => row !== next);
@@ -22,9 +23,10 @@
   const listed = (names) => (names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names[0]);
 
   /** Names the best of the ordered rows, or the first one with its rivals. */
-  const verdict = ([first, ...others]) => {
+  const verdict = (rows) => {
+    const [first, ...others] = rows;
     if (!others.length) return "";
-    if ([first, ...others].some((row) => "withheld" in row.dataset)) return "Too few requests to name a winner";
+    if (rows.some((row) => "withheld" in row.dataset)) return "Too few requests to name a winner";
     const beats = (row, other) => words(row.dataset.beats).includes(other.dataset.id);
     const rivals = others.filter((row) => !beats(first, row));
     const unbeaten = rivals.filter((rival) => !others.some((row) => beats(row, rival)));

@@ -1,5 +1,6 @@
 // Filtering and sorting the table of runs.
 {
+  /** @type {HTMLTableElement} */
   const table = document.querySelector("table.runs");
   const find = byId("find");
   find?.addEventListener("input", () => {

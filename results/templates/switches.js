@@ -54,7 +54,7 @@ byId("help")?.addEventListener("click", () => byId("keys").showModal());
 
 // Scroll the trace to the last line of the witness.
 const marked = [...document.querySelectorAll("#log tr.m")].at(-1);
-if (marked) {
+if (marked instanceof HTMLElement) {
   const box = byId("log").parentElement;
   box.scrollTop = Math.max(0, marked.offsetTop - box.clientHeight / 2);
 }
@@ -65,9 +65,9 @@ async function unpacked(id) {
   return new Response(new Blob([bytesOf(packed)]).stream().pipeThrough(new DecompressionStream("deflate-raw"))).text();
 }
 
-/** @param {string} packed base64 @returns {Uint8Array} */
+/** @param {string} packed base64 @returns {Uint8Array<ArrayBuffer>} */
 function bytesOf(packed) {
-  if ("fromBase64" in Uint8Array) return Uint8Array.fromBase64(packed);
+  if ("fromBase64" in Uint8Array) return /** @type {any} */ (Uint8Array).fromBase64(packed);
   // Older browsers: a plain loop takes a tenth of the time of an iterator.
   const letters = atob(packed), bytes = new Uint8Array(letters.length);
   for (let at = 0; at < bytes.length; at += 1) bytes[at] = letters.charCodeAt(at);

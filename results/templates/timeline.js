@@ -175,7 +175,7 @@ async function startTimeline() {
   /** Shows an anomaly to which the comparison of modes links: the guarantee that it breaks, the reason, and its operations. */
   function allow(guarantee, operation) {
     if (!/^[a-z-]+$/.test(guarantee ?? "")) return;
-    const anomalies = [...document.querySelectorAll("aside [data-breaks]")];
+    const anomalies = /** @type {HTMLElement[]} */ ([...document.querySelectorAll("aside [data-breaks]")]);
     const of = (anomaly) => anomaly.querySelector(`a[href="#op=${Number(operation)}"]`);
     const anomaly = anomalies.find((one) => one.dataset.breaks.split(", ").includes(guarantee)) ?? anomalies.find(of);
     const title = document.createElement("b"), note = byId("allowed");
