@@ -11,7 +11,6 @@
 use postcard::ser_flavors::ExtendFlavor;
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::parts::bytewise;
 use crate::parts::checksum::checksum;
 
 /// The size in bytes of the header: length, inverted length and checksum.
@@ -25,7 +24,8 @@ const USUAL_SIZE: usize = 64;
 pub fn put(value: &impl Serialize, bytes: &mut Vec<u8>) {
     let begin = bytes.len();
     bytes.extend_from_slice(&[0; HEADER]);
-    *bytes = bytewise::encode(value, ExtendFlavor::new(std::mem::take(bytes))).expect("every record can be encoded");
+    *bytes = postcard::serialize_with_flavor(value, ExtendFlavor::new(std::mem::take(bytes)))
+        .expect("every record can be encoded");
     let (header, body) = bytes[begin..].split_at_mut(HEADER);
     let length = body.len() as u32;
     header.copy_from_slice([length, !length, checksum(body)].map(u32::to_le_bytes).as_flattened());
