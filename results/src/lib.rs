@@ -46,6 +46,7 @@ pub mod otlp;
 #[doc(hidden)]
 pub mod owned;
 pub mod page;
+mod percentile;
 #[cfg(feature = "exports")]
 pub mod perfetto;
 #[doc(hidden)]
@@ -73,6 +74,8 @@ pub use page::text::visible;
 #[doc(hidden)]
 pub use page::totals::EXPECTED_TOTAL;
 pub use page::witness::letter;
+#[doc(hidden)]
+pub use percentile::percentile;
 pub use record::{
     AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, Fork, Messages, OrderRecord, Outcomes,
     Phases, Place, PlantedBug, RUN_SCHEMA, RefusalRecord, RuledOut, RunRecord, ShrunkRecord, TurningPoint, VerdictWord,

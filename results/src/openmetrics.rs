@@ -242,7 +242,7 @@ fn latency_summary(history: &History, answered: &Answered<'_>, out: &mut String)
         let mut lasted: Vec<u64> = answers.iter().map(|(_, time)| *time).collect();
         lasted.sort_unstable();
         for percent in PERCENTILES {
-            let _ = writeln!(out, "{} {}", quantile_series(node, percent), percentile(&lasted, percent));
+            let _ = writeln!(out, "{} {}", quantile_series(node, percent), seconds_at(&lasted, percent));
         }
         let (labels, sum) = (labels(&[("node", node)]), lasted.iter().map(|time| *time as f64).sum::<f64>() / 1e9);
         let _ = writeln!(out, "{LATENCY}_sum{{{labels}}} {sum}\n{LATENCY}_count{{{labels}}} {}", lasted.len());
@@ -266,7 +266,7 @@ fn latencies(history: &History, answered: &Answered<'_>, times: &[u64], out: &mu
         for percent in PERCENTILES {
             let series = quantile_series(node, percent);
             for (time, lasted) in &samples {
-                let _ = writeln!(out, "{series} {} {}", percentile(lasted, percent), date(*time));
+                let _ = writeln!(out, "{series} {} {}", seconds_at(lasted, percent), date(*time));
             }
         }
     }
@@ -277,8 +277,8 @@ fn quantile_series(node: &str, percent: usize) -> String {
 }
 
 /// Returns a percentile of sorted nanoseconds, in seconds.
-fn percentile(sorted: &[u64], percent: usize) -> f64 {
-    sorted[(sorted.len() - 1) * percent / 100] as f64 / 1e9
+fn seconds_at(sorted: &[u64], percent: usize) -> f64 {
+    crate::percentile(sorted, percent).map_or(f64::NAN, |nanoseconds| nanoseconds as f64 / 1e9)
 }
 
 fn in_braces(labels: &str) -> String {

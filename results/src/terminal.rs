@@ -320,13 +320,9 @@ fn columns() -> Option<usize> {
     *COLUMNS.get_or_init(|| terminal_size_of(std::io::stdout()).map(|(width, _)| usize::from(width.0).clamp(40, 120)))
 }
 
-/// Returns at most `most` [`visible`] characters, with an ellipsis if the text is longer.
+/// Clips text to `most` columns. Escapes count with their full width.
 fn clipped(text: &str, most: usize) -> String {
-    let text = visible(text);
-    match text.char_indices().nth(most) {
-        Some(_) => text.chars().take(most - 1).chain(['…']).collect(),
-        None => text,
-    }
+    crate::page::text::clipped(&visible(text), most)
 }
 
 /// Wraps a sentence at 96 columns, or at the width of the terminal if that is smaller.
@@ -345,20 +341,28 @@ pub(crate) fn paragraph(text: &str) -> String {
 /// Wraps text at `columns` behind a label of width `indent`, which includes the space after it. Further lines are
 /// indented to match.
 fn filled(text: &str, begins: &str, indent: usize, columns: usize) -> String {
-    let mut lines = begins.to_owned();
-    let mut at = indent - 1;
-    for word in text.split(' ') {
-        let word = clipped(word, columns - indent - 2);
+    let words: Vec<String> = text.split(' ').map(|word| clipped(word, columns - indent - 2)).collect();
+    format!("{begins} {}", wrap_words(&words, indent, indent, columns))
+}
+
+/// Joins words into lines of up to `columns`. The first line begins at the column `start`, and the others at `indent`.
+#[doc(hidden)]
+pub fn wrap_words(words: &[String], start: usize, indent: usize, columns: usize) -> String {
+    let mut lines = String::new();
+    let mut at = start;
+
+    for (nth, word) in words.iter().enumerate() {
         let length = word.chars().count();
-        if at > indent && at + 1 + length > columns {
+        if at > start && at + 1 + length > columns {
             lines.push('\n');
             lines.extend(std::iter::repeat_n(' ', indent));
             at = indent;
-        } else {
+        } else if nth > 0 {
             lines.push(' ');
             at += 1;
         }
-        lines.push_str(&word);
+
+        lines.push_str(word);
         at += length;
     }
     lines

@@ -18,6 +18,7 @@ pub mod cart;
 pub mod comments;
 pub mod counter;
 mod final_state;
+mod interned;
 pub mod kv;
 pub mod long_fork;
 pub mod operations;
@@ -41,6 +42,8 @@ pub use cart::{Cart, CartOperation};
 pub use check::{Check, Judge, LAST_LOOK};
 pub use comments::Comments;
 pub use counter::{Counter, CounterOperation};
+#[doc(hidden)]
+pub use interned::interned;
 pub use kv::{Kv, KvOperation};
 pub use long_fork::LongFork;
 pub use operations::Operations;

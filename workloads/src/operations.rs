@@ -270,7 +270,7 @@ where
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(calls) = Calls::of(history, &log) else { return Vec::new() };
         let figure = |(goal, is_reached): &(Rule, Reaching<O, R>)| {
-            Some((printed::keep(time_figure(goal.name)), rules::reached_at(&calls, &**is_reached)?))
+            Some((crate::interned(&time_figure(goal.name)), rules::reached_at(&calls, &**is_reached)?))
         };
         self.goals.iter().filter_map(figure).collect()
     }

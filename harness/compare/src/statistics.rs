@@ -5,6 +5,7 @@ use std::ops::Range;
 use shakedown_results::comparison::{
     Course, Figure, Group, Interval, LEAST_REQUESTS, Service, ServiceRecord, Situation,
 };
+pub use shakedown_results::percentile;
 
 use super::failure::Failure;
 use super::plans::LoadTest;
@@ -205,8 +206,4 @@ pub fn sorted(values: impl Iterator<Item = u64>) -> Vec<u64> {
     let mut values: Vec<u64> = values.collect();
     values.sort_unstable();
     values
-}
-
-pub fn percentile(sorted: &[u64], percent: usize) -> Option<u64> {
-    sorted.get((sorted.len().max(1) - 1) * percent / 100).copied()
 }

@@ -1,32 +1,20 @@
 //! Turns the `Debug` output of operations and results into the values of a history, and sentences into rules.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
-
 use shakedown_checkers::{Rule, Value};
 
-use crate::Invocation;
-
-/// Names of rules and functions are `'static`. There are few, so each is kept for the rest of the program.
-pub(super) fn keep(text: String) -> &'static str {
-    static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let mut all = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
-    let kept = all.get(&*text).copied().unwrap_or_else(|| text.leak());
-    all.insert(kept);
-    kept
-}
+use crate::{Invocation, interned};
 
 /// The rule for a sentence: `no show is oversold` gets the name `no-show-is-oversold`.
 pub fn rule_of(sentence: &str) -> Rule {
     let words: Vec<&str> = sentence.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
-    Rule { name: keep(words.join("-").to_lowercase()), summary: keep(sentence.to_owned()) }
+    Rule { name: interned(&words.join("-").to_lowercase()), summary: interned(sentence) }
 }
 
 /// The variant of an enum becomes the function, and its fields become the argument.
 pub(super) fn invocation(printed: &str) -> Invocation {
     let (name, rest) = printed.split_at(printed.find([' ', '(']).unwrap_or(printed.len()));
     let is_name = name.starts_with(char::is_alphabetic) && name.chars().all(|c| c.is_alphanumeric() || c == '_');
-    let (function, rest) = if is_name { (keep(name.to_owned()), rest.trim_start()) } else { ("invoke", printed) };
+    let (function, rest) = if is_name { (interned(name), rest.trim_start()) } else { ("invoke", printed) };
     Invocation { function, key: None, value: value(rest) }
 }
 

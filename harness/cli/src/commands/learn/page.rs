@@ -1,6 +1,7 @@
 //! Shows the Markdown of a page as plain text in 80 columns.
 
 use comfy_table::{ContentArrangement, Table, presets};
+use shakedown_results::terminal::wrap_words;
 
 const WIDTH: usize = 80;
 
@@ -54,21 +55,8 @@ fn plain(markdown: &str) -> String {
 
 /// Wraps words. Further lines are indented by this number of spaces.
 fn wrapped(text: &str, indent: usize) -> String {
-    let (mut lines, mut column) = (String::new(), 0);
-    for word in text.split_whitespace() {
-        let length = word.chars().count();
-        if column > 0 && column + 1 + length > WIDTH {
-            lines.push('\n');
-            lines.push_str(&" ".repeat(indent));
-            column = indent;
-        } else if column > 0 {
-            lines.push(' ');
-            column += 1;
-        }
-        lines.push_str(word);
-        column += length;
-    }
-    lines
+    let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
+    wrap_words(&words, 0, indent, WIDTH)
 }
 
 #[cfg(test)]

@@ -1,10 +1,8 @@
 //! The `tracing` subscriber of all runs: records the events and spans of the hosts.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
@@ -257,7 +255,6 @@ fn without_instants(text: String) -> String {
 
 /// Interns the name of an event. There are few names, so they are never freed. Each thread caches those it has seen.
 fn name(event: &str) -> &'static str {
-    static ALL: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     thread_local! {
         static MET: RefCell<Vec<&'static str>> = const { RefCell::new(Vec::new()) };
     }
@@ -265,12 +262,7 @@ fn name(event: &str) -> &'static str {
         Some(known) => known,
         None => {
             // Another run may hold the lock. Waiting for it must not change the order in which this run's threads run.
-            let known = shakedown_machine::unsimulated(|| {
-                let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
-                let known = all.get(event).copied().unwrap_or_else(|| Box::leak(event.into()));
-                all.insert(known);
-                known
-            });
+            let known = shakedown_machine::unsimulated(|| shakedown_workloads::interned(event));
             names.push(known);
             known
         }
