@@ -1,6 +1,6 @@
 //! Sessions of the simulated database see what those of PostgreSQL see.
 //!
-//! With `POSTGRES="host=localhost user=postgres"`, the same statements also run on that server, by a superuser.
+//! With `--include-ignored`, the same statements also run on the installed PostgreSQL.
 
 use std::fmt::Write;
 use std::sync::{Arc, Mutex};
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use shakedown::kv::Operation;
 use shakedown::prelude::*;
-use shakedown::stand_ins::Database;
+use shakedown::stand_ins::{Database, StandIn};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio_postgres::types::Type;
 use tokio_postgres::{Error, NoTls, SimpleQueryMessage};
@@ -135,18 +135,32 @@ impl Invariant for AsWritten {
     }
 }
 
-pub fn check(script: &'static str) {
-    if let Ok(server) = std::env::var("POSTGRES") {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let played = runtime.block_on(play(&server, script)).unwrap_or_else(|error| panic!("{error}"));
-        let expected: Vec<&str> = script.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-        assert_eq!(played.lines().collect::<Vec<_>>(), expected);
-    }
-    let out = std::env::temp_dir().join("shakedown-database");
-    let test = shakedown::test(Player(script)).nodes(1).with(Database::named("db")).workload(Kv::default());
-    let checked = test.seeds(0..1).time(Duration::from_secs(8)).faults(&[]).allow("was refused").out(out).check();
-    checked.unwrap_or_else(|failure| panic!("{failure}"));
+pub fn check(server: impl StandIn, script: &'static str) {
+    let out = tempfile::tempdir().unwrap();
+    let test = shakedown::test(Player(script)).nodes(1).with(server).workload(Kv::default());
+    let test = test.seeds(0..1).time(Duration::from_secs(8)).faults(&[]).allow("was refused");
+    test.out(out.path()).check().unwrap_or_else(|failure| panic!("{failure}"));
 }
+
+/// Defines two tests of a script: on the imitation, and on the server that it imitates.
+macro_rules! on_both_servers {
+    ($name:ident, $script:literal) => {
+        mod $name {
+            #[test]
+            fn imitated() {
+                $crate::database::check(shakedown::stand_ins::Database::named("db"), $script);
+            }
+
+            #[cfg(feature = "postgres")]
+            #[test]
+            #[ignore = "needs PostgreSQL"]
+            fn real() {
+                $crate::database::check(shakedown::stand_ins::Postgres::named("db"), $script);
+            }
+        }
+    };
+}
+pub(crate) use on_both_servers;
 
 /// Parameters and results in the binary format, as typed clients send them.
 async fn use_types(server: &str) -> Result<(), Failure> {
@@ -214,180 +228,181 @@ impl System for Typed {
     }
 }
 
+fn check_types(server: impl StandIn) {
+    let out = tempfile::tempdir().unwrap();
+    let test = shakedown::test(Typed).nodes(1).with(server).workload(Kv::default());
+    test.seeds(0..1).faults(&[]).out(out.path()).check().unwrap_or_else(|failure| panic!("{failure}"));
+}
+
 #[test]
 fn typed_clients_get_and_send_values() {
-    if let Ok(server) = std::env::var("POSTGRES") {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(use_types(&server)).unwrap_or_else(|error| panic!("{error}"));
-    }
-    let out = std::env::temp_dir().join("shakedown-types");
-    let test = shakedown::test(Typed).nodes(1).with(Database::named("db")).workload(Kv::default());
-    test.seeds(0..1).faults(&[]).out(out).check().unwrap_or_else(|failure| panic!("{failure}"));
+    check_types(Database::named("db"));
 }
 
+#[cfg(feature = "postgres")]
 #[test]
-fn statements_give_the_answers_of_postgresql() {
-    check(
-        "1 drop table if exists accounts => 0
-         1 create table accounts (id serial primary key, owner text not null unique, money bigint not null default 0 check (money >= 0), since timestamptz default now()) => 0
-         1 insert into accounts (owner, money) values ('ann', 10), ('bob', 20), ('cy', 30) => 3
-         1 insert into accounts (owner) values ('ann') => 23505
-         1 insert into accounts (owner, money) values ('dan', -1) => 23514
-         1 insert into accounts (money) values (1) => 23502
-         1 select owner, money from accounts order by money desc limit 2 => cy 30, bob 20
-         1 update accounts set money = money - 5 where owner = 'bob' returning id, money => 2 15
-         1 select count(*), sum(money)::bigint, min(owner), max(money) from accounts => 3 55 ann 30
-         1 select money > 12 as rich, count(*) from accounts group by rich order by 1 => f 1, t 2
-         1 insert into accounts (owner, money) values ('ann', 5) on conflict (owner) do update set money = accounts.money + excluded.money returning money => 15
-         1 insert into accounts (owner) values ('ann') on conflict do nothing => 0
-         1 select owner from accounts where money in (15, 30) and owner like '%n%' => ann
-         1 select a.owner, b.owner from accounts a left join accounts b on b.money = a.money + 15 order by a.owner => ann cy, bob cy, cy null
-         1 select exists (select 1 from accounts where money > 100), (select max(money) from accounts) => f 30
-         1 select coalesce(null, 2) + 3 * 2, 7 / 2, 7 % 2, 1.5::float8 * 2, 'a' || 1, null is null => 8 3 1 3 a1 t
-         1 select '2026-01-01'::timestamptz + interval '90 minutes', '1'::int2 => 2026-01-01 01:30:00+00 1
-         1 select case when money > 20 then 'much' else 'little' end from accounts order by id => little, little, much
-         1 select 1 / 0 => 22012
-         1 select 2147483647 + 1 => 22003
-         1 select nothing from accounts => 42703
-         1 select 1 from nowhere => 42P01
-         1 selec 1 => 42601
-         1 select 'x'::int => 22P02
-         1 delete from accounts where money = 30 returning owner => cy
-         1 select count(*) from accounts => 2
-         1 select owner from accounts where owner > 'a' offset 1 => bob
-         1 insert into accounts (id, owner) values (1, 'ann') on conflict (owner) do nothing => 0
-         1 insert into accounts (id, owner) values (1, 'eve') on conflict (owner) do nothing => 23505
-         1 insert into accounts (id, owner) values (9) => 42601
-         1 select owner from accounts where id = $1 => 42P02
-         1 insert into accounts (owner, money) values ('fay', 1), ('fay', 2) on conflict (owner) do update set money = 3 => 21000
-         1 select (coalesce(sum(money), 0) + 1)::bigint, greatest(0, max(money)) from accounts having sum(money) > 0 => 31 15
-         1 select case when money > 12 then money else null end from accounts order by owner => 15, 15
-         1 begin => 0
-         1 create table more (id int) => 0
-         1 rollback => 0
-         1 select id from more => 42P01
-         1 truncate accounts => 0
-         1 select count(*) from accounts => 0
-         1 drop table accounts => 0",
-    );
+#[ignore = "needs PostgreSQL"]
+fn typed_clients_get_the_same_values_from_the_real_server() {
+    check_types(shakedown::stand_ins::Postgres::named("db"));
 }
 
-/// The tests of Hermitage (Kleppmann 2014) that tell PostgreSQL's levels apart.
-#[test]
-fn each_isolation_level_has_the_anomalies_of_postgresql() {
-    check(
-        "1 drop table if exists test => 0
-         1 create table test (id int primary key, value int) => 0
-         1 insert into test values (1, 10), (2, 20) => 2
-         1 begin => 0
-         2 begin => 0
-         1 update test set value = 11 where id = 1 => 1
-         2 update test set value = 12 where id = 1 => waits
-         1 update test set value = 21 where id = 2 => 1
-         1 commit => 0
-         2 ... => 1
-         2 select value from test order by id => 12, 21
-         2 rollback => 0
-         1 begin => 0
-         2 begin => 0
-         1 update test set value = value + 1 => 2
-         2 delete from test where value = 21 => waits
-         1 commit => 0
-         2 ... => 0
-         2 commit => 0
-         1 update test set value = id * 10 => 2
-         1 begin isolation level repeatable read => 0
-         2 begin isolation level repeatable read => 0
-         1 select value from test where id = 1 => 10
-         2 select value from test where id = 1 => 10
-         1 update test set value = 11 where id = 1 => 1
-         2 update test set value = 11 where id = 1 => waits
-         1 commit => 0
-         2 ... => 40001
-         2 select 1 => 25P02
-         2 commit => 0
-         1 begin isolation level repeatable read => 0
-         2 begin isolation level repeatable read => 0
-         1 select value from test order by id => 11, 20
-         2 select value from test order by id => 11, 20
-         1 update test set value = 11 where id = 1 => 1
-         2 update test set value = 21 where id = 2 => 1
-         1 commit => 0
-         2 commit => 0
-         1 begin isolation level serializable => 0
-         2 begin isolation level serializable => 0
-         1 select value from test order by id => 11, 21
-         2 select value from test order by id => 11, 21
-         1 update test set value = 12 where id = 1 => 1
-         2 update test set value = 22 where id = 2 => 1
-         1 commit => 0
-         2 commit => 40001
-         1 begin isolation level repeatable read => 0
-         2 update test set value = 30 where id = 1 => 1
-         1 select value from test where id = 1 => 30
-         2 update test set value = 31 where id = 1 => 1
-         1 select value from test where id = 1 => 30
-         1 commit => 0
-         1 set default_transaction_isolation = 'repeatable read' => 0
-         1 begin => 0
-         1 select value from test where id = 1 => 31
-         2 update test set value = 32 where id = 1 => 1
-         1 update test set value = 33 where id = 1 => 40001
-         1 rollback => 0
-         1 drop table test => 0",
-    );
-}
+on_both_servers!(
+    statements_give_the_answers_of_postgresql,
+    "1 drop table if exists accounts => 0
+     1 create table accounts (id serial primary key, owner text not null unique, money bigint not null default 0 check (money >= 0), since timestamptz default now()) => 0
+     1 insert into accounts (owner, money) values ('ann', 10), ('bob', 20), ('cy', 30) => 3
+     1 insert into accounts (owner) values ('ann') => 23505
+     1 insert into accounts (owner, money) values ('dan', -1) => 23514
+     1 insert into accounts (money) values (1) => 23502
+     1 select owner, money from accounts order by money desc limit 2 => cy 30, bob 20
+     1 update accounts set money = money - 5 where owner = 'bob' returning id, money => 2 15
+     1 select count(*), sum(money)::bigint, min(owner), max(money) from accounts => 3 55 ann 30
+     1 select money > 12 as rich, count(*) from accounts group by rich order by 1 => f 1, t 2
+     1 insert into accounts (owner, money) values ('ann', 5) on conflict (owner) do update set money = accounts.money + excluded.money returning money => 15
+     1 insert into accounts (owner) values ('ann') on conflict do nothing => 0
+     1 select owner from accounts where money in (15, 30) and owner like '%n%' => ann
+     1 select a.owner, b.owner from accounts a left join accounts b on b.money = a.money + 15 order by a.owner => ann cy, bob cy, cy null
+     1 select exists (select 1 from accounts where money > 100), (select max(money) from accounts) => f 30
+     1 select coalesce(null, 2) + 3 * 2, 7 / 2, 7 % 2, 1.5::float8 * 2, 'a' || 1, null is null => 8 3 1 3 a1 t
+     1 select '2026-01-01'::timestamptz + interval '90 minutes', '1'::int2 => 2026-01-01 01:30:00+00 1
+     1 select case when money > 20 then 'much' else 'little' end from accounts order by id => little, little, much
+     1 select 1 / 0 => 22012
+     1 select 2147483647 + 1 => 22003
+     1 select nothing from accounts => 42703
+     1 select 1 from nowhere => 42P01
+     1 selec 1 => 42601
+     1 select 'x'::int => 22P02
+     1 delete from accounts where money = 30 returning owner => cy
+     1 select count(*) from accounts => 2
+     1 select owner from accounts where owner > 'a' offset 1 => bob
+     1 insert into accounts (id, owner) values (1, 'ann') on conflict (owner) do nothing => 0
+     1 insert into accounts (id, owner) values (1, 'eve') on conflict (owner) do nothing => 23505
+     1 insert into accounts (id, owner) values (9) => 42601
+     1 select owner from accounts where id = $1 => 42P02
+     1 insert into accounts (owner, money) values ('fay', 1), ('fay', 2) on conflict (owner) do update set money = 3 => 21000
+     1 select (coalesce(sum(money), 0) + 1)::bigint, greatest(0, max(money)) from accounts having sum(money) > 0 => 31 15
+     1 select case when money > 12 then money else null end from accounts order by owner => 15, 15
+     1 begin => 0
+     1 create table more (id int) => 0
+     1 rollback => 0
+     1 select id from more => 42P01
+     1 truncate accounts => 0
+     1 select count(*) from accounts => 0
+     1 drop table accounts => 0"
+);
 
-#[test]
-fn locks_and_savepoints_are_those_of_postgresql() {
-    check(
-        "1 drop table if exists jobs => 0
-         1 create table jobs (id int primary key, state text) => 0
-         1 insert into jobs values (1, 'new'), (2, 'new'), (3, 'new') => 3
-         1 begin => 0
-         2 begin => 0
-         1 update jobs set state = 'ann' where id = (select id from jobs where state = 'new' order by id limit 1 for update skip locked) returning id => 1
-         2 update jobs set state = 'bob' where id = (select id from jobs where state = 'new' order by id limit 1 for update skip locked) returning id => 2
-         2 select id from jobs where id = 1 for update nowait => 55P03
-         2 rollback => 0
-         1 savepoint before => 0
-         1 delete from jobs => 3
-         1 insert into jobs values (2, 'again'), (2, 'again') => 23505
-         1 select 1 => 25P02
-         1 rollback to before => 0
-         1 select state from jobs order by id => ann, new, new
-         2 insert into jobs values (4, 'new') => 1
-         1 insert into jobs values (5, 'new') => 1
-         2 insert into jobs values (5, 'other') => waits
-         1 rollback => 0
-         2 ... => 1
-         1 begin => 0
-         1 savepoint before => 0
-         1 update jobs set state = 'old' where id = 1 => 1
-         2 set lock_timeout = '50ms' => 0
-         2 update jobs set state = 'other' where id = 1 => 55P03
-         1 rollback to before => 0
-         2 update jobs set state = 'other' where id = 1 => 1
-         1 rollback => 0
-         2 set lock_timeout = 0 => 0
-         1 begin => 0
-         2 begin => 0
-         2 set deadlock_timeout = '20ms' => 0
-         1 select id from jobs where id = 1 for update => 1
-         2 select id from jobs where id = 2 for update => 2
-         1 select id from jobs where id = 2 for update => waits
-         2 select id from jobs where id = 1 for update => 40P01
-         1 ... => 2
-         1 commit => 0
-         2 rollback => 0
-         1 select pg_try_advisory_lock(7) => t
-         2 select pg_try_advisory_lock(7) => f
-         2 select pg_advisory_lock(7) => waits
-         1 select pg_advisory_unlock(7) => t
-         2 ... => done
-         1 drop table jobs => 0",
-    );
-}
+// The tests of Hermitage (Kleppmann 2014) that tell PostgreSQL's levels apart.
+on_both_servers!(
+    each_isolation_level_has_the_anomalies_of_postgresql,
+    "1 drop table if exists test => 0
+     1 create table test (id int primary key, value int) => 0
+     1 insert into test values (1, 10), (2, 20) => 2
+     1 begin => 0
+     2 begin => 0
+     1 update test set value = 11 where id = 1 => 1
+     2 update test set value = 12 where id = 1 => waits
+     1 update test set value = 21 where id = 2 => 1
+     1 commit => 0
+     2 ... => 1
+     2 select value from test order by id => 12, 21
+     2 rollback => 0
+     1 begin => 0
+     2 begin => 0
+     1 update test set value = value + 1 => 2
+     2 delete from test where value = 21 => waits
+     1 commit => 0
+     2 ... => 0
+     2 commit => 0
+     1 update test set value = id * 10 => 2
+     1 begin isolation level repeatable read => 0
+     2 begin isolation level repeatable read => 0
+     1 select value from test where id = 1 => 10
+     2 select value from test where id = 1 => 10
+     1 update test set value = 11 where id = 1 => 1
+     2 update test set value = 11 where id = 1 => waits
+     1 commit => 0
+     2 ... => 40001
+     2 select 1 => 25P02
+     2 commit => 0
+     1 begin isolation level repeatable read => 0
+     2 begin isolation level repeatable read => 0
+     1 select value from test order by id => 11, 20
+     2 select value from test order by id => 11, 20
+     1 update test set value = 11 where id = 1 => 1
+     2 update test set value = 21 where id = 2 => 1
+     1 commit => 0
+     2 commit => 0
+     1 begin isolation level serializable => 0
+     2 begin isolation level serializable => 0
+     1 select value from test order by id => 11, 21
+     2 select value from test order by id => 11, 21
+     1 update test set value = 12 where id = 1 => 1
+     2 update test set value = 22 where id = 2 => 1
+     1 commit => 0
+     2 commit => 40001
+     1 begin isolation level repeatable read => 0
+     2 update test set value = 30 where id = 1 => 1
+     1 select value from test where id = 1 => 30
+     2 update test set value = 31 where id = 1 => 1
+     1 select value from test where id = 1 => 30
+     1 commit => 0
+     1 set default_transaction_isolation = 'repeatable read' => 0
+     1 begin => 0
+     1 select value from test where id = 1 => 31
+     2 update test set value = 32 where id = 1 => 1
+     1 update test set value = 33 where id = 1 => 40001
+     1 rollback => 0
+     1 drop table test => 0"
+);
+
+on_both_servers!(
+    locks_and_savepoints_are_those_of_postgresql,
+    "1 drop table if exists jobs => 0
+     1 create table jobs (id int primary key, state text) => 0
+     1 insert into jobs values (1, 'new'), (2, 'new'), (3, 'new') => 3
+     1 begin => 0
+     2 begin => 0
+     1 update jobs set state = 'ann' where id = (select id from jobs where state = 'new' order by id limit 1 for update skip locked) returning id => 1
+     2 update jobs set state = 'bob' where id = (select id from jobs where state = 'new' order by id limit 1 for update skip locked) returning id => 2
+     2 select id from jobs where id = 1 for update nowait => 55P03
+     2 rollback => 0
+     1 savepoint before => 0
+     1 delete from jobs => 3
+     1 insert into jobs values (2, 'again'), (2, 'again') => 23505
+     1 select 1 => 25P02
+     1 rollback to before => 0
+     1 select state from jobs order by id => ann, new, new
+     2 insert into jobs values (4, 'new') => 1
+     1 insert into jobs values (5, 'new') => 1
+     2 insert into jobs values (5, 'other') => waits
+     1 rollback => 0
+     2 ... => 1
+     1 begin => 0
+     1 savepoint before => 0
+     1 update jobs set state = 'old' where id = 1 => 1
+     2 set lock_timeout = '50ms' => 0
+     2 update jobs set state = 'other' where id = 1 => 55P03
+     1 rollback to before => 0
+     2 update jobs set state = 'other' where id = 1 => 1
+     1 rollback => 0
+     2 set lock_timeout = 0 => 0
+     1 begin => 0
+     2 begin => 0
+     2 set deadlock_timeout = '20ms' => 0
+     1 select id from jobs where id = 1 for update => 1
+     2 select id from jobs where id = 2 for update => 2
+     1 select id from jobs where id = 2 for update => waits
+     2 select id from jobs where id = 1 for update => 40P01
+     1 ... => 2
+     1 commit => 0
+     2 rollback => 0
+     1 select pg_try_advisory_lock(7) => t
+     2 select pg_try_advisory_lock(7) => f
+     2 select pg_advisory_lock(7) => waits
+     1 select pg_advisory_unlock(7) => t
+     2 ... => done
+     1 drop table jobs => 0"
+);
 
 /// Clients that keep their values in the database.
 #[derive(Clone, Copy)]
@@ -468,10 +483,10 @@ impl Invoke<Kv> for Clerk {
 
 #[test]
 fn a_change_without_a_lock_loses_updates() {
-    let out = std::env::temp_dir().join("shakedown-stock");
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/stock");
     let test = |locks| {
         let test = shakedown::test(Stock { locks }).nodes(1).with(Database::named("db")).workload(Kv::default());
-        test.claim(Linearizable).seeds(0..6).time(Duration::from_secs(2)).out(&out).check()
+        test.claim(Linearizable).seeds(0..6).time(Duration::from_secs(2)).out(out).check()
     };
     let found = test(false).expect_err("two clients change the same value").to_string();
     assert!(found.contains("linearizable is broken"), "{found}");
