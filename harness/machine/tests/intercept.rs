@@ -3,8 +3,9 @@
 
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
-use std::path::PathBuf;
-use std::sync::{Mutex, mpsc};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -41,7 +42,7 @@ fn clocks_and_sleeps_are_simulated() {
     thread::sleep(Duration::from_secs(3_600));
     assert_eq!(begun.elapsed(), Duration::from_secs(3_600));
     drop(simulating);
-    assert!(real.0.elapsed() < Duration::from_secs(60) && SystemTime::now() >= real.1);
+    assert!(real.0.elapsed() < Duration::from_secs(3_600) && SystemTime::now() >= real.1);
 }
 
 #[test]
@@ -131,43 +132,68 @@ fn a_busy_wait_in_a_thread_ends() {
     assert_eq!(thread::spawn(wait).join().expect("it ends"), Duration::from_millis(5));
 }
 
+/// A thread outside the simulation that holds a lock until the test's thread is blocked on it.
+struct Holder {
+    lock: &'static Mutex<()>,
+    is_wanted: Arc<AtomicBool>,
+    thread: thread::JoinHandle<()>,
+}
+
+impl Holder {
+    fn of(lock: &'static Mutex<()>) -> Holder {
+        let waiter = std::fs::canonicalize("/proc/thread-self/status").expect("Linux describes its threads");
+        let is_wanted = Arc::new(AtomicBool::new(false));
+        let (send, is_held) = mpsc::channel();
+
+        let wanted = Arc::clone(&is_wanted);
+        let thread = thread::spawn(move || {
+            let _held = lock.lock();
+            send.send(()).expect("the receiver exists");
+            while !wanted.load(Ordering::SeqCst) || !is_blocked(&waiter) {
+                thread::sleep(Duration::from_millis(1));
+            }
+        });
+
+        is_held.recv().expect("it holds the lock");
+        Holder { lock, is_wanted, thread }
+    }
+
+    fn wait_for_lock(&self) {
+        assert!(self.lock.try_lock().is_err(), "the lock is not contended");
+        self.is_wanted.store(true, Ordering::SeqCst);
+        drop(self.lock.lock());
+    }
+}
+
+fn is_blocked(status: &Path) -> bool {
+    std::fs::read_to_string(status).expect("the thread exists").contains("State:\tS")
+}
+
 #[test]
 fn unsimulated_code_waits_in_real_time() {
     static SHARED: Mutex<()> = Mutex::new(());
-    let (send, is_held) = mpsc::channel();
-    let other = thread::spawn(move || {
-        let _held = SHARED.lock();
-        send.send(()).expect("the receiver exists");
-        thread::sleep(Duration::from_millis(20));
-    });
-    is_held.recv().expect("it holds the lock");
+    let other = Holder::of(&SHARED);
     let simulating = simulate(&ANSWERS);
     let begun = Instant::now();
     thread::spawn(|| thread::sleep(Duration::from_secs(1)));
-    drop(unsimulated(|| SHARED.lock()));
+    unsimulated(|| other.wait_for_lock());
     assert_eq!(begun.elapsed(), Duration::ZERO);
     drop(simulating);
-    other.join().expect("it ends");
+    other.thread.join().expect("it ends");
 }
 
 #[test]
 fn waiting_for_a_lock_of_the_whole_program_keeps_the_turn() {
     static SHARED: Mutex<()> = Mutex::new(());
-    let (send, is_held) = mpsc::channel();
-    let other = thread::spawn(move || {
-        let _held = SHARED.lock();
-        send.send(()).expect("the receiver exists");
-        thread::sleep(Duration::from_millis(20));
-    });
-    is_held.recv().expect("it holds the lock");
+    let other = Holder::of(&SHARED);
     let simulating = simulate(&ANSWERS);
     let (send, turns) = mpsc::channel();
     let waiting = thread::spawn(move || send.send(()));
-    drop(SHARED.lock());
+    other.wait_for_lock();
     assert!(turns.try_recv().is_err(), "the other thread had a turn");
     waiting.join().expect("it ends").expect("the receiver exists");
     drop(simulating);
-    other.join().expect("it ends");
+    other.thread.join().expect("it ends");
 }
 
 #[test]

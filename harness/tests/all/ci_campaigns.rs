@@ -49,22 +49,27 @@ fn a_killed_campaign_resumes_and_merged_parts_equal_the_whole() {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    while lines(&journal("part-1")) < 3 {
+    while lines(&journal("part-1")) < 3 && killed.try_wait().unwrap().is_none() {
         std::thread::sleep(Duration::from_millis(2));
     }
     killed.kill().unwrap();
     killed.wait().unwrap();
+
+    // The kill may come late, so the journal is cut to its header and two runs.
+    let written = fs::read_to_string(journal("part-1")).unwrap();
+    let cut: String = written.split_inclusive('\n').take(3).collect();
+    shakedown_results::directory::write_file(&folder.path().join("part-1"), "runs.jsonl", &cut).unwrap();
+    assert_eq!(lines(&journal("part-1")), 3, "the campaign ended early");
+
     for part in ["2", "3"] {
         let (shard, out) = (format!("{part}/3"), format!("part-{part}"));
         assert_eq!(output(folder.path(), &campaign(&out, &["--shard", &shard])).status.code(), Some(0));
     }
     let merge = ["merge", "part-1", "part-2", "part-3", "--out", "merged"];
-    let is_whole = lines(&journal("part-1")) == lines(&journal("part-2"));
-    if !is_whole {
-        let refused = output(folder.path(), &merge);
-        assert_eq!(refused.status.code(), Some(2));
-        assert!(text(&refused.stderr).contains("missing: "), "{}", text(&refused.stderr));
-    }
+    let refused = output(folder.path(), &merge);
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(text(&refused.stderr).contains("missing: "), "{}", text(&refused.stderr));
+
     let before = lines(&journal("part-1")) - 1;
     let resumed = output(folder.path(), &campaign("part-1", &["--shard", "1/3", "--resume", "--format", "json"]));
     assert_eq!(resumed.status.code(), Some(0), "{}", text(&resumed.stderr));

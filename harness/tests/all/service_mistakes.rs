@@ -72,7 +72,7 @@ impl Invoke<Kv> for Asker {
 }
 
 fn test_of(first: First) -> Test<Responder, Kv> {
-    let out = std::env::temp_dir().join("shakedown-service-mistakes");
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/service-mistakes");
     let test = test(Responder(first)).nodes(1).workload(Kv::default()).time(Duration::from_secs(2)).seeds(0..10);
     test.faults(&[]).out(out)
 }

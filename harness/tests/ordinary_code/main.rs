@@ -69,11 +69,11 @@ fn a_blocking_sleep_takes_simulated_time_only() {
     let begun = Instant::now();
     repeats(|| {
         let begun = Instant::now();
-        std::thread::sleep(Duration::from_secs(7));
-        assert_eq!(begun.elapsed(), Duration::from_secs(7));
+        std::thread::sleep(Duration::from_secs(3_600));
+        assert_eq!(begun.elapsed(), Duration::from_secs(3_600));
         String::new()
     });
-    assert!(begun.elapsed() < Duration::from_secs(60));
+    assert!(begun.elapsed() < Duration::from_secs(3_600));
 }
 
 #[test]
@@ -342,7 +342,7 @@ fn one_key() -> Kv {
 }
 
 fn test_of_register(between: Between) -> Test<Register, Kv> {
-    let out = std::env::temp_dir().join("shakedown-ordinary-code");
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/ordinary-code");
     shakedown::test(Register(between)).nodes(1).workload(one_key()).operations(30).out(out)
 }
 

@@ -138,7 +138,7 @@ impl Invoke<Kv> for Asker {
 }
 
 fn test_of(over: Over) -> Test<Register, Kv> {
-    let out = std::env::temp_dir().join("shakedown-network");
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/network");
     let test = shakedown::test(Register(over)).nodes(1).workload(Kv::default()).claim(Linearizable).seeds(0..6);
     test.faults(&["partition", "loss", "delay", "reset", "stall"]).out(out)
 }

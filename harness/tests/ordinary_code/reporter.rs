@@ -36,7 +36,7 @@ impl Invoke<Idle> for Nobody {
 }
 
 pub fn test_of(report: fn() -> String) -> Test<Reporter, Idle> {
-    let out = std::env::temp_dir().join("shakedown-ordinary-code");
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/ordinary-code");
     shakedown::test(Reporter(report))
         .nodes(2)
         .workload(Idle::new(|_| ()))

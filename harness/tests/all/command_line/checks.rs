@@ -336,30 +336,49 @@ fn reads_without_a_recorded_value_are_reported() {
     assert!(text(&output.stdout).contains("1 read returned nil"), "{}", text(&output.stdout));
 }
 
+/// True if a process has read some file up to this offset. Only Linux reports offsets.
+fn has_read(process: u32, offset: usize) -> bool {
+    let Ok(files) = fs::read_dir(format!("/proc/{process}/fdinfo")) else { return true };
+    let position = format!("pos:\t{offset}\n");
+    files.flatten().any(|file| fs::read_to_string(file.path()).is_ok_and(|info| info.contains(&position)))
+}
+
+/// Follows a file that grows after its beginning was read. Returns the exit status and the result.
+fn follow_growing(file: &std::path::Path, beginning: &str, rest: &str) -> (i32, serde_json::Value) {
+    for idle in [1, 4, 16, 64] {
+        fs::write(file, beginning).unwrap();
+        let begun = std::time::Instant::now();
+        let mut follower = Command::new(env!("CARGO_BIN_EXE_shakedown"))
+            .args(["check", "--follow", "--idle", &idle.to_string(), "--format", "json"])
+            .arg(file)
+            .stdout(std::process::Stdio::piped())
+            .spawn()
+            .unwrap();
+        while !has_read(follower.id(), beginning.len()) && follower.try_wait().unwrap().is_none() {
+            std::thread::sleep(std::time::Duration::from_millis(2));
+        }
+
+        let mut writer = fs::OpenOptions::new().append(true).open(file).unwrap();
+        std::io::Write::write_all(&mut writer, rest.as_bytes()).unwrap();
+        // A follower may rightly give up on a later writer, so such an attempt does not count.
+        let is_in_time = begun.elapsed().as_secs() < idle;
+
+        let output = follower.wait_with_output().unwrap();
+        if is_in_time {
+            return (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap());
+        }
+    }
+    panic!("the follower does not read the beginning");
+}
+
 #[test]
 fn a_growing_history_is_checked_with_follow() {
     let folder = folder();
     let file = folder.path().join("history.jsonl");
-    let follow = |history: &str, more: &str| {
-        fs::write(&file, history).unwrap();
-        let mut following = Command::new(env!("CARGO_BIN_EXE_shakedown"))
-            .args(["check", "--follow", "--idle", "0.5", "--format", "json", "history.jsonl"])
-            .current_dir(folder.path())
-            .stdout(std::process::Stdio::piped())
-            .spawn()
-            .unwrap();
-        std::thread::sleep(std::time::Duration::from_millis(100));
-        let mut writer = fs::OpenOptions::new().append(true).open(&file).unwrap();
-        std::io::Write::write_all(&mut writer, more.as_bytes()).unwrap();
-        let mut stdout = String::new();
-        std::io::Read::read_to_string(following.stdout.as_mut().unwrap(), &mut stdout).unwrap();
-        let status = following.wait().unwrap().code().unwrap();
-        (status, serde_json::from_str::<serde_json::Value>(&stdout).unwrap())
-    };
     for (stale, expected) in [(false, 0), (true, 1)] {
         let history = writes_and_reads(20_000, stale);
         let (beginning, rest) = history.split_at(history.len() / 3);
-        let (status, stdout) = follow(beginning, rest);
+        let (status, stdout) = follow_growing(&file, beginning, rest);
         assert_eq!((status, stdout["operations"].as_u64()), (expected, Some(40_000)));
         assert_eq!(stdout["anomalies"].as_array().map(Vec::len), Some(expected as usize));
     }

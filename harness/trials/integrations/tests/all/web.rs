@@ -146,7 +146,7 @@ impl Invoke<Kv> for Customer {
 
 #[test]
 fn an_axum_service_with_a_cache_repeats() {
-    let out = std::env::temp_dir().join("shakedown-web");
+    let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/web");
     let shop = shakedown::test(Shop).nodes(2).with(Cache::named("cache").durable()).workload(Kv::default());
     let summary = shop.claim(Linearizable).seeds(0..6).verify_determinism().out(out).check();
     let summary = summary.unwrap_or_else(|failure| panic!("{failure}"));

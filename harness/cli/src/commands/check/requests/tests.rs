@@ -125,7 +125,8 @@ fn logs_are_not_mistaken() {
         // One valid rule makes the log valid, although another rule is unknown.
         (REQUESTS, repeated(9, isolated), "log: valid"),
     ] {
-        let begun = Instant::now();
+        // Guards against quadratic work. Unlike wall-clock time, CPU time does not grow on a busy machine.
+        let begun = cpu_time::ThreadTime::now();
         let found = output(options, &log);
         let head: String = log.chars().take(300).collect();
         wrong.extend(
