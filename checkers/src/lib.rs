@@ -35,6 +35,9 @@ pub mod check;
 pub mod claim;
 mod components;
 pub mod convergence;
+#[cfg(test)]
+#[path = "../tests/effort/mod.rs"]
+mod effort;
 pub mod fingerprint;
 #[doc(hidden)]
 pub mod freshness;

@@ -236,7 +236,7 @@ mod tests {
     #[test]
     fn saturation_and_schedule_match_a_plain_search() {
         let limits = Limits::of(&Budget::default());
-        let histories = std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|text| text.parse().ok()).unwrap_or(30_000);
+        let histories = crate::effort::histories(30_000);
         let [mut cycles, mut put_together, mut searched, mut impossible] = [0; 4];
         for seed in 0..histories {
             let sessions = random(seed);

@@ -216,7 +216,7 @@ mod tests {
     }
 
     fn histories() -> u64 {
-        std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(20_000)
+        crate::effort::histories(20_000)
     }
 
     fn distinct(model: ModelName) -> Shape {

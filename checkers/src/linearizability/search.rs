@@ -326,8 +326,7 @@ mod tests {
 
     #[test]
     fn counting_at_every_configuration_agrees_with_the_definition() {
-        let histories =
-            std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(20_000);
+        let histories = crate::effort::histories(20_000);
         for unknown in [0, 2, 6] {
             let shape = Shape { unknown, operations: 10, processes: 4, ..Shape::of(ModelName::CasRegister) };
             let mut counts = [0; 2];

@@ -186,7 +186,7 @@ mod tests {
     use crate::linearizability::memoised::Modelled;
 
     fn histories() -> u64 {
-        std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(20_000)
+        crate::effort::histories(20_000)
     }
 
     const SHAPE: Shape = Shape {

@@ -120,7 +120,7 @@ fn differ_only_by_rule(workload: Workload, largest: usize, histories: u64, begin
 }
 
 fn both(workload: Workload) {
-    let histories = std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(2_000);
+    let histories = crate::effort::histories(2_000);
     differ_only_by_rule(workload, 6, histories, 0);
     differ_only_by_rule(workload, 40, histories / 10, 1 << 32);
 }

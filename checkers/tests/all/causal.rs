@@ -13,7 +13,7 @@ use shakedown_checkers::{Budget, History, Level, ModelName, OperationId, Value, 
 use definitions::{Op, is_causal, is_causal_memory, is_convergent, is_pram, is_sequential, keeps};
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|text| text.parse().ok()).unwrap_or(4_000)
+    crate::effort::histories(4_000)
 }
 
 /// Generates up to 8 operations of up to 4 processes on 2 keys. Reads usually return a value that some replica may

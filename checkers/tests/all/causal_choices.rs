@@ -312,7 +312,7 @@ fn verdict(history: &History, level: Level) -> Verdict {
 }
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|text| text.parse().ok()).unwrap_or(6_000)
+    crate::effort::histories(6_000)
 }
 
 #[test]

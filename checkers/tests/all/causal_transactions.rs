@@ -233,7 +233,7 @@ fn every_transactional_level_matches_its_definition() {
         Level::CausalMemory,
         Level::Sequential,
     ];
-    let histories = std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|text| text.parse().ok()).unwrap_or(4_000);
+    let histories = crate::effort::histories(4_000);
     let mut reached = std::collections::BTreeMap::<(&str, bool), u64>::new();
     let mut separated = std::collections::BTreeSet::<(Level, Level)>::new();
     for seed in 0..histories {

@@ -174,8 +174,7 @@ fn text(ops: &[Op]) -> String {
 
 #[test]
 fn etcd_store_matches_brute_force() {
-    let histories: u64 =
-        std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(2_000);
+    let histories: u64 = crate::effort::histories(2_000);
     let mut counts = [0; 2];
     for seed in 0..histories {
         let ops = generate(seed);

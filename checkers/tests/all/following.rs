@@ -56,7 +56,7 @@ fn followed(text: &[u8], seed: u64) -> (bool, usize) {
 
 #[test]
 fn a_growing_history_has_the_final_verdict() {
-    let histories = std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(300);
+    let histories = crate::effort::histories(300);
     let mut broken = 0;
     for seed in 0..histories {
         let mut chance = Chance::of(seed);

@@ -18,7 +18,7 @@ use shakedown_checkers::{Budget, Consistency, History, Level, ModelName, Questio
 use crate::corpora::corpora;
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(1_000)
+    crate::effort::histories(1_000)
 }
 
 /// Checks each level alone and all levels together, and compares the results. Returns the number of levels that hold,

@@ -13,6 +13,8 @@ mod damaged;
 mod definition;
 #[allow(dead_code, reason = "each test needs some of it")]
 mod definitions;
+#[path = "../effort/mod.rs"]
+mod effort;
 mod etcd;
 mod following;
 mod forms;

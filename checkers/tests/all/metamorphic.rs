@@ -11,7 +11,7 @@ use shakedown_checkers::history::{Event, EventType, HistoryBuilder, NEVER, Proce
 use shakedown_checkers::{Budget, History, ModelName, OperationId, Outcome, Value, Verdict, linearizability};
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(400)
+    crate::effort::histories(400)
 }
 
 /// Distinct values, few values, compare-and-sets, unknown outcomes and several keys.

@@ -8,7 +8,7 @@ use definition::{Op, PERMITS, Shape, generate, history, is_linearizable, long};
 use shakedown_checkers::{Budget, ModelName, Outcome, Value, Verdict, linearizability};
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(20_000)
+    crate::effort::histories(20_000)
 }
 
 fn check(shape: Shape, ops: &[Op]) -> Verdict {

@@ -16,7 +16,7 @@ use shakedown_checkers::{Anomaly, Budget, ModelName, Verdict, linearizability};
 const MOST: usize = 100_000;
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(1_500)
+    crate::effort::histories(1_500)
 }
 
 fn check(ops: &[Op]) -> Verdict {

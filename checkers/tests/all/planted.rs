@@ -13,7 +13,7 @@ use registers::{Chance, Mixture, Simulation, simulate};
 use shakedown_checkers::{Budget, ModelName, Outcome, Verdict, linearizability};
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(2)
+    crate::effort::histories(2)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use crate::definition::{self, Shape};
 use crate::generate::{Txn, generate, text};
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(2_000)
+    crate::effort::histories(2_000)
 }
 
 fn history(text: &str) -> History {

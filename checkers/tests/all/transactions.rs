@@ -15,7 +15,7 @@ use shakedown_checkers::transactions::{Analysis, Options, TransactionMismatch, W
 use shakedown_checkers::{Budget, History, Outcome, Verdict};
 
 fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(5_000)
+    crate::effort::histories(5_000)
 }
 
 fn history(text: &str) -> History {

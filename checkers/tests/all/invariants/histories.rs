@@ -7,7 +7,7 @@ use shakedown_checkers::{History, Outcome, Value};
 
 /// Returns the number of histories per test.
 pub fn histories() -> u64 {
-    std::env::var("SHAKEDOWN_HISTORIES").ok().and_then(|count| count.parse().ok()).unwrap_or(5_000)
+    crate::effort::histories(5_000)
 }
 
 pub struct Chance(Xoshiro256PlusPlus);
