@@ -26,6 +26,7 @@ mod initial_by_key;
 mod last_reads;
 mod lists;
 mod refused;
+mod spec;
 mod stale_reads;
 mod subject;
 mod subset;
@@ -36,17 +37,24 @@ use thiserror::Error;
 use crate::history::{EventPosition, Value};
 use crate::invariants;
 use crate::levels::Level;
-use crate::model::{self, ModelName, VersionedRegister};
+use crate::model::{self, ModelSpec};
 use crate::transactions::{self, Workload};
 use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
-use crate::{Fingerprint, History, causal, convergence, linearizability};
+use crate::{Fingerprint, History, causal, convergence};
 
 pub use crate::linearizability::settled;
 #[doc(hidden)]
 pub use admission::values_exceed;
+#[doc(hidden)]
+pub use first::wrong_operations;
 pub use first::{AllWrong, Wrong, all_wrong};
 pub use initial_by_key::InitialByKey;
 pub use last_reads::with_last_reads_only;
+pub(crate) use refused::RegisterWithResults;
+#[doc(hidden)]
+pub use spec::{Misfit, QuestionSpec};
+#[doc(hidden)]
+pub use subject::SubjectSpec;
 pub use subject::{Consistency, Subject, Unclear};
 pub use unconfirmed::Unconfirmed;
 
@@ -106,42 +114,7 @@ pub enum DoesNotFit {
 /// # Errors
 /// If the history does not match the subject, or the guarantee cannot be checked for it.
 pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<Answer, DoesNotFit> {
-    question.check()?;
-    if let Some(reason) = admission::refusal(history, question, budget) {
-        return Ok(Answer::undecided(reason));
-    }
-    if let Some((history, question)) = initial_by_key::translated(history, question) {
-        return check(&history, &question, budget);
-    }
-    let initial = question.initial.as_ref();
-    let mut known = Fingerprint::default();
-    let verdict = match (question.subject, question.consistency) {
-        (Subject::Invariant(invariant), _) => {
-            let report = invariants::judge(history, invariant, &question.invariants)?;
-            return Ok(Answer { figures: report.figures, undecided: report.undecided, ..Answer::of(report.verdict) });
-        }
-        (Subject::Objects(model), consistency) if question.has_versions(history) => {
-            known.add_versioned(history, model, question, budget)?;
-            if let Consistency::Level(level) = consistency { known.judged(level) } else { known.overall() }
-        }
-        (subject, Consistency::Level(level)) => {
-            known.add_level(history, subject, level, question, budget)?;
-            known.judged(level)
-        }
-        (Subject::Objects(model), _) => {
-            known.add_objects(history, model, question, budget)?;
-            known.overall()
-        }
-        (Subject::Transactions(workload), _) => {
-            known.add_transactions(history, workload, question, budget)?;
-            known.overall()
-        }
-    };
-    let unrecorded_reads = match question.subject {
-        Subject::Objects(model) => linearizability::unrecorded_reads(history, model, initial),
-        _ => 0,
-    };
-    Ok(Answer { fingerprint: known, unrecorded_reads, ..Answer::of(verdict) })
+    QuestionSpec::from(question).answer(history, budget).map_err(|misfit| misfit.about(question))
 }
 
 /// Checks transactions whose commit order is known: they committed in the order in which they completed, and each read
@@ -150,31 +123,21 @@ pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<
 /// # Errors
 /// If the history does not match the subject, or the question does not name a transactional level.
 pub fn check_by_commits(history: &History, question: &Question) -> Result<Answer, DoesNotFit> {
-    question.check()?;
-    if let Some((history, question)) = initial_by_key::translated(history, question) {
-        return check_by_commits(&history, &question);
-    }
-    let (Subject::Transactions(workload), Consistency::Level(level)) = (question.subject, question.consistency) else {
-        return Err(DoesNotFit::NotDecided(question.subject, question.consistency));
-    };
-    let verdict = transactions::check_by_commits(history, workload, level, question.initial.as_ref())?;
-    let mut fingerprint = Fingerprint::default();
-    fingerprint.add(level, verdict.clone());
-    Ok(Answer { fingerprint, ..Answer::of(verdict) })
+    QuestionSpec::from(question).answer_by_commits(history).map_err(|misfit| misfit.about(question))
 }
 
 impl Fingerprint {
     fn add_level(
         &mut self,
         history: &History,
-        subject: Subject,
+        subject: SubjectSpec,
         level: Level,
-        question: &Question,
+        question: &QuestionSpec,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
         let initial = question.initial.as_ref();
         match subject {
-            Subject::Transactions(workload) if level.is_transactional() => {
+            SubjectSpec::Transactions(workload) if level.is_transactional() => {
                 let analysis = question.analysed(history, workload, Some(level), budget)?;
                 self.add_analysis(history, &analysis);
                 // Without real-time order, a real-time level reduces to its session level.
@@ -182,7 +145,7 @@ impl Fingerprint {
                     self.add(level, analysis.verdict(level));
                 }
             }
-            Subject::Objects(model) if level == Level::Linearizable => {
+            SubjectSpec::Objects(model) if level == Level::Linearizable => {
                 self.add(level, refused::linearizable(history, model, initial, budget)?);
             }
             _ if level == Level::Eventual => {
@@ -192,7 +155,7 @@ impl Fingerprint {
                 };
                 self.add(level, verdict);
             }
-            Subject::Transactions(Workload::ListAppend) => {
+            SubjectSpec::Transactions(Workload::ListAppend) => {
                 let near = Some(lists::near(level));
                 let analysis = question.analysed(history, Workload::ListAppend, near, budget)?;
                 self.add(level, lists::judge(history, level, &analysis, budget, &mut lists::Elements::default())?);
@@ -210,8 +173,8 @@ impl Fingerprint {
     fn add_objects(
         &mut self,
         history: &History,
-        model: ModelName,
-        question: &Question,
+        model: &ModelSpec,
+        question: &QuestionSpec,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
         let initial = question.initial.as_ref();
@@ -246,11 +209,11 @@ impl Fingerprint {
     fn add_versioned(
         &mut self,
         history: &History,
-        model: ModelName,
-        question: &Question,
+        model: &ModelSpec,
+        question: &QuestionSpec,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
-        self.add(Level::Linearizable, linearizability::check(history, model, question.initial.as_ref(), *budget)?);
+        self.add(Level::Linearizable, (model.check)(history, question.initial.as_ref(), *budget)?);
         let asked = if let Consistency::Level(level) = question.consistency { level } else { Level::Sequential };
         if asked != Level::Linearizable && !self.holds(asked) {
             let reason = "registers with versions can only be checked for linearizability".to_owned();
@@ -263,7 +226,7 @@ impl Fingerprint {
         &mut self,
         history: &History,
         workload: Workload,
-        question: &Question,
+        question: &QuestionSpec,
         budget: &Budget,
     ) -> Result<(), DoesNotFit> {
         let analysis = question.analysed(history, workload, None, budget)?;
@@ -339,19 +302,7 @@ impl Question {
 
     /// True if the history is judged as one of registers with versions, which its operations show.
     pub fn has_versions(&self, history: &History) -> bool {
-        matches!(self.subject, Subject::Objects(model) if model.is_register())
-            && VersionedRegister::of(history, None).is_some()
-    }
-
-    /// Analyses transactions for one level, or for all if there is none.
-    fn analysed(
-        &self,
-        history: &History,
-        workload: Workload,
-        level: Option<Level>,
-        budget: &Budget,
-    ) -> Result<transactions::Analysis, transactions::TransactionMismatch> {
-        transactions::analyse_from(history, workload, level, self.initial.as_ref(), &self.transactions, budget)
+        QuestionSpec::from(self).has_versions(history)
     }
 
     /// Checks the question itself, independently of any history.
@@ -359,12 +310,7 @@ impl Question {
     /// # Errors
     /// If the guarantee cannot be checked for the subject, or the subject does not allow this initial value.
     pub fn check(&self) -> Result<(), DoesNotFit> {
-        let is_nil = self.initial.as_ref().is_none_or(|initial| *initial == Value::Nil);
-        match self.subject {
-            Subject::Transactions(Workload::ListAppend) if !is_nil => Err(DoesNotFit::Initial(Workload::ListAppend)),
-            subject if subject.decides(self.consistency) => Ok(()),
-            subject => Err(DoesNotFit::NotDecided(subject, self.consistency)),
-        }
+        QuestionSpec::from(self).validate().map_err(|misfit| misfit.about(self))
     }
 }
 

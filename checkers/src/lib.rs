@@ -54,6 +54,8 @@ pub mod parallel;
 pub mod requests;
 #[doc(hidden)]
 pub mod sorting;
+#[doc(hidden)]
+pub mod states;
 pub mod transactions;
 pub mod verdict;
 mod words;

@@ -55,10 +55,7 @@ mod zones;
 
 use crate::History;
 use crate::history::{EventPosition, NEVER, Value};
-use crate::model::{
-    Counter, Etcd, FifoQueue, Model, ModelMismatch, ModelName, MultiRegister, NumberedSet, OwnedMutex, PriorityQueue,
-    Semaphore, Stack, StartingAt, UnorderedQueue, VersionedRegister, without_unrecorded,
-};
+use crate::model::{Model, ModelMismatch, ModelName, MultiRegister, VersionedRegister, without_unrecorded};
 use crate::parallel;
 use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
@@ -91,39 +88,38 @@ pub fn check(
     initial: Option<&Value>,
     budget: Budget,
 ) -> Result<Verdict, ModelMismatch> {
-    if let Some(versioned) = VersionedRegister::of(history, initial).filter(|_| model.is_register()) {
+    (model.spec().check)(history, initial, budget)
+}
+
+/// Checks registers, or a mutex as a register with two values.
+pub(crate) fn check_registers(
+    history: &History,
+    model: ModelName,
+    initial: Option<&Value>,
+    budget: Budget,
+) -> Result<Verdict, ModelMismatch> {
+    if model.is_register()
+        && let Some(versioned) = VersionedRegister::of(history, initial)
+    {
         return check_versions(versioned.with_keys(history).as_ref().unwrap_or(history), &versioned, budget);
     }
-    match model {
-        ModelName::Register | ModelName::CasRegister | ModelName::Kv | ModelName::Mutex => {
-            let registers = Registers::compile(history, model, initial)?;
-            Ok(check_objects(history, Object::by_key(history), &registers, &budget))
-        }
-        ModelName::StringKv => {
-            let strings = Strings::compile(history)?;
-            Ok(check_objects(history, Object::by_key(history), &strings, &budget))
-        }
-        ModelName::OwnerMutex => check_keys_with(history, &OwnedMutex::OWNER, budget),
-        ModelName::ReentrantMutex => check_keys_with(history, &OwnedMutex::REENTRANT, budget),
-        ModelName::FencedMutex => check_keys_with(history, &OwnedMutex::FENCED, budget),
-        ModelName::ReentrantFencedMutex => check_keys_with(history, &OwnedMutex::REENTRANT_FENCED, budget),
-        ModelName::FifoQueue => check_containers(history, model, &FifoQueue, budget),
-        ModelName::UnorderedQueue => check_containers(history, model, &UnorderedQueue, budget),
-        ModelName::Stack => check_containers(history, model, &Stack, budget),
-        ModelName::PriorityQueue => check_containers(history, model, &PriorityQueue, budget),
-        ModelName::Semaphore => check_keys_with(history, &Semaphore::of(initial), budget),
-        ModelName::Set => check_containers(history, model, &NumberedSet::of(history), budget),
-        ModelName::Counter => {
-            let state = if let Some(Value::Int(initial)) = initial { *initial } else { Counter.initial() };
-            check_keys_with(history, &StartingAt { model: Counter, state }, budget)
-        }
-        ModelName::MultiRegister => {
-            let recorded = without_unrecorded(history, initial);
-            let history = recorded.as_ref().unwrap_or(history);
-            check_with(history, &MultiRegister { initial: initial.cloned() }, budget)
-        }
-        ModelName::Etcd => check_with(history, &Etcd::of(history), budget),
-    }
+
+    let registers = Registers::compile(history, model, initial)?;
+    Ok(check_objects(history, Object::by_key(history), &registers, &budget))
+}
+
+pub(crate) fn check_strings(history: &History, budget: Budget) -> Result<Verdict, ModelMismatch> {
+    let strings = Strings::compile(history)?;
+    Ok(check_objects(history, Object::by_key(history), &strings, &budget))
+}
+
+pub(crate) fn check_multi_register(
+    history: &History,
+    initial: Option<&Value>,
+    budget: Budget,
+) -> Result<Verdict, ModelMismatch> {
+    let recorded = without_unrecorded(history, initial);
+    check_with(recorded.as_ref().unwrap_or(history), &MultiRegister { initial: initial.cloned() }, budget)
 }
 
 /// Returns the number of reads that [`check`] ignores because their values were not recorded: reads of nil, where
@@ -160,7 +156,7 @@ pub fn check_keys_with<M: Model + Sync>(
 }
 
 /// Like [`check_keys_with`], for containers: if no value repeats, special methods decide without a search.
-fn check_containers<M: Model + Sync>(
+pub(crate) fn check_containers<M: Model + Sync>(
     history: &History,
     name: ModelName,
     model: &M,

@@ -19,8 +19,10 @@ mod owned_mutex;
 mod priority_queue;
 mod semaphore;
 pub(crate) mod set;
+mod spec;
 mod stack;
 mod string_kv;
+mod table;
 mod unordered_queue;
 mod versioned_register;
 
@@ -37,6 +39,7 @@ pub use etcd::Etcd;
 pub use fifo_queue::FifoQueue;
 pub(crate) use fifo_queue::is_empty_answer;
 pub use fit::NoModel;
+pub(crate) use fit::{Among, Fit, fit};
 pub use multi_register::MultiRegister;
 pub(crate) use multi_register::without_unrecorded;
 pub use mutex::Mutex;
@@ -46,6 +49,8 @@ pub use owned_mutex::OwnedMutex;
 pub use priority_queue::PriorityQueue;
 pub use semaphore::Semaphore;
 pub use set::Set;
+#[doc(hidden)]
+pub use spec::{Initial, ModelKind, ModelSpec};
 pub use stack::{Pile, Stack};
 pub use string_kv::StringKv;
 pub use unordered_queue::UnorderedQueue;

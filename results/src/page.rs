@@ -58,6 +58,7 @@ pub(crate) mod witness;
 
 use askama::Template;
 use shakedown_checkers::History;
+use shakedown_checkers::check::QuestionSpec;
 
 use crate::diagram::Diagram;
 use crate::explanation::Explanation;
@@ -147,13 +148,24 @@ pub fn render(page: &RunPage<'_>) -> String {
 
 /// Like [`render`], with the stored explanation of a failure.
 pub(crate) fn render_explained(page: &RunPage<'_>, explanation: Option<&Explanation>) -> String {
-    html(&report(page, explanation))
+    html(&report(page, explanation, None))
 }
 
 /// Renders the page of a checked file. `reading` says how the file was understood. `has_skipped` is true if the verdict
 /// ignores something that was not understood.
 pub fn render_checked(page: &RunPage<'_>, reading: &[String], has_skipped: bool) -> String {
-    let mut report = report(page, None);
+    render_answered(page, None, reading, has_skipped)
+}
+
+/// Like [`render_checked`], with the question whose model and initial value the page uses.
+#[doc(hidden)]
+pub fn render_answered(
+    page: &RunPage<'_>,
+    question: Option<&QuestionSpec>,
+    reading: &[String],
+    has_skipped: bool,
+) -> String {
+    let mut report = report(page, None, question);
     report.reading = reading.iter().map(|line| visible(line)).collect();
     if has_skipped {
         report.explanation.line += ", except for what was not understood (--skip-unreadable)";
@@ -174,7 +186,7 @@ fn spaced(history: &History) -> Option<History> {
     (!is_timed && !history.is_empty()).then(|| history.clone().with_times(|position| u64::from(position) * 1_000_000))
 }
 
-fn report(page: &RunPage<'_>, explanation: Option<&Explanation>) -> Report {
+fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Option<&QuestionSpec>) -> Report {
     let spaced = spaced(page.history);
     let is_untimed = spaced.is_some();
     let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
@@ -205,7 +217,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>) -> Report {
         aside: Aside::of(&analysis),
         drawn,
         drawn_left_out,
-        timeline: TimelineSection::of(&analysis, &witnesses),
+        timeline: TimelineSection::of(&analysis, &witnesses, question),
         knowledge: known(&analysis, &witnesses),
         turning: record.turning_point.as_ref().map(|turning| Turning::of(turning, trace, &analysis.transactions)),
         performance: if has_latency { picture::of_performance(&analysis.scene(), history) } else { String::new() },

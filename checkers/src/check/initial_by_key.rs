@@ -7,10 +7,10 @@ use rustc_hash::FxHashMap;
 
 use crate::History;
 use crate::history::{Item, Operation, Value};
-use crate::model::{ModelName, VersionedRegister};
+use crate::model::{ModelKind, VersionedRegister};
 use crate::transactions::Workload;
 
-use super::{Question, Subject};
+use super::{Question, QuestionSpec, SubjectSpec};
 
 /// The initial values of keys. All other keys begin as nil.
 #[derive(Clone, Debug)]
@@ -26,11 +26,19 @@ impl<'a> InitialByKey<'a> {
     /// Returns the initial values if the question has a map that names a key of the history. A map that names no key,
     /// or that some operation reads or writes as a whole, is the one initial value of all keys.
     pub fn of(history: &History, question: &'a Question) -> Option<InitialByKey<'a>> {
-        let Some(whole @ Value::Map(entries)) = &question.initial else { return None };
-        let has_registers = match question.subject {
-            Subject::Objects(ModelName::MultiRegister) => true,
-            Subject::Objects(model) => model.is_register() && VersionedRegister::of(history, None).is_none(),
-            subject => subject == Subject::Transactions(Workload::RwRegister),
+        InitialByKey::of_subject(history, question.subject.into(), question.initial.as_ref())
+    }
+
+    pub(crate) fn of_subject(
+        history: &History,
+        subject: SubjectSpec,
+        initial: Option<&'a Value>,
+    ) -> Option<InitialByKey<'a>> {
+        let Some(whole @ Value::Map(entries)) = initial else { return None };
+        let has_registers = match subject {
+            SubjectSpec::Objects(model) if model.kind == ModelKind::MultiRegister => true,
+            SubjectSpec::Objects(model) => model.is_register() && VersionedRegister::of(history, None).is_none(),
+            subject => subject == SubjectSpec::Transactions(Workload::RwRegister),
         };
         let initial = InitialByKey { values: entries.iter().map(|(key, value)| (name(key), value)).collect() };
         let (mut names_key, mut is_value) = (false, false);
@@ -45,7 +53,7 @@ impl<'a> InitialByKey<'a> {
     }
 
     /// The initial value of a key, if the map has one.
-    fn of_key(&self, key: &Value) -> Option<&'a Value> {
+    pub(crate) fn of_key(&self, key: &Value) -> Option<&'a Value> {
         self.values.get(&name(key)).copied()
     }
 
@@ -61,10 +69,17 @@ impl<'a> InitialByKey<'a> {
     }
 }
 
+impl QuestionSpec {
+    /// See [`InitialByKey::of`].
+    pub fn initial_by_key(&self, history: &History) -> Option<InitialByKey<'_>> {
+        InitialByKey::of_subject(history, self.subject, self.initial.as_ref())
+    }
+}
+
 /// Translates a question with an initial value for each key into one with a single initial value.
-pub(super) fn translated(history: &History, question: &Question) -> Option<(History, Question)> {
-    let history = InitialByKey::of(history, question)?.marked(history);
-    Some((history, Question { initial: Some(marker()), ..question.clone() }))
+pub(super) fn translated(history: &History, question: &QuestionSpec) -> Option<(History, QuestionSpec)> {
+    let history = question.initial_by_key(history)?.marked(history);
+    Some((history, question.starting_at(marker())))
 }
 
 /// No file contains this number, and sentences show it without quotes.

@@ -6,7 +6,7 @@
 use crate::History;
 use crate::history::{Operation, Outcome, Value};
 use crate::linearizability;
-use crate::model::{Call, Model, ModelMismatch, ModelName, VersionedRegister};
+use crate::model::{Call, Model, ModelMismatch, ModelSpec, VersionedRegister};
 use crate::verdict::{Budget, Verdict};
 
 use super::subset::Subset;
@@ -28,33 +28,44 @@ pub(super) fn without(history: &History) -> Option<Subset> {
 /// Checks objects for linearizability; for registers, including the observation of each refused `cas`.
 pub(super) fn linearizable(
     history: &History,
-    model: ModelName,
+    model: &ModelSpec,
     initial: Option<&Value>,
     budget: &Budget,
 ) -> Result<Verdict, ModelMismatch> {
     // The model of registers with versions knows refusals.
     let Some(subset) = without(history).filter(|_| VersionedRegister::of(history, None).is_none()) else {
-        return linearizability::check(history, model, initial, *budget);
+        return (model.check)(history, initial, *budget);
     };
-    let verdict = subset.translate(linearizability::check(&subset.history, model, initial, *budget)?);
+    let verdict = subset.translate((model.check)(&subset.history, initial, *budget)?);
     let has_refused_cas = model.is_register() && history.operations().any(|o| o.function() == "cas" && is_refused(o));
     if verdict != Verdict::Valid || !has_refused_cas {
         return Ok(verdict);
     }
-    let initial = initial.cloned().unwrap_or_default();
-    let writes_nil = |operation: Operation<'_>| match operation.argument() {
-        Value::Nil => operation.function() == "write",
-        argument => operation.function() == "cas" && argument.as_pair().is_some_and(|(_, new)| *new == Value::Nil),
-    };
-    let may_hold_nil = initial == Value::Nil || history.operations().any(writes_nil);
-    linearizability::check_keys_with(history, &RegisterWithResults { initial, may_hold_nil }, *budget)
+
+    linearizability::check_keys_with(history, &RegisterWithResults::of(history, initial), *budget)
 }
 
 /// A register whose `cas` returns true only if it found the expected value.
-struct RegisterWithResults {
+pub(crate) struct RegisterWithResults {
     initial: Value,
     /// True if the register may hold nil. Otherwise a nil result means that the read was not recorded.
     may_hold_nil: bool,
+}
+
+impl RegisterWithResults {
+    pub fn of(history: &History, initial: Option<&Value>) -> RegisterWithResults {
+        let initial = initial.cloned().unwrap_or_default();
+        let may_hold_nil = initial == Value::Nil || history.operations().any(writes_nil);
+        RegisterWithResults { initial, may_hold_nil }
+    }
+}
+
+fn writes_nil(operation: Operation<'_>) -> bool {
+    let is_nil = match operation.argument() {
+        Value::Nil => operation.function() == "write",
+        argument => operation.function() == "cas" && argument.as_pair().is_some_and(|(_, new)| *new == Value::Nil),
+    };
+    is_nil && operation.outcome() != Outcome::Fail
 }
 
 impl Model for RegisterWithResults {

@@ -15,12 +15,12 @@ use crate::history::{EventPosition, Interner, Item, NEVER, Operation, OperationI
 use crate::invariants::Invariant;
 use crate::levels::Level;
 use crate::model::set::elements;
-use crate::model::{ModelName, VersionedRegister};
+use crate::model::{ModelKind, VersionedRegister};
 use crate::transactions::Workload;
 use crate::verdict::Verdict;
 use crate::words::counted;
 
-use super::{Answer, Consistency, Question, Subject};
+use super::{Answer, Consistency, Question, QuestionSpec, SubjectSpec};
 
 /// The acknowledged writes that no read confirms. Each write of a transaction counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,18 +38,28 @@ pub struct Unconfirmed {
 impl Unconfirmed {
     /// Counts the unconfirmed writes of a history that has this answer.
     pub fn of(history: &History, question: &Question, answer: &Answer) -> Unconfirmed {
+        Unconfirmed::count(history, &question.into(), answer)
+    }
+
+    /// Like [`Unconfirmed::of`], for a decoded question.
+    #[doc(hidden)]
+    pub fn count(history: &History, question: &QuestionSpec, answer: &Answer) -> Unconfirmed {
         let is_valid = *answer.verdict() == Verdict::Valid;
         // These levels hold only if nothing is lost.
         let is_strict =
             matches!(question.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
         let (has_writes, has_values) = match question.subject {
-            Subject::Transactions(_) => (true, true),
-            Subject::Objects(model) if model.is_register() => (true, VersionedRegister::of(history, None).is_none()),
-            Subject::Objects(ModelName::Set) => {
+            SubjectSpec::Transactions(_) => (true, true),
+            SubjectSpec::Objects(model) if model.is_register() => {
+                (true, VersionedRegister::of(history, None).is_none())
+            }
+            SubjectSpec::Objects(model) if model.kind == ModelKind::Set => {
                 (true, history.operations().all(|operation| matches!(operation.function(), "add" | "read")))
             }
-            Subject::Objects(ModelName::StringKv | ModelName::MultiRegister | ModelName::Counter)
-            | Subject::Invariant(Invariant::Set | Invariant::SetFull | Invariant::Counter) => (true, false),
+            SubjectSpec::Objects(model) => {
+                (matches!(model.kind, ModelKind::Strings | ModelKind::MultiRegister | ModelKind::Counter), false)
+            }
+            SubjectSpec::Invariant(Invariant::Set | Invariant::SetFull | Invariant::Counter) => (true, false),
             _ => (false, false),
         };
         let mut found = Unconfirmed::default();
@@ -80,7 +90,7 @@ impl Unconfirmed {
         lost.into_iter().chain(unread).collect()
     }
 
-    fn add_lost(&mut self, history: &History, question: &Question) {
+    fn add_lost(&mut self, history: &History, question: &QuestionSpec) {
         let mut finals = final_reads(history, question);
         if finals.is_empty() {
             return;
@@ -110,14 +120,14 @@ impl Unconfirmed {
 }
 
 /// True if a read shows all earlier writes, not only the last.
-fn has_elements(subject: Subject) -> bool {
-    matches!(subject, Subject::Transactions(Workload::ListAppend) | Subject::Objects(ModelName::Set))
+fn has_elements(subject: SubjectSpec) -> bool {
+    subject == SubjectSpec::Transactions(Workload::ListAppend) || subject.model_kind() == Some(ModelKind::Set)
 }
 
-fn describe(operation: Operation<'_>, write: &Access<'_>, subject: Subject) -> String {
+fn describe(operation: Operation<'_>, write: &Access<'_>, subject: SubjectSpec) -> String {
     let verb = match subject {
-        Subject::Transactions(Workload::ListAppend) => "appended",
-        Subject::Objects(ModelName::Set) => "added",
+        SubjectSpec::Transactions(Workload::ListAppend) => "appended",
+        SubjectSpec::Objects(model) if model.kind == ModelKind::Set => "added",
         _ => "wrote",
     };
     let place = if write.key == Item::Nil { String::new() } else { format!(" to key {}", write.key) };
@@ -131,7 +141,7 @@ fn backwards(history: &History) -> impl Iterator<Item = Operation<'_>> {
 }
 
 /// Counts the acknowledged writes after which no read of their key began.
-fn unread(history: &History, subject: Subject) -> usize {
+fn unread(history: &History, subject: SubjectSpec) -> usize {
     let (mut last_reads, mut unread) = (Vec::<EventPosition>::new(), 0);
     // Going backwards, all reads that began after a write are known when it is reached.
     let mut visit = |operation: Operation<'_>, key: ValueId, is_write: bool| {
@@ -144,7 +154,8 @@ fn unread(history: &History, subject: Subject) -> usize {
             false => last_reads[key] = last_reads[key].max(operation.invoked()),
         }
     };
-    let are_objects = !matches!(subject, Subject::Transactions(_) | Subject::Objects(ModelName::MultiRegister));
+    let are_objects =
+        !matches!(subject, SubjectSpec::Transactions(_)) && subject.model_kind() != Some(ModelKind::MultiRegister);
     let [read, write] = ["read", "write"].map(|name| history.id_of(&Value::text(name)).filter(|_| are_objects));
     let has_refusals = history.id_of(&Value::Bool(false)).is_some();
     let mut keys = Interner::default();
@@ -179,7 +190,7 @@ impl FinalReads {
     }
 }
 
-fn final_reads(history: &History, question: &Question) -> FxHashMap<Value, FinalReads> {
+fn final_reads(history: &History, question: &QuestionSpec) -> FxHashMap<Value, FinalReads> {
     let mut last_write = 0;
     for operation in backwards(history) {
         if operation.completed() > last_write {
@@ -218,10 +229,10 @@ struct Access<'a> {
     value: Item<'a>,
 }
 
-fn for_each_access<'a>(operation: Operation<'a>, subject: Subject, mut visit: impl FnMut(Access<'a>)) {
+fn for_each_access<'a>(operation: Operation<'a>, subject: SubjectSpec, mut visit: impl FnMut(Access<'a>)) {
     let item = |id| operation.history().item(id);
     let function = operation.function();
-    if function == "txn" || subject == Subject::Objects(ModelName::MultiRegister) {
+    if function == "txn" || subject.model_kind() == Some(ModelKind::MultiRegister) {
         let result = Some(item(operation.result_id())).filter(|result| matches!(result, Item::List(_)));
         let Item::List(steps) = result.unwrap_or_else(|| item(operation.argument_id())) else { return };
         for step in steps {

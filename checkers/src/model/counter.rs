@@ -2,12 +2,19 @@
 
 use crate::history::Value;
 
-use super::{Call, Model};
+use super::{Call, Model, StartingAt};
 
 /// A counter that starts at 0: `add n`, `increment n` and `decrement n`, by one if `n` is nil, and `read`. A `read` of
 /// nil was not recorded. The results of the other functions are ignored. The counter wraps around at 64 bits.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counter;
+
+impl Counter {
+    pub(crate) fn starting_at(initial: Option<&Value>) -> StartingAt<Counter> {
+        let state = if let Some(Value::Int(initial)) = initial { *initial } else { Counter.initial() };
+        StartingAt { model: Counter, state }
+    }
+}
 
 impl Model for Counter {
     type State = i64;

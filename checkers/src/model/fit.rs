@@ -6,7 +6,7 @@ use thiserror::Error;
 use crate::History;
 use crate::history::{Operation, Outcome, Value, ValueId};
 
-use super::ModelName;
+use super::{ModelName, ModelSpec};
 
 /// No built-in model fits a history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -42,85 +42,118 @@ fn listed(names: &[String]) -> String {
     }
 }
 
-/// Candidates for histories without keys, the simplest first.
-const PLAIN: [ModelName; 11] = [
-    ModelName::Register,
-    ModelName::CasRegister,
-    ModelName::Mutex,
-    ModelName::StringKv,
-    ModelName::MultiRegister,
-    ModelName::FifoQueue,
-    ModelName::Stack,
-    ModelName::PriorityQueue,
-    ModelName::Set,
-    ModelName::Counter,
-    ModelName::Etcd,
-];
+/// When detection chooses a model that supports all functions of a history.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Fit {
+    /// The user must name the model, or another row's [`Fit::ByResults`] chooses it.
+    Never,
+    Always,
+    WithKeys,
+    WithoutKeys,
+    /// Other models have these functions too, and the results decide between them.
+    ByResults(fn(&History, &Usage<'_>) -> Result<&'static ModelSpec, NoModel>),
+}
 
-/// Candidates for histories with keys.
-const KEYED: [ModelName; 8] = [
-    ModelName::Kv,
-    ModelName::StringKv,
-    ModelName::Mutex,
-    ModelName::FifoQueue,
-    ModelName::Stack,
-    ModelName::PriorityQueue,
-    ModelName::Set,
-    ModelName::Counter,
-];
+/// The models that detection may choose.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Among {
+    All,
+    /// Those that a [`ModelName`] can express.
+    Variants,
+}
 
-pub(super) fn fit(history: &History) -> Result<ModelName, NoModel> {
-    if history.is_empty() {
-        return Err(NoModel::Empty);
-    }
-    // Functions are counted by their interned ids first: a history has few functions, but may have millions of
-    // operations.
-    let mut counts: FxHashMap<ValueId, usize> = FxHashMap::default();
-    let mut keyed = false;
-    for operation in history.operations() {
-        keyed |= operation.key_id().is_some();
-        *counts.entry(operation.function_id()).or_default() += 1;
-    }
-    let name = |id: ValueId| match history.value(id) {
-        Value::Text(name) => &**name,
-        _ => "",
-    };
-    let counted: Vec<(&str, usize)> = counts.into_iter().map(|(id, count)| (name(id), count)).collect();
-    let candidates: &[ModelName] = if keyed { &KEYED } else { &PLAIN };
-    let known = |model: ModelName, function: &str| model.functions().contains(&function);
-    let fits = |model: &ModelName| counted.iter().all(|(function, _)| known(*model, function));
-    match candidates.iter().copied().find(fits) {
-        Some(ModelName::Mutex) if answers(history, "acquire").any(|token| matches!(token, Value::Int(_))) => {
-            Ok(ModelName::FencedMutex)
-        }
-        Some(ModelName::Set) if fits(&ModelName::Counter) => set_or_counter(history),
-        Some(model) => Ok(model),
-        None => {
-            let judged = |model: &ModelName| -> usize {
-                counted.iter().filter(|(function, _)| known(*model, function)).map(|(_, count)| count).sum()
-            };
-            // Reversed, because `max_by_key` returns the last of equal items.
-            let nearest = candidates.iter().copied().rev().max_by_key(judged).unwrap_or(ModelName::Register);
-            let mut unknown: Vec<String> = counted
-                .iter()
-                .filter(|(function, _)| !known(nearest, function))
-                .map(|(function, _)| (*function).to_owned())
-                .collect();
-            unknown.sort_unstable();
-            Err(NoModel::Unknown { unknown, nearest })
-        }
+impl Among {
+    fn includes(self, model: &ModelSpec) -> bool {
+        self == Among::All || model.variant.is_some()
     }
 }
 
-/// Decides by the results, because both models have `add` and `read`.
-fn set_or_counter(history: &History) -> Result<ModelName, NoModel> {
-    let lists = answers(history, "read").any(|answer| matches!(answer, Value::List(_) | Value::Map(_)));
-    let numbers = answers(history, "read").any(|answer| matches!(answer, Value::Int(_)));
-    match (lists, numbers) {
-        (true, true) => Err(NoModel::Both),
-        (_, false) => Ok(ModelName::Set),
-        (false, true) => Ok(ModelName::Counter),
+/// The functions that a history uses.
+pub(crate) struct Usage<'a> {
+    /// The number of operations of each function.
+    counts: Vec<(&'a str, usize)>,
+    has_keys: bool,
+}
+
+impl<'a> Usage<'a> {
+    fn of(history: &'a History) -> Usage<'a> {
+        // Functions are counted by their interned ids first: a history has few functions, but may have millions of
+        // operations.
+        let mut counts: FxHashMap<ValueId, usize> = FxHashMap::default();
+        let mut has_keys = false;
+        for operation in history.operations() {
+            has_keys |= operation.key_id().is_some();
+            *counts.entry(operation.function_id()).or_default() += 1;
+        }
+
+        let counts = counts.into_iter().map(|(id, count)| match history.value(id) {
+            Value::Text(name) => (&**name, count),
+            _ => ("", count),
+        });
+        Usage { counts: counts.collect(), has_keys }
     }
+
+    fn is_candidate(&self, model: &ModelSpec) -> bool {
+        match model.fit {
+            Fit::Never => false,
+            Fit::Always | Fit::ByResults(_) => true,
+            Fit::WithKeys => self.has_keys,
+            Fit::WithoutKeys => !self.has_keys,
+        }
+    }
+
+    fn is_supported_by(&self, model: &ModelSpec) -> bool {
+        self.counts.iter().all(|(function, _)| model.supports(function))
+    }
+
+    fn supported_operations(&self, model: &ModelSpec) -> usize {
+        self.counts.iter().filter(|(function, _)| model.supports(function)).map(|(_, count)| count).sum()
+    }
+
+    /// The error for a history that no model supports.
+    fn unsupported(&self) -> NoModel {
+        let candidates = ModelName::ALL.into_iter().filter(|model| self.is_candidate(model.spec()));
+        // Reversed, because `max_by_key` returns the last of equal items.
+        let nearest = candidates.rev().max_by_key(|model| self.supported_operations(model.spec()));
+        let nearest = nearest.unwrap_or(ModelName::Register);
+
+        let functions = self.counts.iter().map(|(function, _)| *function);
+        let mut unknown: Vec<String> =
+            functions.filter(|function| !nearest.spec().supports(function)).map(str::to_owned).collect();
+        unknown.sort_unstable();
+        NoModel::Unknown { unknown, nearest }
+    }
+}
+
+pub(crate) fn fit(history: &History, among: Among) -> Result<&'static ModelSpec, NoModel> {
+    if history.is_empty() {
+        return Err(NoModel::Empty);
+    }
+
+    let usage = Usage::of(history);
+    let mut candidates = ModelSpec::all().filter(|model| among.includes(model) && usage.is_candidate(model));
+    let first = candidates.find(|model| usage.is_supported_by(model)).ok_or_else(|| usage.unsupported())?;
+
+    let Fit::ByResults(choose) = first.fit else { return Ok(first) };
+    let chosen = choose(history, &usage)?;
+    Ok(if among.includes(chosen) { chosen } else { first })
+}
+
+pub(super) fn mutex_or_fenced(history: &History, _: &Usage<'_>) -> Result<&'static ModelSpec, NoModel> {
+    let has_tokens = answers(history, "acquire").any(|token| matches!(token, Value::Int(_)));
+    let model = if has_tokens { ModelName::FencedMutex } else { ModelName::Mutex };
+    Ok(model.spec())
+}
+
+/// Both models have `add` and `read`.
+pub(super) fn set_or_counter(history: &History, usage: &Usage<'_>) -> Result<&'static ModelSpec, NoModel> {
+    let counter = ModelName::Counter.spec();
+    if !usage.is_supported_by(counter) || !answers(history, "read").any(|answer| matches!(answer, Value::Int(_))) {
+        return Ok(ModelName::Set.spec());
+    }
+
+    let has_lists = answers(history, "read").any(|answer| matches!(answer, Value::List(_) | Value::Map(_)));
+    if has_lists { Err(NoModel::Both) } else { Ok(counter) }
 }
 
 fn answers<'a>(history: &'a History, function: &'a str) -> impl Iterator<Item = &'a Value> {
@@ -141,7 +174,7 @@ mod tests {
                 .join("\n")
         };
         let text: Vec<String> = operations.iter().map(line).collect();
-        fit(&read("test", text.join("\n").as_bytes()).expect("it is a history"))
+        ModelName::fit(&read("test", text.join("\n").as_bytes()).expect("it is a history"))
     }
 
     #[test]
@@ -170,6 +203,6 @@ mod tests {
             missing.to_string(),
             "no model supports the function `foo` together with the others; nearest: register supports read, write"
         );
-        assert_eq!(fit(&History::default()), Err(NoModel::Empty));
+        assert_eq!(ModelName::fit(&History::default()), Err(NoModel::Empty));
     }
 }

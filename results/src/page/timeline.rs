@@ -17,7 +17,9 @@
 use std::collections::HashMap;
 
 use serde::Serialize;
+use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::history::NEVER;
+use shakedown_checkers::states::KeyStates;
 use shakedown_checkers::{History, Operation, Outcome, Value, ValueId};
 
 use super::RunPage;
@@ -25,7 +27,7 @@ use super::analysis::{Analysis, Witnesses};
 use super::lanes::lanes;
 use super::packed::packed;
 use super::roles::Answer;
-use super::states::{self, KeyStates};
+use super::states;
 use super::text::{ECHOING, counted, grouped, seconds, shortened, visible};
 use super::totals::Totals;
 use super::witness::{FaultRow, Witness};
@@ -134,9 +136,9 @@ pub struct TimelineSection {
 }
 
 impl TimelineSection {
-    pub fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>) -> TimelineSection {
+    pub fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, question: Option<&QuestionSpec>) -> TimelineSection {
         let RunPage { record, history, .. } = analysis.page;
-        let states = states::of(record, history, witnesses.first());
+        let states = states::of(record, history, question, witnesses.first());
         TimelineSection {
             summary: summary(analysis, witnesses.first().filter(|_| analysis.failing.is_some())),
             operations: history.len(),

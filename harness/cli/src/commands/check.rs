@@ -273,6 +273,7 @@ fn judged(
         unconfirmed: Unconfirmed::default(),
         hints: Vec::new(),
         all_wrong: None,
+        question: None,
         converted: None,
         seconds: 0.0,
         reading: reading::Reading::default(),

@@ -1,7 +1,7 @@
 //! The result of `shakedown check` for one file, as text and as JSON.
 
 use serde::Serialize;
-use shakedown_checkers::check::{AllWrong, Unconfirmed, Wrong};
+use shakedown_checkers::check::{AllWrong, QuestionSpec, Unconfirmed, Wrong};
 use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Anomaly, Answer, Consistency, History, Level, Undecided, Verdict};
 use shakedown_engine::judge;
@@ -35,6 +35,8 @@ pub(super) struct FileResult {
     pub hints: Vec<String>,
     /// All wrong operations, with `--all`.
     pub all_wrong: Option<AllWrong>,
+    /// `None` if the history was not checked.
+    pub question: Option<QuestionSpec>,
     /// With `--as`: the whole history in another format.
     pub converted: Option<String>,
     pub seconds: f64,

@@ -2,9 +2,10 @@
 
 use std::collections::HashSet;
 
-use shakedown_checkers::check::{Question, check};
+use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
+use shakedown_checkers::model::ModelKind;
 use shakedown_checkers::transactions::Workload;
-use shakedown_checkers::{Answer, Budget, History, ModelName, Operation, Outcome, Subject, Value, Verdict};
+use shakedown_checkers::{Answer, Budget, History, Operation, Outcome, Value, Verdict};
 use shakedown_engine::shell::quoted;
 
 use super::initial;
@@ -17,36 +18,37 @@ const SHORT: usize = 200_000;
 const TRIED: usize = 3;
 
 /// Says how the question was understood where that is not obvious, and names each possible cause.
-pub(super) fn hints(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
+pub(super) fn hints(history: &History, question: &QuestionSpec, answer: &Answer, budget: &Budget) -> Vec<String> {
     let versions = "the registers have versions: each change must raise the version of its key by one";
     let versions = question.has_versions(history).then(|| versions.to_owned());
     let understood = versions.into_iter().chain(initial::understood(history, question));
     understood.chain(causes(history, question, answer, budget)).collect()
 }
 
-fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
+fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &Budget) -> Vec<String> {
     let anomalies = answer.verdict().anomalies();
     let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
     let mut hints = Vec::new();
     if anomalies.is_empty() {
         return hints;
     }
-    let is_valid = |history: &History, question: &Question| {
-        check(history, question, budget).is_ok_and(|again| *again.verdict() == Verdict::Valid)
+    let is_valid = |history: &History, question: &QuestionSpec| {
+        question.answer(history, budget).is_ok_and(|again| *again.verdict() == Verdict::Valid)
     };
     let doubtful = shown().find_map(|operation| {
         let error = operation.error().filter(|_| operation.outcome() == Outcome::Fail)?.to_string();
         leaves_open(&error).then_some((operation, error))
     });
     if doubtful.is_none() && history.len() <= SHORT && question.initial.is_none() {
-        let starting_at = |initial: &Value| Question { initial: Some(initial.clone()), ..question.clone() };
         // The option is tried as it will be understood when it is typed.
-        let works =
-            |initial: &Value| is_valid(history, &starting_at(&initial::spelled(&value(&typed(initial)), history)));
+        let works = |initial: &Value| {
+            is_valid(history, &question.starting_at(initial::spelled(&value(&typed(initial)), history)))
+        };
         let found = beginnings(history, question).into_iter().find(works);
         // If an arbitrary initial value also makes the history valid, the real cause is that reads returned nil because
         // their results were not recorded.
-        let is_nil_the_cause = |_: &Value| is_valid(history, &starting_at(&Value::text("a value that nobody read")));
+        let is_nil_the_cause =
+            |_: &Value| is_valid(history, &question.starting_at(Value::text("a value that nobody read")));
         if let Some(initial) = found.filter(|initial| !is_nil_the_cause(initial)) {
             let typed = quoted(&typed(&initial));
             hints.push(format!("the history is valid if the initial value is {initial}: --initial {typed}"));
@@ -72,8 +74,8 @@ fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budg
     hints
 }
 
-fn is_about_registers(question: &Question) -> bool {
-    matches!(question.subject, Subject::Objects(model) if model.is_register())
+fn is_about_registers(question: &QuestionSpec) -> bool {
+    matches!(question.subject, SubjectSpec::Objects(model) if model.is_register())
 }
 
 /// True if the error says that the outcome is unknown.
@@ -105,11 +107,13 @@ enum Access {
 }
 
 /// Values that were read or expected before any write that could explain them. They may be initial values.
-fn beginnings(history: &History, question: &Question) -> Vec<Value> {
+fn beginnings(history: &History, question: &QuestionSpec) -> Vec<Value> {
     let accesses: fn(Operation<'_>) -> Vec<Access> = match question.subject {
-        Subject::Objects(model) if model.is_register() => of_register,
-        Subject::Objects(ModelName::Counter) => return sum_before_first_read(history).into_iter().collect(),
-        Subject::Transactions(Workload::RwRegister) => of_transaction,
+        SubjectSpec::Objects(model) if model.is_register() => of_register,
+        SubjectSpec::Objects(model) if model.kind == ModelKind::Counter => {
+            return sum_before_first_read(history).into_iter().collect();
+        }
+        SubjectSpec::Transactions(Workload::RwRegister) => of_transaction,
         _ => return Vec::new(),
     };
     let mut written: HashSet<(Value, Value)> = HashSet::new();

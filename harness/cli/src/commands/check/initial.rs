@@ -1,8 +1,10 @@
 //! The meaning of `--initial` for one history: which value it stands for, and for which keys.
 
-use shakedown_checkers::check::{InitialByKey, Question};
+use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
 use shakedown_checkers::history::{Item, ValueId};
-use shakedown_checkers::{History, ModelName, Subject, Value};
+use shakedown_checkers::invariants::Invariant;
+use shakedown_checkers::model::{Initial, ModelSpec};
+use shakedown_checkers::{History, Value};
 
 use super::typed_value::value;
 
@@ -34,16 +36,29 @@ fn encoding(object: &Value, item: Item<'_>) -> Option<Value> {
     }
 }
 
-/// False for models whose initial value is a number.
-pub(super) fn may_be_object(subject: Subject) -> bool {
-    !matches!(subject, Subject::Objects(ModelName::Counter | ModelName::Semaphore) | Subject::Invariant(_))
+/// The initial values that a subject accepts.
+pub(super) fn accepted(subject: SubjectSpec) -> Initial {
+    match subject {
+        SubjectSpec::Objects(model) => model.initial,
+        SubjectSpec::Invariant(Invariant::Counter | Invariant::Staleness) => Initial::Number,
+        // For lists, `--initial` has its own error message.
+        SubjectSpec::Transactions(_) => Initial::Any,
+        _ => Initial::Fixed,
+    }
+}
+
+/// Lists the models that accept an initial value.
+pub(super) fn models() -> String {
+    let models = ModelSpec::all().filter(|model| model.initial != Initial::Fixed);
+    let names: Vec<&str> = models.map(|model| model.name).collect();
+    format!("{}, rw-register or staleness", names.join(", "))
 }
 
 /// Says how an object was understood, because it may be one value or a value for each key.
-pub(super) fn understood(history: &History, question: &Question) -> Option<String> {
+pub(super) fn understood(history: &History, question: &QuestionSpec) -> Option<String> {
     const SHOWN: usize = 3;
     let whole @ Value::Map(entries) = question.initial.as_ref()? else { return None };
-    if InitialByKey::of(history, question).is_none() {
+    if question.initial_by_key(history).is_none() {
         return Some(format!("--initial is taken as one value, {whole}, and not as a value for each key"));
     }
     let name = |key: &Value| if let Value::Text(key) = key { value(key) } else { key.clone() };

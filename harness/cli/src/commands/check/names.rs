@@ -4,10 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use shakedown_checkers::check::SubjectSpec;
 use shakedown_checkers::history::Item;
 use shakedown_checkers::invariants::Invariant;
+use shakedown_checkers::model::{ModelKind, ModelName};
 use shakedown_checkers::transactions::Workload;
-use shakedown_checkers::{Consistency, History, ModelName, Operation, Subject, Value};
+use shakedown_checkers::{Consistency, History, Operation, Value};
 
 /// Pairs of a synonym and the name that the models use.
 const SYNONYMS: [(&str, &str); 25] = [
@@ -42,13 +44,13 @@ const SYNONYMS: [(&str, &str); 25] = [
 const DELETES: [&str; 3] = ["del", "delete", "remove"];
 
 /// Maps the workload names of Maelstrom.
-pub(super) fn of_maelstrom(name: &str) -> Option<Subject> {
+pub(super) fn of_maelstrom(name: &str) -> Option<SubjectSpec> {
     Some(match name {
-        "broadcast" | "g-set" => Subject::Invariant(Invariant::SetFull),
-        "g-counter" | "pn-counter" => Subject::Invariant(Invariant::Counter),
-        "lin-kv" | "seq-kv" | "lww-kv" => Subject::Objects(ModelName::Kv),
-        "txn-list-append" => Subject::Transactions(Workload::ListAppend),
-        "txn-rw-register" => Subject::Transactions(Workload::RwRegister),
+        "broadcast" | "g-set" => SubjectSpec::Invariant(Invariant::SetFull),
+        "g-counter" | "pn-counter" => SubjectSpec::Invariant(Invariant::Counter),
+        "lin-kv" | "seq-kv" | "lww-kv" => SubjectSpec::Objects(ModelName::Kv.spec()),
+        "txn-list-append" => SubjectSpec::Transactions(Workload::ListAppend),
+        "txn-rw-register" => SubjectSpec::Transactions(Workload::RwRegister),
         _ => return None,
     })
 }
@@ -59,17 +61,17 @@ pub(super) fn converges(name: &str) -> bool {
 }
 
 /// True for a counter with reads that are marked `final?`, which only workloads of converging replicas have.
-pub(super) fn is_converging_counter(history: &History, subject: Subject) -> bool {
-    subject == Subject::Objects(ModelName::Counter) && history.operations().any(Operation::is_final)
+pub(super) fn is_converging_counter(history: &History, subject: SubjectSpec) -> bool {
+    subject.model_kind() == Some(ModelKind::Counter) && history.operations().any(Operation::is_final)
 }
 
 /// Renames the functions of a history to names that the models know. Also returns the subject, if the original names
 /// imply one. *Cost:* almost none if the models know the names already.
 pub(super) fn known(
     history: History,
-    asked: Option<Subject>,
+    asked: Option<SubjectSpec>,
     consistency: Option<Consistency>,
-) -> (History, Option<Subject>) {
+) -> (History, Option<SubjectSpec>) {
     let history = in_lower_case(history);
     if holds_transactions(&history) {
         let names: BTreeSet<&str> = history.operations().map(|operation| operation.function()).collect();
@@ -78,7 +80,7 @@ pub(super) fn known(
     }
     let is_there = |name: &str| history.id_of(&Value::text(name)).is_some();
     let is_wanted = |other: &str, usual: &str| match asked {
-        Some(Subject::Objects(model)) => !model.functions().contains(&other) && model.functions().contains(&usual),
+        Some(SubjectSpec::Objects(model)) => !model.supports(other) && model.supports(usual),
         _ => true,
     };
     let writes_nil = |name: &str| {
@@ -88,13 +90,14 @@ pub(super) fn known(
     let found =
         SYNONYMS.iter().filter(|(other, usual)| is_there(other) && is_wanted(other, usual) && writes_nil(other));
     let found: Vec<_> = found.map(|(other, usual)| ((*other).to_owned(), (*usual).to_owned())).collect();
-    let is_known = || asked.is_none() && Subject::guess(&history, consistency).is_ok() && !is_of_other_values(&history);
+    let is_known =
+        || asked.is_none() && SubjectSpec::guess(&history, consistency).is_ok() && !is_of_other_values(&history);
     if found.is_empty() || is_known() {
         return (history, asked);
     }
     // A gossiped value must become visible on all nodes, but not immediately.
     let is_broadcast = asked.is_none() && consistency.is_none() && is_there("broadcast");
-    (history.renamed(&found), asked.or(is_broadcast.then_some(Subject::Invariant(Invariant::SetFull))))
+    (history.renamed(&found), asked.or(is_broadcast.then_some(SubjectSpec::Invariant(Invariant::SetFull))))
 }
 
 /// Rewrites the argument of `cas` as `[expected new]` where it is an object such as `{"old":1,"new":2}`.
@@ -208,7 +211,7 @@ mod tests {
     use super::*;
     use shakedown_checkers::history::read;
 
-    fn functions(events: &[(&str, &str)], asked: Option<Subject>) -> (Vec<String>, Option<Subject>) {
+    fn functions(events: &[(&str, &str)], asked: Option<SubjectSpec>) -> (Vec<String>, Option<SubjectSpec>) {
         let line = |(function, value): &(&str, &str)| {
             ["invoke", "ok"]
                 .map(|kind| format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"value\":{value}}}\n"))
@@ -255,13 +258,13 @@ mod tests {
 
     #[test]
     fn synonyms_apply_only_to_unknown_names() {
-        let string_kv = Some(Subject::Objects(ModelName::StringKv));
+        let string_kv = Some(SubjectSpec::Objects(ModelName::StringKv.spec()));
         for (events, asked, names) in [
             ([("put", "1"), ("get", "1")], None, ["write", "read"]),
             ([("PUT", "1"), ("Get", "1")], None, ["write", "read"]),
             ([("put", "\"a\""), ("get", "\"a\"")], None, ["put", "get"]),
             ([("put", "1"), ("get", "1")], string_kv, ["put", "get"]),
-            ([("put", "\"a\""), ("get", "\"a\"")], Some(Subject::Objects(ModelName::Kv)), ["write", "read"]),
+            ([("put", "\"a\""), ("get", "\"a\"")], Some(SubjectSpec::Objects(ModelName::Kv.spec())), ["write", "read"]),
             ([("lock", "null"), ("unlock", "null")], None, ["acquire", "release"]),
             ([("del", "null"), ("get", "null")], None, ["write", "read"]),
             ([("del", "7"), ("get", "null")], None, ["del", "read"]),
@@ -271,6 +274,6 @@ mod tests {
             assert_eq!(functions(&events, asked), (names.map(str::to_owned).to_vec(), asked), "{events:?}");
         }
         let (names, subject) = functions(&[("broadcast", "1"), ("read", "[1]")], None);
-        assert_eq!((names.concat(), subject), ("addread".to_owned(), Some(Subject::Invariant(Invariant::SetFull))));
+        assert_eq!((names.concat(), subject), ("addread".to_owned(), Some(SubjectSpec::Invariant(Invariant::SetFull))));
     }
 }

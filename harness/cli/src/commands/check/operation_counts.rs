@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 use serde::Serialize;
+use shakedown_checkers::check::SubjectSpec;
 use shakedown_checkers::history::ValueId;
-use shakedown_checkers::{History, ModelName, Operation, OperationId, Outcome, Subject, Value};
+use shakedown_checkers::model::ModelKind;
+use shakedown_checkers::{History, Operation, OperationId, Outcome, Value};
 
 /// The outcomes of the operations, for each function.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -29,9 +31,9 @@ fn is_zero(count: &usize) -> bool {
 
 impl OperationCounts {
     /// Counts the wanted operations of a history.
-    pub fn of(history: &History, subject: Subject, is_wanted: impl Fn(OperationId) -> bool) -> OperationCounts {
+    pub fn of(history: &History, subject: SubjectSpec, is_wanted: impl Fn(OperationId) -> bool) -> OperationCounts {
         // These objects never return nil, so nil means that the answer is missing.
-        let is_filled = matches!(subject, Subject::Objects(ModelName::Set | ModelName::Counter));
+        let is_filled = matches!(subject.model_kind(), Some(ModelKind::Set | ModelKind::Counter));
         let mut functions: FxHashMap<ValueId, (&str, Outcomes)> = FxHashMap::default();
         for operation in history.operations().filter(|operation| is_wanted(operation.id())) {
             let first = || (operation.function(), Outcomes::default());

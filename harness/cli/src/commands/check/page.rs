@@ -23,7 +23,7 @@ pub(super) fn write(result: &FileResult, out: &Path) -> Result<PathBuf, CliError
     let page = RunPage { record: &record, history, trace: &[], messages: &[], plan: &serde_json::Value::Null };
     let notes = history.notes().iter().map(|note| format!("note: {note}"));
     let reading: Vec<String> = result.reading.sentences().chain(notes).collect();
-    let page = page::render_checked(&page, &reading, result.reading.has_skipped);
+    let page = page::render_answered(&page, result.question.as_ref(), &reading, result.reading.has_skipped);
     // File names often repeat in different folders, so the name includes the folder.
     let place = result.file.trim_start_matches(['.', '/', '-']);
     let file = format!("{}.html", place.replace(['/', '\\'], "-"));

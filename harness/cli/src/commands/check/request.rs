@@ -4,11 +4,14 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use shakedown_checkers::check::{DoesNotFit, Unclear, Unconfirmed, all_wrong, with_last_reads_only};
+use shakedown_checkers::check::{
+    DoesNotFit, Misfit, QuestionSpec, SubjectSpec, Unclear, Unconfirmed, with_last_reads_only, wrong_operations,
+};
 use shakedown_checkers::history::Reader;
 use shakedown_checkers::invariants::{self, Invariant};
+use shakedown_checkers::model::{Initial, ModelSpec};
 use shakedown_checkers::transactions::{self, Workload};
-use shakedown_checkers::{Answer, Budget, Consistency, History, Level, ModelName, Subject, Value, Verdict, check};
+use shakedown_checkers::{Answer, Budget, Consistency, History, Level, Value, Verdict};
 
 use super::file_result::FileResult;
 use super::hints::hints;
@@ -52,7 +55,7 @@ pub(in crate::commands) struct InvariantArguments {
 
 #[derive(Clone)]
 pub(super) struct CheckRequest {
-    subject: Option<Subject>,
+    subject: Option<SubjectSpec>,
     consistency: Option<Consistency>,
     initial: Option<Value>,
     transactions: transactions::Options,
@@ -109,7 +112,7 @@ impl CheckRequest {
             return Err(CliError("--reduce: expected one file, and no --follow".to_owned()));
         }
         if let Some(subject) = subject {
-            request.about(subject, true).check().map_err(|error| misfit(&error))?;
+            request.about(subject, true).validate().map_err(|error| misfit(&error))?;
             request.suits(subject)?;
         }
         Ok(request)
@@ -144,7 +147,7 @@ impl CheckRequest {
 
     /// The name of the model, if the user gave one.
     pub fn model(&self) -> Option<&'static str> {
-        self.subject.map(Subject::name)
+        self.subject.map(SubjectSpec::name)
     }
 
     /// The requested guarantee, or the usual one for the model.
@@ -154,40 +157,29 @@ impl CheckRequest {
     }
 
     /// Builds the question for the checkers.
-    fn about(&self, subject: Subject, has_real_time: bool) -> check::Question {
-        check::Question {
-            initial: self.initial.clone(),
-            transactions: self.transactions,
-            invariants: self.invariants.clone(),
-            ..check::Question::new(subject, self.consistency.unwrap_or(subject.usual(has_real_time)))
-        }
+    fn about(&self, subject: SubjectSpec, has_real_time: bool) -> QuestionSpec {
+        let mut question = QuestionSpec::new(subject, self.consistency.unwrap_or(subject.usual(has_real_time)));
+        question.initial = self.initial.clone();
+        question.transactions = self.transactions;
+        question.invariants = self.invariants.clone();
+        question
     }
 
     /// Rejects options that do not apply to the subject and would be ignored.
-    fn suits(&self, subject: Subject) -> Result<(), CliError> {
+    fn suits(&self, subject: SubjectSpec) -> Result<(), CliError> {
         let given = &self.invariants;
-        let of = |invariants: &[Invariant]| matches!(subject, Subject::Invariant(one) if invariants.contains(&one));
-        let of_registers = subject == Subject::Transactions(Workload::RwRegister);
-        let of_transactions = matches!(subject, Subject::Transactions(_));
-        let holds_something = match subject {
-            Subject::Objects(model) => {
-                let others = [ModelName::Semaphore, ModelName::MultiRegister, ModelName::Counter];
-                model.is_register() || others.contains(&model)
-            }
-            Subject::Invariant(one) => matches!(one, Invariant::Counter | Invariant::Staleness),
-            // For transactions, `--initial` has its own error message.
-            Subject::Transactions(_) => true,
-        };
-        if matches!(self.initial, Some(Value::Map(_))) && holds_something && !initial::may_be_object(subject) {
+        let of = |invariants: &[Invariant]| matches!(subject, SubjectSpec::Invariant(one) if invariants.contains(&one));
+        let of_registers = subject == SubjectSpec::Transactions(Workload::RwRegister);
+        let of_transactions = matches!(subject, SubjectSpec::Transactions(_));
+
+        let accepted = initial::accepted(subject);
+        if matches!(self.initial, Some(Value::Map(_))) && accepted == Initial::Number {
             return Err(CliError(format!("--initial: expected a number for {}, found an object", subject.name())));
         }
+
+        let with_initial = initial::models();
         let options = [
-            (
-                "--initial",
-                self.initial.is_some(),
-                holds_something,
-                "kv, register, cas-register, semaphore, multi-register, counter, rw-register or staleness",
-            ),
+            ("--initial", self.initial.is_some(), accepted != Initial::Fixed, with_initial.as_str()),
             ("--total", given.total.is_some(), of(&[Invariant::Bank]), "bank"),
             ("--negative-balances", given.negative_balances, of(&[Invariant::Bank]), "bank"),
             (
@@ -226,18 +218,18 @@ impl CheckRequest {
     fn decide(
         &self,
         history: &History,
-        question: &check::Question,
+        question: &QuestionSpec,
         counts: &OperationCounts,
         budget: &Budget,
-    ) -> Result<Answer, DoesNotFit> {
+    ) -> Result<Answer, Misfit> {
         let mut answer = match self.output.order_by {
-            Some(Order::Commit) => check::check_by_commits(history, question)?,
+            Some(Order::Commit) => question.answer_by_commits(history)?,
             // If the database recorded the start and commit of transactions, use them. Some levels do not depend on
             // them and are checked as usual.
             _ if history.has_commit_order() => {
-                check::check_by_commits(history, question).or_else(|_| check::check(history, question, budget))?
+                question.answer_by_commits(history).or_else(|_| question.answer(history, budget))?
             }
-            _ => check::check(history, question, budget)?,
+            _ => question.answer(history, budget)?,
         };
         if let Some(most) = self.max_lost {
             answer = answer.with_losses_allowed(most);
@@ -256,7 +248,7 @@ impl CheckRequest {
         }
         let soon = Instant::now() + SEARCH_FOR_THE_FIRST;
         let brief = Budget { deadline: Some(budget.deadline.map_or(soon, |end| end.min(soon))), ..*budget };
-        Ok(answer.from_the_first(history, question, &brief))
+        Ok(answer.earliest_first(history, question, &brief))
     }
 
     /// Judges a history. `before` counts operations that were judged earlier and dropped.
@@ -273,13 +265,13 @@ impl CheckRequest {
         let (history, subject) = names::known(history, self.subject, self.consistency);
         let history = names::with_truths(names::with_pairs(history));
         let guessed = || {
-            let found = Subject::guess(&history, self.consistency);
+            let found = SubjectSpec::guess(&history, self.consistency);
             found.map_err(|error| trouble(unclear(&error, &names::way_on(&history))))
         };
         let subject = subject.map_or_else(guessed, Ok)?;
         self.suits(subject).map_err(trouble)?;
         let converges = self.converges || self.guessed_all() && names::is_converging_counter(&history, subject);
-        let subject = if converges { Subject::Invariant(Invariant::Counter) } else { subject };
+        let subject = if converges { SubjectSpec::Invariant(Invariant::Counter) } else { subject };
         let all = history.len();
         let history = if converges { with_last_reads_only(&history) } else { history };
         let mut question = self.about(subject, history.has_real_time());
@@ -288,7 +280,7 @@ impl CheckRequest {
         let answer = self.decide(&history, &question, &counts, &budget).map_err(|error| trouble(misfit(&error)))?;
         let mut hints = hints(&history, &question, &answer, &budget);
         // With `--follow`, the reads of a write may have been dropped.
-        let unconfirmed = (before.operations() == 0).then(|| Unconfirmed::of(&history, &question, &answer));
+        let unconfirmed = (before.operations() == 0).then(|| Unconfirmed::count(&history, &question, &answer));
         let unconfirmed = unconfirmed.unwrap_or_default();
         hints.extend(unconfirmed.sentences());
         if history.len() < all {
@@ -300,12 +292,12 @@ impl CheckRequest {
                 "{earlier} not judged: replicas of such a counter may lag, so only the last reads count"
             ));
         }
-        let anomalies_of = |part: &History| match check::check(part, &question, &budget) {
+        let anomalies_of = |part: &History| match question.answer(part, &budget) {
             Ok(again) => again.verdict().anomalies().iter().map(|anomaly| anomaly.name).collect(),
             Err(_) => Vec::new(),
         };
         hints.extend(self.output.reduce(&history, &answer, anomalies_of)?);
-        let all_wrong = self.output.all.then(|| all_wrong(&history, &question, &answer, &budget));
+        let all_wrong = self.output.all.then(|| wrong_operations(&history, &question, &answer, &budget));
         Ok(FileResult {
             counts,
             unconfirmed,
@@ -316,6 +308,7 @@ impl CheckRequest {
             history,
             model: Some(subject.name()),
             consistency: question.consistency,
+            question: Some(question),
             guessed: self.guessed(),
             total: self.invariants.total,
             answer,
@@ -329,24 +322,20 @@ impl CheckRequest {
     /// The operations that cannot affect later verdicts of a growing history, provided that it is valid so far, and
     /// their outcomes.
     pub fn droppable(&self, history: &History) -> Option<(Vec<bool>, OperationCounts)> {
-        let subject = self.subject.map_or_else(|| Subject::guess(history, self.consistency).ok(), Some)?;
-        let consistency = self.consistency.unwrap_or(subject.usual(true));
-        let (Subject::Objects(model), Consistency::Level(Level::Linearizable)) = (subject, consistency) else {
-            return None;
-        };
-        let droppable = check::settled(history, model, self.initial.as_ref()).ok()?;
+        let subject = self.subject.map_or_else(|| SubjectSpec::guess(history, self.consistency).ok(), Some)?;
+        let droppable = self.about(subject, true).settled(history)?;
         let counts = OperationCounts::of(history, subject, |id| droppable[id.row()]);
         Some((droppable, counts))
     }
 }
 
-fn misfit(error: &DoesNotFit) -> CliError {
+fn misfit(error: &Misfit) -> CliError {
     CliError(match error {
-        DoesNotFit::NotDecided(subject, consistency) => {
+        Misfit::NotDecided(subject, consistency) => {
             let (name, found) = (subject.name(), consistency.name());
             format!("cannot check {found} for {name}: expected --consistency {}", subject.decided())
         }
-        DoesNotFit::Initial(workload) => {
+        Misfit::Input(DoesNotFit::Initial(workload)) => {
             format!("--initial: the lists of {} are always empty at first", workload.name())
         }
         error => error.to_string(),
@@ -370,19 +359,19 @@ fn consistency(name: &str) -> Result<Consistency, CliError> {
 
 /// Resolves the name of a model. Some names are ambiguous without the requested guarantee: a set is both an object and
 /// an invariant.
-fn subject(name: &str, consistency: Option<Consistency>) -> Result<Subject, CliError> {
+fn subject(name: &str, consistency: Option<Consistency>) -> Result<SubjectSpec, CliError> {
     if let Some(subject) = names::of_maelstrom(name) {
         return Ok(subject);
     }
-    let workload = || Workload::from_name(name).map(Subject::Transactions);
-    let objects = || ModelName::from_name(name).map(Subject::Objects);
-    let invariant = || Invariant::from_name(name).map(Subject::Invariant);
+    let workload = || Workload::from_name(name).map(SubjectSpec::Transactions);
+    let objects = || ModelSpec::named(name).map(SubjectSpec::Objects);
+    let invariant = || Invariant::from_name(name).map(SubjectSpec::Invariant);
     let found = match consistency {
         Some(Consistency::Invariant) => invariant().or_else(workload).or_else(objects),
         _ => workload().or_else(objects).or_else(invariant),
     };
     found.ok_or_else(|| {
-        let objects = ModelName::ALL.iter().map(|model| model.name());
+        let objects = ModelSpec::all().map(|model| model.name);
         let others = Workload::ALL.iter().map(|workload| workload.name());
         let invariants = Invariant::ALL.iter().map(|invariant| invariant.name());
         let mut names: Vec<&str> = Vec::new();

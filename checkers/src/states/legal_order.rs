@@ -2,15 +2,16 @@
 //! when it completes, or earlier if another one needs that. An operation that fits nowhere is marked and skipped, so the
 //! values after it are known, too.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
 
-use shakedown_checkers::history::{EventPosition, NEVER};
-use shakedown_checkers::model::{Call, Model};
-use shakedown_checkers::sorting::SharedSort;
-use shakedown_checkers::{Operation, Outcome};
+use rustc_hash::FxHashSet;
 
-use super::{KeyStep, Placed};
-use crate::page::text::clipped;
+use crate::history::{EventPosition, NEVER};
+use crate::sorting::SharedSort;
+use crate::{Operation, Outcome};
+
+use super::KeyStep;
+use super::machine::{Machine, StateId};
 
 /// The maximum number of partial orders that one completion may need. Beyond it, the remaining values are unknown.
 const ORDERS: usize = 4_000;
@@ -20,18 +21,18 @@ const STATES: usize = 16 << 20;
 const OPEN: usize = 64;
 
 /// The last operation of a partial order.
-struct Link<S> {
+struct Link {
     /// The position of the link before it.
     before: Option<usize>,
     operation: usize,
-    state: S,
+    state: StateId,
     is_legal: bool,
 }
 
 /// A partial order: its state, and the open operations that have taken effect.
 #[derive(Clone)]
-struct Partial<S> {
-    state: S,
+struct Partial {
+    state: StateId,
     taken: u64,
     last: Option<usize>,
     /// The number of operations that took effect before another one completed, instead of at their own completion.
@@ -39,15 +40,17 @@ struct Partial<S> {
 }
 
 /// Returns the operations in a legal order, up to the first one that exceeds a limit.
-pub fn legal_order<M: Placed>(model: &M, operations: &[Operation<'_>]) -> Vec<KeyStep> {
+pub(super) fn legal_order(machine: &mut dyn Machine, operations: &[Operation<'_>]) -> Vec<KeyStep> {
+    let state = machine.start(operations.first().and_then(|first| first.key()));
     let mut search = OrderSearch {
-        model,
+        machine,
         operations,
         open: [None; OPEN],
         links: Vec::new(),
         bytes: 0,
-        partials: vec![Partial { state: model.initial(), taken: 0, last: None, early: 0 }],
+        partials: vec![Partial { state, taken: 0, last: None, early: 0 }],
     };
+
     for (_, completes, nth) in events(operations) {
         let is_within_limits = if completes { search.complete(nth) } else { search.invoke(nth) };
         if !is_within_limits {
@@ -71,26 +74,22 @@ fn events(operations: &[Operation<'_>]) -> Vec<(EventPosition, bool, usize)> {
 }
 
 /// A just-in-time linearization in progress.
-struct OrderSearch<'a, M: Model> {
-    model: &'a M,
+struct OrderSearch<'a> {
+    machine: &'a mut dyn Machine,
     operations: &'a [Operation<'a>],
     /// The operations that may take effect. Their positions are the bits of [`Partial::taken`].
     open: [Option<usize>; OPEN],
-    links: Vec<Link<M::State>>,
+    links: Vec<Link>,
     /// The size of all links.
     bytes: usize,
     /// All legal orders up to now that lead to different states.
-    partials: Vec<Partial<M::State>>,
+    partials: Vec<Partial>,
 }
 
-impl<'a, M: Placed> OrderSearch<'a, M> {
-    fn call(&self, nth: usize) -> Call<'a> {
-        Call::of(self.operations[nth], self.model)
-    }
-
+impl OrderSearch<'_> {
     /// Returns false if too many operations are in progress.
     fn invoke(&mut self, nth: usize) -> bool {
-        if self.operations[nth].outcome() != Outcome::Ok && !self.model.is_seen(self.call(nth)) {
+        if self.operations[nth].outcome() != Outcome::Ok && !self.machine.is_seen(self.operations[nth]) {
             return true;
         }
         let free = self.open.iter().position(Option::is_none);
@@ -102,6 +101,7 @@ impl<'a, M: Placed> OrderSearch<'a, M> {
         let Some(slot) = self.open.iter().position(|other| *other == Some(nth)) else { return true };
         let Some(mut next) = self.orders_with(slot) else { return false };
         self.open[slot] = None;
+
         if next.is_empty() {
             self.mark_illegal(nth);
         } else {
@@ -113,27 +113,33 @@ impl<'a, M: Placed> OrderSearch<'a, M> {
     }
 
     /// Extends the orders until each contains the operation at `slot`. Returns `None` if that exceeds a limit.
-    fn orders_with(&mut self, slot: usize) -> Option<Vec<Partial<M::State>>> {
+    fn orders_with(&mut self, slot: usize) -> Option<Vec<Partial>> {
         let done = 1_u64 << slot;
-        let mut next: Vec<Partial<M::State>> = Vec::new();
-        let mut seen: HashSet<(M::State, u64)> = HashSet::new();
-        let mut queue: VecDeque<Partial<M::State>> = self.partials.iter().cloned().collect();
+        let mut next: Vec<Partial> = Vec::new();
+        let mut seen: FxHashSet<(StateId, u64)> = FxHashSet::default();
+        let mut queue: VecDeque<Partial> = self.partials.iter().cloned().collect();
+
         while let Some(partial) = queue.pop_front() {
             if partial.taken & done != 0 {
                 next.push(Partial { taken: partial.taken & !done, ..partial });
                 continue;
             }
+
             // The completed operation is tried first, so that others take effect as late as possible.
             let others = (0..OPEN).filter(|other| *other != slot);
             for at in std::iter::once(slot).chain(others) {
                 let taken = partial.taken | 1 << at;
-                let Some(nth) = self.open[at].filter(|_| taken != partial.taken) else { continue };
-                let Some(state) = self.model.step(&partial.state, self.call(nth)) else { continue };
-                if seen.insert((state.clone(), taken)) {
-                    let last = Some(self.link(partial.last, nth, &state, true));
+                if taken == partial.taken {
+                    continue;
+                }
+                let Some(nth) = self.open[at] else { continue };
+                let Some(state) = self.machine.step(partial.state, self.operations[nth]) else { continue };
+                if seen.insert((state, taken)) {
+                    let last = Some(self.link(partial.last, nth, state, true));
                     queue.push_back(Partial { state, taken, last, early: partial.early + u32::from(at != slot) });
                 }
             }
+
             if seen.len() > ORDERS || self.bytes > STATES {
                 return None;
             }
@@ -143,18 +149,18 @@ impl<'a, M: Placed> OrderSearch<'a, M> {
 
     /// Appends an operation to all orders although its result is impossible.
     fn mark_illegal(&mut self, nth: usize) {
-        let forced = self.model.forced(self.call(nth));
+        let forced = self.machine.forced(self.operations[nth]);
         for mut partial in std::mem::take(&mut self.partials) {
-            partial.state = forced.clone().unwrap_or(partial.state);
-            partial.last = Some(self.link(partial.last, nth, &partial.state, false));
+            partial.state = forced.unwrap_or(partial.state);
+            partial.last = Some(self.link(partial.last, nth, partial.state, false));
             self.partials.push(partial);
         }
     }
 
     /// Returns the position of the new link.
-    fn link(&mut self, before: Option<usize>, operation: usize, state: &M::State, is_legal: bool) -> usize {
-        self.bytes += size_of::<Link<M::State>>() + self.model.heap_bytes(state);
-        self.links.push(Link { before, operation, state: state.clone(), is_legal });
+    fn link(&mut self, before: Option<usize>, operation: usize, state: StateId, is_legal: bool) -> usize {
+        self.bytes += size_of::<Link>() + self.machine.heap_bytes(state);
+        self.links.push(Link { before, operation, state, is_legal });
         self.links.len() - 1
     }
 
@@ -165,11 +171,12 @@ impl<'a, M: Placed> OrderSearch<'a, M> {
         while let Some(link) = last.map(|last| &self.links[last]) {
             steps.push(KeyStep {
                 operation: self.operations[link.operation].id(),
-                state: clipped(&self.model.describe(&link.state), 80),
+                state: self.machine.describe(link.state),
                 is_legal: link.is_legal,
             });
             last = link.before;
         }
+
         steps.reverse();
         steps
     }
