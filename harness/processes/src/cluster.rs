@@ -11,12 +11,14 @@
 mod addresses;
 mod clients;
 mod clock;
+#[path = "driver/doubts.rs"]
 mod doubts;
 mod host;
 mod keeper;
 mod node;
 mod output;
 mod recipe;
+#[path = "driver/recorder.rs"]
 mod recorder;
 mod router;
 mod run;

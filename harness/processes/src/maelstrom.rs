@@ -8,12 +8,15 @@
 //!                           └──► services
 //! ```
 
+#[path = "workloads/checks.rs"]
 mod checks;
 mod client;
 mod network;
 mod node;
+#[path = "workloads/operations.rs"]
 mod operations;
 mod options;
+#[path = "reduce.rs"]
 mod reduce;
 mod run;
 mod services;
