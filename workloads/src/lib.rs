@@ -58,4 +58,6 @@ pub use transactional::{ListAppend, RwRegister};
 #[doc(hidden)]
 pub use workload::FinalRead as Look;
 pub use workload::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Invoke, OpenLoad, Outcome, Workload};
+#[doc(hidden)]
+pub use workload::{final_reads_at_each, nodes_read_last, unique, unique_for_probe};
 pub use write_skew::{WriteSkew, WriteSkewOperation};

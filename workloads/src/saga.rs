@@ -12,7 +12,7 @@ use shakedown_checkers::{
 };
 
 use crate::workload::Rounds;
-use crate::{Check, FinalRead, Invocation, Workload};
+use crate::{Check, FinalRead, Invocation, LAST_LOOK, Workload};
 
 /// The promise of a saga, in place of isolation.
 pub const SAGAS_WHOLE: Rule = Rule {
@@ -170,7 +170,7 @@ impl Workload for Saga {
                 ("place", order, refused.map_or(Value::Nil, |step| Value::text(step.name())))
             }
             SagaOperation::Look { order, last: false } => ("look", order, Value::Nil),
-            SagaOperation::Look { order, last: true } => ("last-look", order, Value::Nil),
+            SagaOperation::Look { order, last: true } => (LAST_LOOK, order, Value::Nil),
         };
         Invocation { function, key: Some(Value::Int(i64::from(*order))), value }
     }
@@ -230,7 +230,7 @@ fn judge(history: &History, _: &Budget) -> Verdict {
         let Some(order) = operation.key() else { continue };
         match operation.function() {
             "place" => _ = placed.insert(order, operation),
-            "last-look" if operation.outcome() == Outcome::Ok => _ = looked.insert(order, operation),
+            LAST_LOOK if operation.outcome() == Outcome::Ok => _ = looked.insert(order, operation),
             _ => {}
         }
     }

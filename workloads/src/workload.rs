@@ -233,12 +233,14 @@ pub trait Workload: Clone + Send + Sync + 'static {
 }
 
 /// Returns a number that no other client uses: the `nth` one of this client, starting from 1.
-pub(crate) fn unique(client: u32, clients: u32, nth: usize) -> i64 {
+#[doc(hidden)]
+pub fn unique(client: u32, clients: u32, nth: usize) -> i64 {
     nth as i64 * i64::from(clients) + i64::from(client) + 1
 }
 
 /// Returns a number for a probe that no other client, attempt or plan uses.
-pub(crate) fn unique_for_probe(client: u32, attempt: u32) -> i64 {
+#[doc(hidden)]
+pub fn unique_for_probe(client: u32, attempt: u32) -> i64 {
     (i64::from(attempt) + 1) * 1_000_000_000 + i64::from(client)
 }
 
@@ -249,14 +251,16 @@ pub(crate) fn probed_key(client: u32, keys: u32) -> u32 {
 }
 
 /// Returns the nodes at which one client performs the final reads. The clients together cover all nodes.
-pub(crate) fn nodes_read_last(client: u32, clients: u32, nodes: &[String]) -> impl Iterator<Item = &String> {
+#[doc(hidden)]
+pub fn nodes_read_last(client: u32, clients: u32, nodes: &[String]) -> impl Iterator<Item = &String> {
     let readers = (clients as usize).min(nodes.len()).max(1);
     nodes.iter().skip(client as usize % readers).step_by(readers)
 }
 
 /// Returns the final reads of one client: pairs of a node and an object. The clients together read each object once at
 /// every node.
-pub(crate) fn final_reads_at_each(
+#[doc(hidden)]
+pub fn final_reads_at_each(
     client: u32,
     clients: u32,
     nodes: &[String],

@@ -48,6 +48,11 @@ pub fn quick_turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads: 
 }
 
 fn search(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize, effort: Effort) -> Option<TurningPoint> {
+    // Real runs share no past to branch off from.
+    if pairing.is_real() {
+        return None;
+    }
+
     let failure = Failure::of(failing)?;
     let to = failure.shown_by(failing)?.at? / MILLISECOND;
     let times = invocations(failing);

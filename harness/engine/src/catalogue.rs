@@ -12,6 +12,7 @@ use shakedown_system::{Design, ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::plan::{Plan, PlanError, invalid_at};
+use crate::reproduce::{Exact, Reproducer};
 use crate::runner::{self, Execution, Options, Supervisor};
 use crate::scenario::Scenario;
 use crate::simulation::admission;
@@ -45,7 +46,7 @@ pub trait Pairing: Send + Sync {
     fn has_open_load(&self) -> bool {
         false
     }
-    /// For a system of real processes, the options of `shakedown run` that select it, such as ` --system store.toml`.
+    /// The options that `shakedown run` needs to select a real system, if any, such as ` --system store.toml`.
     #[doc(hidden)]
     fn real_options(&self) -> Option<String> {
         None
@@ -53,7 +54,12 @@ pub trait Pairing: Send + Sync {
     /// True if the runs are of real processes, and do not repeat.
     #[doc(hidden)]
     fn is_real(&self) -> bool {
-        self.real_options().is_some()
+        !self.reproducer().is_exact()
+    }
+    /// The way in which the pairing replays and reduces its plans.
+    #[doc(hidden)]
+    fn reproducer(&self) -> &dyn Reproducer {
+        &Exact
     }
     /// The design that the system declares for a mode.
     #[doc(hidden)]

@@ -47,6 +47,8 @@ pub mod judge;
 #[doc(hidden)]
 pub mod nemesis;
 #[doc(hidden)]
+pub mod reproduce;
+#[doc(hidden)]
 pub mod runner;
 #[doc(hidden)]
 pub mod shell;

@@ -347,6 +347,7 @@ impl Run {
         self.observers.check_history(&history, phases.ended, &mut self.findings);
         let hash = self.digest.finish(&history, self.fabric.digest.digest());
         Execution {
+            invoked_steps: Vec::new(),
             history,
             trace: self.trace,
             trace_file: self.trace_file.map(Arc::new),

@@ -9,6 +9,7 @@ use shakedown_workloads::{Outcome, RegistersOperation, SetOperation};
 
 /// The error codes after which an operation certainly takes no effect.
 const DEFINITE: [i64; 9] = [1, NOT_SUPPORTED, 11, 12, 14, NO_SUCH_KEY, 21, 22, 30];
+pub const TIMEOUT: i64 = 0;
 const NOT_SUPPORTED: i64 = 10;
 pub const NO_SUCH_KEY: i64 = 20;
 /// The error codes with which a working node refuses an operation.
@@ -36,13 +37,28 @@ pub fn outcome<B: Body>(operation: &B, request: &Json, reply: &Json) -> Result<O
         check_type(request, reply)?;
         return operation.result(request, reply).map(Outcome::Ok);
     }
-    let code = reply["code"].as_i64().ok_or("an error needs a number as its `code`")?;
-    let text = reply["text"].as_str().map_or_else(|| format!("error {code}"), |text| text.chars().take(300).collect());
-    Ok(match code {
-        NOT_SUPPORTED => return Err("it must support all requests of the `workloads` in the system file".to_owned()),
-        NO_SUCH_KEY if request["type"] == "read" => Outcome::Ok(B::Result::default()),
-        _ => failure(code, text, request),
-    })
+
+    let code = error_code(reply)?;
+    if code == NO_SUCH_KEY && request["type"] == "read" {
+        return Ok(Outcome::Ok(B::Result::default()));
+    }
+    Ok(failure(code, error_text(reply).unwrap_or_else(|| format!("error {code}")), request))
+}
+
+pub fn error_code(reply: &Json) -> Result<i64, &'static str> {
+    reply["code"].as_i64().ok_or("an error needs a number as its `code`")
+}
+
+pub fn error_text(reply: &Json) -> Option<String> {
+    reply["text"].as_str().map(|text| text.chars().take(300).collect())
+}
+
+/// Refuses the reply of a client program that does not know the request.
+pub fn check_supported(reply: &Json) -> Result<(), String> {
+    if reply["type"] == "error" && reply["code"] == NOT_SUPPORTED {
+        return Err("it must support all requests of the `workloads` in the system file".to_owned());
+    }
+    Ok(())
 }
 
 /// The outcome of a request that ended with this error code.

@@ -6,20 +6,16 @@
 //!       ──► router ◄─────────────packets───► └─ keeper of clients ─ client programs
 //! ```
 //!
-//! Everything on the left shares one thread, and writes to the `recorder`.
+//! Everything on the left shares one thread, and writes to the driver's recorder.
 
 mod addresses;
 mod clients;
-mod clock;
-#[path = "driver/doubts.rs"]
-mod doubts;
+pub mod clock;
 mod host;
 mod keeper;
 mod node;
 mod output;
 mod recipe;
-#[path = "driver/recorder.rs"]
-mod recorder;
 mod router;
 mod run;
 
@@ -28,5 +24,4 @@ pub use keeper::protocol::{Order, Program, Site};
 pub use keeper::serve_if_keeper;
 pub use output::{LONGEST_LINE, Lines, Tail, shortened};
 pub use recipe::check;
-pub use recorder::{FINAL_READS, Recorder, on_own_thread, until};
 pub use run::execute;

@@ -14,6 +14,7 @@ use toml::Spanned;
 
 use crate::included::INCLUDED;
 use crate::plans::{Origin, all_kinds};
+use crate::workloads::checks::RULES;
 pub use placeholders::{Address, Placeholders};
 
 /// A program and its arguments.
@@ -176,7 +177,8 @@ impl Definition {
 
     /// The claims of a mode, with those of `--claim`.
     pub(crate) fn claims(&self, mode: &Mode) -> Result<Vec<Claim>, String> {
-        let known: Vec<Claim> = Level::ALL.iter().copied().map(Claim::Level).chain([WRITES_KEPT.into()]).collect();
+        let rules = [WRITES_KEPT].into_iter().chain(RULES).map(Claim::Rule);
+        let known: Vec<Claim> = Level::ALL.iter().copied().map(Claim::Level).chain(rules).collect();
         let names: Vec<&str> = known.iter().map(|claim| claim.name()).collect();
         let added = self.origin.claims.iter().filter(|name| !mode.claims.contains(name));
         added.chain(&mode.claims).map(|name| position("claim", name, &names).map(|at| known[at])).collect()

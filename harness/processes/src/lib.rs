@@ -2,9 +2,11 @@
 //! the cluster differs.
 //!
 //! ```text
-//!   system file ──definition──► pairing ──plans──► Plan ──cluster──► Execution ──judge──► RunRecord
-//!                                                           │
-//!                                  bodies: operations as JSON lines for the client program
+//!   system file ──► pairing ──┐                 ┌─► cluster: servers and client programs
+//!                             ├─Plan─► driver ──┤
+//!   flags ──────► maelstrom ──┘          │      └─► maelstrom: nodes on standard input and output
+//!                                        ▼
+//!                     session: operations of workloads as JSON bodies
 //! ```
 //!
 //! The command `shakedown` is the only user of this package. It must call [`serve_if_keeper`] first.
@@ -13,17 +15,24 @@ mod bodies;
 #[cfg_attr(not(unix), path = "no_cluster.rs")]
 mod cluster;
 mod definition;
+#[cfg(unix)]
+mod driver;
 mod included;
 #[cfg(unix)]
 pub mod maelstrom;
 mod pairing;
 mod plans;
+mod reduce;
 mod repeat;
+mod session;
 mod starter;
+mod workloads;
 
 pub use cluster::{missing_namespaces, serve_if_keeper};
 pub use definition::Definition;
 pub use included::INCLUDED;
+#[doc(hidden)]
+pub use pairing::pairings_of;
 pub use plans::{GRACEFUL_STOP, Origin};
 pub use repeat::{Repeated, repeat, shrink};
 pub use starter::{LANGUAGES, starter_files};

@@ -2,28 +2,21 @@
 //! lines on their standard input and output. All messages pass through this process, so no namespaces are needed.
 //!
 //! ```text
-//!   options ──operations──► Plan ──run──► Execution ──checks──► RunRecord ──store──► results.edn
-//!                                   │
-//!            client ◄──► network ◄──┴──► node (a process behind a keeper)
-//!                           └──► services
+//!   options ──load──► Plan ──run──► Execution ──judge──► RunRecord ──store──► results.edn
+//!                             │
+//!   transport ◄──► network ◄──┴──► node (a process behind a keeper)
+//!                     └──► services
 //! ```
 
-#[path = "workloads/checks.rs"]
-mod checks;
-mod client;
+mod load;
 mod network;
 mod node;
-#[path = "workloads/operations.rs"]
-mod operations;
 mod options;
-#[path = "reduce.rs"]
-mod reduce;
 mod run;
 mod services;
 mod store;
 mod topology;
-
-use std::collections::BTreeMap;
+mod transport;
 
 use serde::Deserialize;
 use serde_json::json;
@@ -31,16 +24,20 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing, mode_of};
 use shakedown_engine::faults::is_of_clients;
 use shakedown_engine::judge::judge_by;
 use shakedown_engine::plan::{FaultKind, PLAN_SCHEMA, Plan, PlanError};
+use shakedown_engine::reproduce::{Repetitions, Reproducer};
 use shakedown_engine::scenario::Scenario;
-use shakedown_results::VerdictWord;
 use shakedown_results::record::ONLY_MODE;
+use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
-use shakedown_workloads::Check;
+use shakedown_workloads::{Check, Workload};
 
 use crate::pairing::conclude;
 use crate::plans;
+use crate::repeat::Sampling;
+use crate::session::Clients;
+use crate::workloads::{MaelstromWorkload, WorkloadKind};
+use options::NEMESES;
 pub use options::Options;
-use options::{NEMESES, Workload};
 pub use store::link_latest;
 
 /// The key of the [`Options`] in a plan's parameters.
@@ -51,7 +48,7 @@ const RECOVERY_MS: u64 = 10_000;
 /// A program with the options of its test.
 pub struct Maelstrom {
     options: Options,
-    checks: Vec<Check>,
+    workload: MaelstromWorkload,
     info: SystemInfo,
 }
 
@@ -59,11 +56,9 @@ pub struct Maelstrom {
 pub struct Tested {
     /// The run with its verdict.
     pub run: JudgedRun,
-    workload: Workload,
+    workload: WorkloadKind,
     /// The standard error of each node.
     logs: Vec<String>,
-    /// The client and the position in the plan of each planned operation, by its index in the history.
-    planned: BTreeMap<u64, (usize, usize)>,
 }
 
 impl Maelstrom {
@@ -72,7 +67,9 @@ impl Maelstrom {
     pub fn new(mut options: Options) -> Result<Maelstrom, String> {
         options.validate()?;
         options.bin = std::path::absolute(&options.bin).map_err(|error| format!("--bin: {error}"))?;
-        let checks = checks::of(&options)?;
+
+        let workload = load::workload(&options)?;
+        let checks = workload.checks();
         let claim = |check: &Check| if let Check::Claim { claim, .. } = check { Some(*claim) } else { None };
         let mode = ModeInfo {
             never_meets: FaultKind::ALL.iter().map(|(kind, _)| *kind).filter(|kind| !NEMESES.contains(kind)).collect(),
@@ -81,7 +78,7 @@ impl Maelstrom {
         let name = options.bin.file_name().unwrap_or_default().to_string_lossy().into_owned();
         Ok(Maelstrom {
             options,
-            checks,
+            workload,
             info: SystemInfo { name, summary: String::new(), modes: vec![mode], defects: Vec::new() },
         })
     }
@@ -115,7 +112,7 @@ impl Maelstrom {
             healed: nodes.clone(),
             nodes,
             faults: Vec::new(),
-            clients: operations::draw(options, seed),
+            clients: load::draw(options, seed),
         };
         let is_wanted = |kind: &&str| {
             options.nemesis.iter().any(|name| name == kind) && FaultKind::is_felt_by(kind, plan.nodes.len())
@@ -144,16 +141,33 @@ impl Maelstrom {
             let problem = "`node_count` and `concurrency` must match the nodes and the clients".to_owned();
             return Err(PlanError::Nonsense { place: format!("parameters.{KEY}"), problem });
         }
-        let run::Recorded { mut ran, journal, logs, planned } =
-            run::execute(&self.options, &plan, plan.operations_of()?);
-        ran.doubt = ran.doubt.or_else(|| checks::never_succeeded(&ran.execution.history));
+
+        // Steps can't move to the thread of the run, so they are only checked here.
+        self.workload.steps(&plan)?;
+        let run::Recorded { mut ran, journal, logs } = run::execute(&self.options, &plan, &self.workload.for_new_run());
+
         // The requests that were open when a test was aborted would look like lost ones.
         let is_aborted = ran.execution.figures.iter().any(|(name, _)| *name == shakedown_results::real::ABORTED);
-        let record = judge_by(&plan, mode, if is_aborted { &[] } else { &self.checks }, &ran.execution);
+        let checks = if is_aborted { Vec::new() } else { self.workload.checks() };
+        let record = judge_by(&plan, mode, &checks, &ran.execution);
         if record.verdict == VerdictWord::Invalid {
             ran.traffic.messages = journal.into_iter().map(network::Envelope::into_message).collect();
         }
-        Ok(Tested { run: conclude(plan, record, ran), workload: self.options.workload, logs, planned })
+        Ok(Tested { run: conclude(plan, record, ran), workload: self.options.workload, logs })
+    }
+
+    /// Tries at most `plans` smaller plans. Then it runs the smallest one `times` times, and as often without each of
+    /// its faults. Returns `None` if the original does not fail in as many runs.
+    ///
+    /// # Errors
+    /// If the plan is invalid, or a run is aborted.
+    pub fn shrink(
+        &self,
+        original: &Plan,
+        (times, plans): (usize, usize),
+        report: &(dyn Fn(&RunRecord) + Sync),
+    ) -> Result<Option<JudgedRun>, PlanError> {
+        Sampling::MAELSTROM.shrink(self, original, plans, Repetitions::new(times, report))
     }
 }
 
@@ -167,11 +181,11 @@ impl Pairing for Maelstrom {
     }
 
     fn workload_summary(&self) -> &'static str {
-        ""
+        self.workload.summary()
     }
 
-    fn real_options(&self) -> Option<String> {
-        Some(String::new())
+    fn reproducer(&self) -> &dyn Reproducer {
+        &Sampling::MAELSTROM
     }
 
     fn draw(&self, _: &Scenario, seed: u64) -> Result<Plan, PlanError> {

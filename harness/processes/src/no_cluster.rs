@@ -1,9 +1,12 @@
 //! The interface of `cluster.rs`, on platforms other than Unix.
 
+use std::sync::Arc;
+
 use shakedown_engine::plan::Plan;
 
 use crate::definition::Definition;
-use crate::pairing::{Clients, Ran};
+use crate::pairing::Ran;
+use crate::session::Clients;
 
 const REFUSAL: &str = "runs of real processes need Linux or macOS";
 
@@ -19,6 +22,6 @@ pub fn check(_: &Definition, _: &Plan, _: &[&str]) -> Result<(), String> {
     Err(REFUSAL.to_owned())
 }
 
-pub fn execute(_: &Definition, _: &Plan, _: &Clients<'_>) -> Ran {
+pub fn execute(_: &Definition, _: &Plan, _: &Arc<dyn Clients>) -> Ran {
     unreachable!("`check` refuses every plan")
 }

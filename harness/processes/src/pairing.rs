@@ -1,53 +1,29 @@
 //! Pairs a real system with each workload that its client serves.
 
-use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::Value as Json;
+use clap::ValueEnum;
 use shakedown_checkers::Claim;
 use shakedown_engine::catalogue::{JudgedRun, Pairing, mode_of};
-use shakedown_engine::clients::{Step, steps_of};
 use shakedown_engine::judge::{judge, judged_claims};
 use shakedown_engine::plan::{FaultKind, Plan, PlanError};
+use shakedown_engine::reproduce::Reproducer;
 use shakedown_engine::runner::Execution;
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::shell::quoted;
-use shakedown_engine::untyped::{AnyClient, any_client};
 use shakedown_results::traffic::Traffic;
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_system::{Local, ModeInfo, Properties, SystemInfo};
-use shakedown_workloads::{Check, Counter, Invoke, Kv, ListAppend, Outcome, Registers, RwRegister, Set, Workload};
+use shakedown_system::{ModeInfo, Properties, SystemInfo};
+use shakedown_workloads::{Check, Counter, Kv, ListAppend, Registers, RwRegister, Set};
 
-use crate::bodies::{self, Body};
+use crate::Origin;
 use crate::cluster;
 use crate::definition::{Definition, position};
 use crate::plans::{self, GRACEFUL_STOP};
-
-/// Carries the requests of clients to a cluster.
-pub trait Transport {
-    /// Sends a request for a client, to the given node or else its own. Passes the reply to `accept`.
-    ///
-    /// # Errors
-    /// If there is no acceptable reply.
-    fn call<'a>(
-        &'a self,
-        client: u32,
-        node: Option<&'a str>,
-        request: &'a Json,
-        accept: Accept<'a>,
-    ) -> Local<'a, Result<(), String>>;
-}
-
-pub type Accept<'a> = &'a mut dyn FnMut(&Json) -> Result<(), String>;
-
-/// The clients of a plan, without the type of its workload.
-pub struct Clients<'a> {
-    pub steps: &'a (dyn Fn() -> Vec<Vec<Step>> + Sync),
-    pub open: Arc<OpenClient>,
-}
-
-pub type OpenClient = dyn Fn(Rc<dyn Transport>, u32) -> Box<dyn AnyClient> + Send + Sync;
+use crate::repeat::Sampling;
+use crate::session::{Clients, Served};
+use crate::workloads::{MaelstromWorkload, WorkloadKind};
 
 /// The recording of a real run.
 pub struct Ran {
@@ -55,6 +31,22 @@ pub struct Ran {
     pub traffic: Traffic,
     /// The reason why the run can't count as a pass.
     pub doubt: Option<String>,
+}
+
+/// The pairings of the programs that a plan names; none for a simulated plan. `locate` finds a system file.
+///
+/// # Errors
+/// If the system file or Maelstrom's flags are invalid.
+pub fn pairings_of(plan: &Plan, locate: &dyn Fn(String) -> String) -> Result<Vec<Box<dyn Pairing>>, String> {
+    #[cfg(unix)]
+    if let Some(test) = crate::maelstrom::Maelstrom::of(plan) {
+        return Ok(vec![Box::new(test?)]);
+    }
+
+    match Origin::of(plan) {
+        Some(origin) => Definition::load(Origin { system: locate(origin.system), ..origin })?.pairings(),
+        None => Ok(Vec::new()),
+    }
 }
 
 impl Definition {
@@ -74,6 +66,10 @@ impl Definition {
             pair(system, ListAppend::default()),
             pair(system, RwRegister::default()),
         ];
+        for kind in WorkloadKind::value_variants() {
+            all.push(pair(system, MaelstromWorkload::for_servers(*kind)));
+        }
+
         let mut served = Vec::new();
         for name in &system.workloads {
             let names: Vec<&str> = all.iter().map(|pairing| pairing.workload()).collect();
@@ -124,14 +120,11 @@ struct RealPair<W> {
     workload: W,
 }
 
-fn pair<W: Workload<Operation: Body<Result = W::Value>>>(
-    definition: &Arc<Definition>,
-    workload: W,
-) -> Box<dyn Pairing> {
+fn pair<W: Served>(definition: &Arc<Definition>, workload: W) -> Box<dyn Pairing> {
     Box::new(RealPair { definition: Arc::clone(definition), info: definition.info(&workload.checks()), workload })
 }
 
-impl<W: Workload<Operation: Body<Result = W::Value>>> Pairing for RealPair<W> {
+impl<W: Served> Pairing for RealPair<W> {
     fn system(&self) -> &SystemInfo {
         &self.info
     }
@@ -144,10 +137,15 @@ impl<W: Workload<Operation: Body<Result = W::Value>>> Pairing for RealPair<W> {
         self.workload.summary()
     }
 
+    fn reproducer(&self) -> &dyn Reproducer {
+        &Sampling::SERVERS
+    }
+
     fn real_options(&self) -> Option<String> {
         let Definition { name, origin, .. } = &*self.definition;
         let file = (origin.system != *name).then(|| format!(" --system {}", quoted(&origin.system)));
-        Some(file.into_iter().chain(origin.claims.iter().map(|claim| format!(" --claim {claim}"))).collect())
+        let claims = origin.claims.iter().map(|claim| format!(" --claim {claim}"));
+        file.into_iter().chain(claims).reduce(|all, option| all + &option)
     }
 
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
@@ -177,13 +175,10 @@ impl<W: Workload<Operation: Body<Result = W::Value>>> Pairing for RealPair<W> {
             .with_parameters(&plan.workload_parameters())
             .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
-        steps_of::<W>(&plan)?;
-        let own = workload.clone();
-        let open = Arc::new(move |transport: Rc<dyn Transport>, number| {
-            any_client(own.clone(), Box::new(move || Session { transport: Rc::clone(&transport), number }))
-        });
-        let ran =
-            cluster::execute(definition, &plan, &Clients { steps: &|| steps_of::<W>(&plan).unwrap_or_default(), open });
+        let clients: Arc<dyn Clients> = Arc::new(workload.clone());
+        clients.steps(&plan)?;
+
+        let ran = cluster::execute(definition, &plan, &clients);
         let record = judge(&plan, mode, &workload, &ran.execution);
         Ok(conclude(plan, record, ran))
     }
@@ -204,29 +199,4 @@ pub fn conclude(plan: Plan, mut record: RunRecord, Ran { execution, mut traffic,
     let mut judged = JudgedRun { plan, record, execution };
     judged.explain_with(&traffic);
     judged
-}
-
-/// A client of the workload, whose operations a program performs.
-struct Session {
-    transport: Rc<dyn Transport>,
-    number: u32,
-}
-
-impl Session {
-    async fn perform<B: Body>(&self, node: Option<&str>, operation: &B) -> Outcome<B::Result> {
-        let (request, mut outcome) = (operation.request(), None);
-        let mut accept = |reply: &Json| bodies::outcome(operation, &request, reply).map(|known| outcome = Some(known));
-        let problem = self.transport.call(self.number, node, &request, &mut accept).await.err();
-        outcome.unwrap_or_else(|| Outcome::Info(problem.unwrap_or_default()))
-    }
-}
-
-impl<W: Workload<Operation: Body<Result = W::Value>>> Invoke<W> for Session {
-    async fn invoke(&mut self, operation: &W::Operation) -> Outcome<W::Value> {
-        self.perform(None, operation).await
-    }
-
-    async fn invoke_at(&mut self, node: &str, operation: &W::Operation) -> Outcome<W::Value> {
-        self.perform(Some(node), operation).await
-    }
 }

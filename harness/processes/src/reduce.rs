@@ -1,158 +1,198 @@
-//! Reduces a failing test to few faults and operations. Nodes mostly wait, so several smaller plans run at a time.
+//! Reduces a failing plan of real processes to few faults, few operations and a short time.
+//!
+//! ```text
+//!   a failing run ──► rounds of smaller plans, one run each ──► count how often the smallest one fails
+//!                 ──► count the same without each of its faults
+//! ```
 
-use std::collections::{BTreeMap, BTreeSet};
+mod cuts;
+
+use std::collections::BTreeSet;
 
 use shakedown_checkers::parallel;
-use shakedown_engine::catalogue::JudgedRun;
-use shakedown_engine::plan::{ClientPlan, Moment, Plan, PlanError};
-use shakedown_results::{RunRecord, VerdictWord};
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::plan::Plan;
+use shakedown_engine::reproduce::{Reduction, Repetitions, RunError};
+use shakedown_engine::shrink::Effort;
+use shakedown_results::{RunRecord, ShrunkRecord};
 
-use super::{Maelstrom, Tested};
-use crate::repeat::{checked, reduction};
+use crate::repeat::{Sampling, reported};
+use cuts::Cuts;
 
-/// The number of plans that run at a time, and the number of such rounds. A failing run may take ten seconds.
-const WIDTH: usize = 5;
-const ROUNDS: usize = 10;
-/// The longest time in which nothing happens in a shortened plan, in milliseconds. It leaves time for a restart.
-const GAP_MS: u64 = 1_000;
+const PLANS_PER_ROUND: usize = 5;
 
-impl Maelstrom {
-    /// Tries at most `plans` smaller plans. Then it runs the smallest one `times` times, and as often without each of
-    /// its faults. Returns `None` if the original does not fail in as many runs.
-    ///
-    /// # Errors
-    /// If the plan is invalid, or a run is aborted.
-    pub fn shrink(
-        &self,
-        original: &Plan,
-        (times, plans): (usize, usize),
-        report: &(dyn Fn(&RunRecord) + Sync),
-    ) -> Result<Option<JudgedRun>, PlanError> {
-        let (name, mut runs) = (format!("{}-shrunk", original.name_and_hash().0), 0);
-        let mut failing = |plans: &[Plan], breaks: Option<&str>| -> Result<Vec<Tested>, PlanError> {
-            let run = |plan: &Plan| {
-                let tested = self.test(Plan { name: name.clone(), ..plan.clone() }.sealed())?;
-                checked(&tested.run.record, report).map(|()| tested)
-            };
-            runs += plans.len();
-            let mut all =
-                parallel::map_until(WIDTH, plans, run, |_| false).into_iter().collect::<Result<Vec<_>, _>>()?;
-            all.retain(|tested| broken(tested).is_some_and(|claim| breaks.is_none_or(|breaks| breaks == claim)));
-            Ok(all)
-        };
-        let Some(mut best) = failing(&vec![original.clone(); times], None)?.pop() else { return Ok(None) };
-        let (breaks, faults) = (broken(&best).map(str::to_owned), best.run.record.applied_faults.clone());
-        let mut tried = BTreeSet::from([best.run.plan.content_hash()]);
-        for round in 0..ROUNDS {
-            let room = WIDTH.min(plans - (tried.len() - 1));
-            let smaller: Vec<Plan> =
-                candidates(&best, round == 0).filter(|plan| tried.insert(plan.content_hash())).take(room).collect();
-            best = failing(&smaller, breaks.as_deref())?.into_iter().next().unwrap_or(best);
+pub fn reduce(
+    pairing: &dyn Pairing,
+    original: &Plan,
+    sampling: &Sampling,
+    effort: Effort,
+    repetitions: Repetitions<'_>,
+) -> Result<Reduction, RunError> {
+    let mut search = Search {
+        pairing,
+        repetitions,
+        name: format!("{}-shrunk", original.name_and_hash().0),
+        width: sampling.width.unwrap_or(effort.threads).max(1),
+        breaks: None,
+        plans_left: effort.runs,
+        runs: 0,
+    };
+
+    let Some(whole) = search.first_failure(&vec![original; repetitions.times])? else {
+        return Ok(Reduction::NotReproduced);
+    };
+    search.breaks = broken(&whole).next().map(str::to_owned);
+    let whole_record = whole.record.clone();
+
+    let smallest = search.cut(whole.clone(), sampling)?;
+    let mut best = search.measure(smallest)?;
+    // A plan that failed only by luck is of less use than the whole one.
+    if best.failures == 0 && best.run.plan != whole.plan {
+        best = search.measure(whole)?;
+    }
+
+    let mut run = search.test_each_fault(best)?;
+    run.record.shrunk = Some(summary(original, &whole_record, &run.plan, search.runs));
+    Ok(Reduction::Reduced { run: Box::new(run), original: Box::new(whole_record) })
+}
+
+struct Search<'a> {
+    pairing: &'a dyn Pairing,
+    repetitions: Repetitions<'a>,
+    /// The name of all runs.
+    name: String,
+    /// The number of runs at a time.
+    width: usize,
+    /// The claim that a run must break to count as a failure. At first, any claim will do.
+    breaks: Option<String>,
+    plans_left: usize,
+    runs: usize,
+}
+
+/// A failing run, with the number of repetitions in which its plan failed.
+struct Measured {
+    run: JudgedRun,
+    failures: usize,
+}
+
+impl Search<'_> {
+    /// Each round continues with the first smaller plan that fails.
+    fn cut(&mut self, mut best: JudgedRun, sampling: &Sampling) -> Result<JudgedRun, RunError> {
+        let mut tried = BTreeSet::new();
+        for round in 0..sampling.rounds {
+            // The test of each fault needs a plan too.
+            let room = self.plans_left.saturating_sub(best.plan.faults.len());
+            let cuts = Cuts::of(&best, sampling.shortens_faults);
+            let untried = cuts.smaller_plans(round == 0).filter(|plan| tried.insert(plan.content_hash()));
+            let plans: Vec<Plan> = untried.take(PLANS_PER_ROUND.min(room)).collect();
+
+            let before = self.runs;
+            if let Some(smaller) = self.first_failure(&Vec::from_iter(&plans))? {
+                best = smaller;
+            }
+
+            let spent = self.runs - before;
+            self.plans_left -= spent;
+            for skipped in &plans[spent..] {
+                tried.remove(&skipped.content_hash());
+            }
         }
-        let mut failures = |plan: Plan| failing(&vec![plan; times], breaks.as_deref()).map(|failed| failed.len());
-        let (mut run, mut facts) = (best.run, Vec::new());
-        run.record.set_repetitions(failures(run.plan.clone())?, times);
-        facts.extend(run.record.repetitions().map(|repetitions| format!("This plan {repetitions}")));
-        facts.extend(run.plan.faults.is_empty().then(|| "No fault is needed".to_owned()));
-        for fault in run.record.applied_faults.iter().take(3) {
-            let failed = failures(with_faults(&run.plan, |id| id != fault.id))?;
-            facts.push(format!(
-                "Without the {} ({}), it failed {failed} of {times} times",
-                fault.kind, fault.description
-            ));
+        Ok(best)
+    }
+
+    /// The search stops at each first failure, so its own runs would overstate the share of failures.
+    fn measure(&mut self, run: JudgedRun) -> Result<Measured, RunError> {
+        let failures = self.repeat(&run.plan)?.map_or(0, |again| again.failures);
+        Ok(Measured { run, failures })
+    }
+
+    /// Removes each fault without which the plan fails as often. The explanation gets the counts of the others.
+    fn test_each_fault(&mut self, mut best: Measured) -> Result<JudgedRun, RunError> {
+        let times = self.repetitions.times;
+        let mut facts = Vec::new();
+
+        // Later faults go first, since they can't have caused an earlier violation.
+        for fault in best.run.record.applied_faults.clone().iter().rev().take(self.plans_left) {
+            match self.repeat(&cuts::with_faults(&best.run.plan, &|id| id != fault.id))? {
+                Some(without) if without.failures >= best.failures => {
+                    best = without;
+                    facts.clear();
+                }
+                without => {
+                    let failures = without.map_or(0, |without| without.failures);
+                    let fault = format!("{} ({})", fault.kind, fault.description);
+                    facts.push(format!("Without the {fault}, it failed {failures} of {times} times"));
+                }
+            }
         }
+
+        let Measured { mut run, failures } = best;
+        facts.push(format!("This plan failed {failures} of {times} times"));
+        facts.reverse();
+
+        run.record.set_repetitions(failures, times);
         run.add_facts(facts);
-        run.record.shrunk = Some(reduction(original, faults, &run.plan, runs));
-        Ok(Some(run))
+        Ok(run)
     }
-}
 
-fn broken(Tested { run, .. }: &Tested) -> Option<&str> {
-    run.record
-        .anomalies
-        .first()
-        .filter(|_| run.record.verdict == VerdictWord::Invalid)
-        .map(|anomaly| anomaly.breaks.as_str())
-}
-
-/// Smaller plans, the most promising ones first. The boldest cuts are tried only in the first round.
-fn candidates(Tested { run, planned, .. }: &Tested, is_first: bool) -> impl Iterator<Item = Plan> {
-    let (plan, all) = (&run.plan, Vec::from_iter(planned.values().copied()));
-    let proof: Vec<_> =
-        run.record.anomalies[0].operations.iter().filter_map(|index| planned.get(index).copied()).collect();
-    let only_proof = with_operations(plan, &proof);
-    let last = all.iter().rposition(|step| proof.contains(step)).map_or(all.len(), |last| last + 1);
-    let calm = |plan: &Plan| shortened(&with_faults(plan, |_| false));
-    let bold = [
-        calm(&only_proof),
-        shortened(&only_proof),
-        only_proof,
-        calm(plan),
-        shortened(&with_operations(plan, &all[..last])),
-    ];
-    let one_fault = plan.faults.iter().map(|fault| with_faults(plan, |id| id == fault.id));
-    let fewer_faults = plan.faults.iter().map(|fault| with_faults(plan, |id| id != fault.id));
-    let quarter = all.len().div_ceil(4).max(1);
-    let one_part = all.chunks(quarter).map(|part| [part, &proof].concat());
-    let fewer_parts =
-        (0..all.len()).step_by(quarter).map(|at| [&all[..at], &all[all.len().min(at + quarter)..]].concat());
-    let parts: Vec<_> = one_part.chain(fewer_parts).collect();
-    let parts = parts.into_iter().map(|part| shortened(&with_operations(plan, &part)));
-    bold.into_iter().filter(move |_| is_first).chain(one_fault).chain(parts).chain(fewer_faults)
-}
-
-fn with_faults(plan: &Plan, keeps: impl Fn(u32) -> bool) -> Plan {
-    Plan { faults: plan.faults.iter().filter(|fault| keeps(fault.id)).cloned().collect(), ..plan.clone() }
-}
-
-/// Keeps the operations at these places, and their times.
-fn with_operations(plan: &Plan, kept: &[(usize, usize)]) -> Plan {
-    let (mut smaller, kept) = (plan.clone(), BTreeSet::from_iter(kept));
-    for (number, client) in smaller.clients.iter_mut().enumerate() {
-        let (mut positions, mut skipped_ms) = (0.., 0);
-        client.operations.retain_mut(|step| {
-            step.after_ms += skipped_ms;
-            let stays = positions.next().is_some_and(|position| kept.contains(&(number, position)));
-            skipped_ms = if stays { 0 } else { step.after_ms };
-            stays
-        });
-    }
-    smaller
-}
-
-fn times(client: &ClientPlan) -> Vec<u64> {
-    let add = |at_ms: &mut u64, after_ms| {
-        *at_ms += after_ms;
-        Some(*at_ms)
-    };
-    client.operations.iter().map(|step| step.after_ms).scan(0, add).collect()
-}
-
-/// Shortens the times in which nothing happens, and keeps the order of operations and faults.
-fn shortened(plan: &Plan) -> Plan {
-    let mut moments: BTreeSet<u64> = plan.clients.iter().flat_map(times).chain([plan.stop_ms]).collect();
-    for fault in &plan.faults {
-        if let Moment::At { at_ms } = fault.begins {
-            moments.extend([at_ms, at_ms + fault.lasts_ms]);
+    /// Returns `None` if no repetition fails.
+    fn repeat(&mut self, plan: &Plan) -> Result<Option<Measured>, RunError> {
+        let mut measured = None;
+        for batch in vec![plan; self.repetitions.times].chunks(self.width) {
+            for run in self.failures(batch)? {
+                measured.get_or_insert(Measured { run, failures: 0 }).failures += 1;
+            }
         }
+        Ok(measured)
     }
-    let mut last = (0, 0);
-    let move_up = |old: u64| {
-        last = (old, last.1 + GAP_MS.min(old - last.0));
-        last
-    };
-    let new: BTreeMap<u64, u64> = moments.into_iter().map(move_up).collect();
-    let mut plan = Plan { stop_ms: new[&plan.stop_ms], ..plan.clone() };
-    for client in &mut plan.clients {
-        let mut before = 0;
-        for (at_ms, step) in times(client).iter().zip(&mut client.operations) {
-            step.after_ms = new[at_ms] - std::mem::replace(&mut before, new[at_ms]);
+
+    fn first_failure(&mut self, plans: &[&Plan]) -> Result<Option<JudgedRun>, RunError> {
+        for batch in plans.chunks(self.width) {
+            if let Some(run) = self.failures(batch)?.into_iter().next() {
+                return Ok(Some(run));
+            }
         }
+        Ok(None)
     }
-    for fault in &mut plan.faults {
-        if let Moment::At { at_ms } = &mut fault.begins {
-            (*at_ms, fault.lasts_ms) = (new[at_ms], new[&(*at_ms + fault.lasts_ms)] - new[at_ms]);
+
+    /// Runs these plans at the same time, and returns the runs that fail.
+    fn failures(&mut self, plans: &[&Plan]) -> Result<Vec<JudgedRun>, RunError> {
+        self.runs += plans.len();
+        let Search { pairing, name, .. } = &*self;
+        let runs = parallel::map_until(
+            plans.len(),
+            plans,
+            |&plan| pairing.run(Plan { name: name.clone(), ..plan.clone() }.sealed()),
+            |_| false,
+        );
+
+        let mut failures = Vec::new();
+        for run in runs {
+            let run = reported(run?, self.repetitions)?;
+            if broken(&run).any(|claim| self.breaks.as_ref().is_none_or(|breaks| breaks == claim)) {
+                failures.push(run);
+            }
         }
+        Ok(failures)
     }
-    plan
+}
+
+fn broken(run: &JudgedRun) -> impl Iterator<Item = &str> {
+    run.record.anomalies.iter().filter(|anomaly| anomaly.claimed).map(|anomaly| anomaly.breaks.as_str())
+}
+
+/// `whole` is a run of the original plan.
+fn summary(original: &Plan, whole: &RunRecord, smaller: &Plan, runs: usize) -> ShrunkRecord {
+    let mut left_out = whole.applied_faults.clone();
+    left_out.retain(|fault| smaller.faults.iter().all(|left| left.id != fault.id));
+
+    ShrunkRecord {
+        from: original.name_and_hash().0,
+        operations: [original, smaller].map(Plan::operations),
+        faults: [original, smaller].map(|plan| plan.faults.len()),
+        nodes: [original.nodes.len(); 2],
+        runs,
+        is_minimal: false,
+        left_out,
+    }
 }

@@ -2,7 +2,11 @@
 
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::{Plan, PlanError};
-use shakedown_results::{FaultRecord, RunRecord, ShrunkRecord, VerdictWord};
+use shakedown_engine::reproduce::{Reduction, Repetitions, Replay, Reproducer, RunError};
+use shakedown_engine::shrink::Effort;
+use shakedown_results::{RunRecord, VerdictWord};
+
+use crate::reduce::reduce;
 
 /// The result of running one plan several times.
 pub struct Repeated {
@@ -22,32 +26,10 @@ pub fn repeat(
     times: usize,
     report: &dyn Fn(&RunRecord),
 ) -> Result<Repeated, PlanError> {
-    let mut run = once(pairing, plan, report)?;
-    let mut records = vec![run.record.clone()];
-    while records.len() < times {
-        let next = once(pairing, plan, report)?;
-        records.push(next.record.clone());
-        if next.record.verdict > run.record.verdict {
-            run = next;
-        }
-    }
-    run.record
-        .set_repetitions(records.iter().filter(|record| record.verdict == VerdictWord::Invalid).count(), records.len());
-    Ok(Repeated { run, records })
+    sample(pairing, plan, Repetitions::new(times, report)).map_err(RunError::into_plan_error)
 }
 
-fn once(pairing: &dyn Pairing, plan: &Plan, report: &dyn Fn(&RunRecord)) -> Result<JudgedRun, PlanError> {
-    let run = pairing.run(plan.clone())?;
-    checked(&run.record, report).map(|()| run)
-}
-
-/// Reports a run, or returns the reason why it was aborted.
-pub fn checked(record: &RunRecord, report: &dyn Fn(&RunRecord)) -> Result<(), PlanError> {
-    let error = |problem: &str| Err(PlanError::Nonsense { place: record.system.clone(), problem: problem.to_owned() });
-    record.abort_reason().map_or(Ok(()), error).inspect(|()| report(record))
-}
-
-/// Removes each fault without which the plan still breaks the same claim within `times` runs, for at most `plans` smaller
+/// Removes faults, operations and idle time while the plan still breaks the same claim, for at most `plans` smaller
 /// plans. Returns `None` if the whole plan does not fail within `times` runs.
 ///
 /// # Errors
@@ -58,45 +40,85 @@ pub fn shrink(
     (times, plans): (usize, usize),
     report: &dyn Fn(&RunRecord),
 ) -> Result<Option<JudgedRun>, PlanError> {
-    let from = original.name_and_hash().0;
-    let mut runs = 0;
-    let mut first_failure = |plan: Plan, breaks: Option<&str>| {
-        let plan = Plan { name: format!("{from}-shrunk"), ..plan }.sealed();
-        let attempts = (0..times).map(|_| once(pairing, &plan, report)).inspect(|_| runs += 1);
-        let is_same = |run: &JudgedRun| broken(run).any(|claim| breaks.is_none_or(|breaks| breaks == claim));
-        { attempts }.find(|run| run.as_ref().map_or(true, is_same)).transpose()
-    };
-    let Some(mut best) = first_failure(original.clone(), None)? else { return Ok(None) };
-    let (breaks, faults) = (broken(&best).next().map(str::to_owned), best.record.applied_faults.clone());
-    // Later faults go first, since they can't have caused an earlier violation.
-    for removed in original.faults.iter().rev().take(plans) {
-        let mut smaller = best.plan.clone();
-        smaller.faults.retain(|fault| fault.id != removed.id);
-        best = first_failure(smaller, breaks.as_deref())?.unwrap_or(best);
-    }
-    // The search stopped at each first failure, so its runs would overstate the share.
-    let again = repeat(pairing, &best.plan, times, report)?.records;
-    let is_same =
-        |record: &&RunRecord| record.anomalies.iter().any(|one| one.claimed && Some(&one.breaks) == breaks.as_ref());
-    best.record.set_repetitions(again.iter().filter(is_same).count(), times);
-    best.record.shrunk = Some(reduction(original, faults, &best.plan, runs + times));
-    Ok(Some(best))
+    Sampling::SERVERS.shrink(pairing, original, plans, Repetitions::new(times, report))
 }
 
-/// Describes a reduction. `faults` are those of a run of the original.
-pub fn reduction(original: &Plan, mut faults: Vec<FaultRecord>, smaller: &Plan, runs: usize) -> ShrunkRecord {
-    faults.retain(|fault| smaller.faults.iter().all(|left| left.id != fault.id));
-    ShrunkRecord {
-        from: original.name_and_hash().0,
-        operations: [original, smaller].map(Plan::operations),
-        faults: [original, smaller].map(|plan| plan.faults.len()),
-        nodes: [original.nodes.len(); 2],
-        runs,
-        is_minimal: false,
-        left_out: faults,
+/// The reproducer of real runs.
+pub struct Sampling {
+    /// The number of runs at a time in a reduction, if it does not depend on the number of cores.
+    pub width: Option<usize>,
+    /// The number of rounds of smaller plans.
+    pub rounds: usize,
+    pub shortens_faults: bool,
+}
+
+impl Sampling {
+    /// Servers take seconds to start, and as long to react to a fault.
+    pub const SERVERS: Sampling = Sampling { width: None, rounds: 4, shortens_faults: false };
+    /// These nodes mostly wait.
+    pub const MAELSTROM: Sampling = Sampling { width: Some(5), rounds: 10, shortens_faults: true };
+
+    pub fn shrink(
+        &self,
+        pairing: &dyn Pairing,
+        original: &Plan,
+        plans: usize,
+        repetitions: Repetitions<'_>,
+    ) -> Result<Option<JudgedRun>, PlanError> {
+        let effort = Effort { runs: plans, threads: 1, interrupted: None };
+        match reduce(pairing, original, self, effort, repetitions).map_err(RunError::into_plan_error)? {
+            Reduction::Reduced { run, .. } => Ok(Some(*run)),
+            Reduction::NoFailure(_) | Reduction::NotReproduced => Ok(None),
+        }
     }
 }
 
-fn broken(run: &JudgedRun) -> impl Iterator<Item = &str> {
-    run.record.anomalies.iter().filter(|anomaly| anomaly.claimed).map(|anomaly| anomaly.breaks.as_str())
+impl Reproducer for Sampling {
+    fn is_exact(&self) -> bool {
+        false
+    }
+
+    fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError> {
+        // A repetition must not replace the recorded run.
+        let plan = Plan { name: format!("{}-replayed", plan.name_and_hash().0), ..plan }.sealed();
+        let Repeated { run, records } = sample(pairing, &plan, repetitions)?;
+        Ok(Replay::Sampled { worst: run, records })
+    }
+
+    fn reduce(
+        &self,
+        pairing: &dyn Pairing,
+        plan: Plan,
+        effort: Effort,
+        repetitions: Repetitions<'_>,
+        _: &dyn Fn(usize),
+    ) -> Result<Reduction, RunError> {
+        reduce(pairing, &plan, self, effort, repetitions)
+    }
+}
+
+fn sample(pairing: &dyn Pairing, plan: &Plan, repetitions: Repetitions<'_>) -> Result<Repeated, RunError> {
+    let mut worst = reported(pairing.run(plan.clone())?, repetitions)?;
+    let mut records = vec![worst.record.clone()];
+    while records.len() < repetitions.times {
+        let next = reported(pairing.run(plan.clone())?, repetitions)?;
+        records.push(next.record.clone());
+        if next.record.verdict > worst.record.verdict {
+            worst = next;
+        }
+    }
+
+    let failures = records.iter().filter(|record| record.verdict == VerdictWord::Invalid).count();
+    worst.record.set_repetitions(failures, records.len());
+    Ok(Repeated { run: worst, records })
+}
+
+/// Reports a run, or returns the reason why it was aborted.
+pub fn reported(run: JudgedRun, repetitions: Repetitions<'_>) -> Result<JudgedRun, RunError> {
+    if let Some(reason) = run.record.abort_reason() {
+        return Err(RunError::Aborted { system: run.record.system.clone(), reason: reason.to_owned() });
+    }
+
+    (repetitions.report)(&run.record);
+    Ok(run)
 }

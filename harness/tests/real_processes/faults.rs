@@ -11,6 +11,17 @@ fn under(project: &Project, fault: &str) -> String {
     project.read(&format!("{run}/history.jsonl")) + &project.read(&format!("{run}/trace.jsonl"))
 }
 
+/// A store that finds no value if the condition held at its start. `has_run` says that its directory was used before.
+/// A store that forgot only old values would pass whenever clients overwrite them before a read.
+fn forgetting_if(condition: &str) -> Project {
+    let start = format!(
+        "os.chdir(directory); has_run = Path('ran').exists(); forgets = {condition}; \
+         Path('ran').touch(); Path(__file__ + '.ran').touch()"
+    );
+    let project = Project::new("python").edit(SERVER, "os.chdir(directory)", &start);
+    project.edit(SERVER, "if file.exists()", "if file.exists() and not forgets")
+}
+
 #[test]
 #[ignore = "needs Go and Node.js"]
 fn the_starters_in_other_languages_pass() {
@@ -37,6 +48,8 @@ fn kill_pause_and_sigterm_work_with_and_without_namespaces() {
 fn a_full_disk_fails_writes_and_a_wiped_one_loses_them() {
     let project = Project::new("python");
     assert!(under(&project, "full").contains("No space left on device"));
+
+    let project = forgetting_if("Path(__file__ + '.ran').exists() and not has_run");
     project.expect(&format!("{RUN} --faults wipe"), 1, "is not linearizable");
 }
 
@@ -69,11 +82,7 @@ fn a_node_cannot_reach_a_listener_outside() {
 #[test]
 #[ignore = "needs Python"]
 fn a_store_that_forgets_fails_again_and_needs_one_crash() {
-    let project = Project::new("python").edit(
-        SERVER,
-        "os.chdir(directory)",
-        "import tempfile; os.chdir(tempfile.mkdtemp(dir=directory))",
-    );
+    let project = forgetting_if("has_run");
     project.expect(
         "run --system store/store.toml --seed 0 --time 3s --clients 3 --faults crash",
         1,
@@ -81,5 +90,5 @@ fn a_store_that_forgets_fails_again_and_needs_one_crash() {
     );
     assert_eq!(project.record()["faults"], 2);
     project.expect(&format!("replay {} --times 2", project.run()), 1, "failed 2 of 2 times");
-    project.expect(&format!("shrink {} --times 1", project.run()), 1, "1 of 2 faults");
+    project.expect(&format!("shrink {} --times 1 --runs 2", project.run()), 1, "1 of 2 faults");
 }

@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use crate::project::{Project, eventually};
 
-fn nodes() -> Project {
+pub fn nodes() -> Project {
     let (project, harness) = (Project::empty(), Path::new(env!("CARGO_MANIFEST_DIR")));
     let of_page = fs::read_dir(harness.join("../docs/learn/nodes")).unwrap().map(|entry| entry.unwrap().path());
     for file in of_page.chain([harness.join("tests/real_processes/serving.py")]).filter(|file| file.is_file()) {
@@ -79,11 +79,18 @@ fn mistakes_of_beginners_are_named() {
         ("echo.py", "Echo().run()", "exit('oops')", "| oops"),
         ("echo.py", "body[\"echo\"]", "'x' * 17_000_000", "at most 16 MiB"),
         ("node.py", "in_reply_to", "reply_to", "without `in_reply_to`"),
-        ("node.py", "return {}", "while True: self.send('n0', {'x': 'x' * 100_000})", "flooded"),
+        (
+            "echo.py",
+            "return {\"echo\": body[\"echo\"]}",
+            "while True: self.send('n0', {'x': 'x' * 100_000})",
+            "flooded",
+        ),
     ];
+    // Each mistake ends the test, however long a busy machine takes to get there.
+    let long = &test("echo", "-w echo --time-limit 120 --rate 10");
     std::thread::scope(|scope| {
         for (file, old, new, message) in mistakes {
-            scope.spawn(move || nodes().edit(file, old, new).expect(&test("echo", "-w echo"), 255, message));
+            scope.spawn(move || nodes().edit(file, old, new).expect(long, 255, message));
         }
     });
     nodes().expect(&test("node", "-w echo"), 255, "chmod +x");

@@ -8,3 +8,4 @@ mod included;
 mod maelstrom;
 mod mistakes;
 mod project;
+mod workloads;

@@ -62,7 +62,11 @@ fn a_run_in_which_no_read_succeeds_is_unknown() {
 fn a_server_that_exits_is_reported_with_its_last_line() {
     let server = |old, new| Project::new("python").edit("store/server.py", old, new);
     server("os.chdir(directory)", "sys.exit('no licence')").expect(RUN, 2, "| no licence");
-    server("return current", "os._exit(9)").expect(RUN, 1, "n1 exited: `python3` ended (exit status 9)");
+    server("return current", "os._exit(9)").expect(
+        &format!("{RUN} --faults none"),
+        1,
+        "n1 exited: `python3` ended (exit status 9)",
+    );
 }
 
 #[test]

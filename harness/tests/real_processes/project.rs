@@ -29,7 +29,17 @@ impl Project {
         let project = Project::empty();
         project.expect(&format!("new store --client {language}"), 0, "store/store.toml");
         // Few and long faults leave a busy machine the time for a restart.
-        project.edit("store/store.toml", "fault_ms = 500", "fault_ms = 1000")
+        let project = project.edit("store/store.toml", "fault_ms = 500", "fault_ms = 1000");
+        if language != "python" {
+            return project;
+        }
+
+        // A tenth of the operations must succeed. With slow failures they do, however long a restart takes.
+        project.edit(
+            "store/client.py",
+            "return error(code, cause)",
+            "import time; time.sleep(0.3); return error(code, cause)",
+        )
     }
 
     pub fn path(&self, file: &str) -> PathBuf {

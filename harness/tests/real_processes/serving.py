@@ -68,4 +68,5 @@ class Serving(Node):
         self.send(src, {"type": "error", "code": code, "in_reply_to": body["msg_id"]})
 
 
-Serving().run()
+if __name__ == "__main__":
+    Serving().run()

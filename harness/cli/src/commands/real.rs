@@ -7,8 +7,8 @@ use serde_json::json;
 use shakedown_built_in::pairings_with;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::plan::{Plan, PlanError};
-use shakedown_processes::{Definition, INCLUDED, Origin, Repeated, missing_namespaces};
+use shakedown_engine::plan::Plan;
+use shakedown_processes::{Definition, INCLUDED, Origin, missing_namespaces};
 use shakedown_results::terminal::wrapped;
 use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, directory, plural};
 
@@ -36,6 +36,12 @@ pub(super) fn pairings(modes: &[&str], real: &[Origin]) -> Result<Vec<Box<dyn Pa
         all.extend(definition.pairings()?);
     }
     Ok(all)
+}
+
+/// The pairings that may run the plan in `file`: those of the programs that it names, or the built-in ones.
+pub(super) fn pairings_of_plan(plan: &Plan, file: &Path) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    let real = shakedown_processes::pairings_of(plan, &|system| near(file, system))?;
+    if real.is_empty() { pairings(&[&plan.mode], &[]) } else { Ok(real) }
 }
 
 /// The pairings of everything that has a name.
@@ -119,24 +125,26 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
     lines
 }
 
-/// `shakedown replay` of a real run. The worst repetition is kept beside the original.
-pub(super) fn replay(
-    pairing: &dyn Pairing,
-    plan: Plan,
-    times: usize,
+/// Reports the repetitions of a plan. The worst `run` is kept beside the original.
+pub(super) fn report_replay(
+    mut run: JudgedRun,
+    records: Vec<RunRecord>,
     out: &Path,
     json: bool,
 ) -> Result<Status, CliError> {
-    let plan = Plan { name: format!("{}-replayed", plan.name_and_hash().0), ..plan }.sealed();
-    let Repeated { mut run, records } = match shakedown_processes::repeat(pairing, &plan, times, &print_progress) {
-        Ok(repeated) => repeated,
-        Err(error) => return Ok(print_error(error)),
-    };
-    let status = keep(&mut run, out, json)?;
+    let _root = directory::prepare(out)?;
+    let folder = run.save(out, &campaign::replay)?;
+    let status = Status::of(run.record.verdict);
     if json {
         print(json!({"schema": "shakedown/replay/1", "identical": null, "run": run.record}));
         return Ok(status);
     }
+
+    if run.record.verdict != VerdictWord::Valid {
+        print(run.finding(program()));
+    }
+    print_line(format_args!("Report  {}/report.html", folder.display()));
+
     let runs: Tally = records.into_iter().collect();
     notes(&runs).into_iter().for_each(print_line);
     let undecided = runs.with_verdict(VerdictWord::Unknown);
@@ -145,41 +153,8 @@ pub(super) fn replay(
     Ok(status)
 }
 
-/// Reports the result of `shakedown shrink` for a real run.
-pub(super) fn shrunk(
-    result: Result<Option<JudgedRun>, PlanError>,
-    times: usize,
-    out: &Path,
-    json: bool,
-) -> Result<Status, CliError> {
-    let mut run = match result {
-        Ok(run) => run,
-        Err(error) => return Ok(print_error(error)),
-    };
-    // A plan that passed a few times may still fail.
-    let status = run.as_mut().map_or(Ok(Status::Undecided), |run| keep(run, out, json))?;
-    match run.map(|run| run.record) {
-        record if json => print(json!({"schema": "shakedown/shrink/1", "run": record})),
-        Some(record) => print(format_args!("the reduced plan {}", record.repetitions().unwrap_or_default())),
-        None => {
-            print(format_args!("the plan failed 0 of {times} times, so there is nothing to shrink; try more --times"))
-        }
-    }
-    Ok(status)
-}
-
 pub(super) fn print_progress(record: &RunRecord) {
     let Outcomes { ok, fail, info } = record.operations;
     let (faults, operations) = (plural(record.faults, "fault"), plural(ok + fail + info, "operation"));
     warn(format_args!("  {faults}, {operations}: {}", record.verdict.as_str()));
-}
-
-fn keep(run: &mut JudgedRun, out: &Path, json: bool) -> Result<Status, CliError> {
-    let _root = directory::prepare(out)?;
-    let folder = run.save(out, &campaign::replay)?;
-    if !json {
-        (run.record.verdict != VerdictWord::Valid).then(|| print(run.finding(program())));
-        print_line(format_args!("Report  {}/report.html", folder.display()));
-    }
-    Ok(Status::of(run.record.verdict))
 }

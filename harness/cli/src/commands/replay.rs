@@ -10,7 +10,7 @@ use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::explain::investigate;
 use shakedown_engine::plan::{Moment, Plan};
-use shakedown_processes::Origin;
+use shakedown_engine::reproduce::{Repetitions, Replay, RunError};
 use shakedown_results::directory::{self, write_lines};
 use shakedown_results::terminal::still_overloaded;
 use shakedown_results::{RunRecord, VerdictWord};
@@ -30,34 +30,57 @@ pub(super) struct ReplayArguments {
 }
 
 pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, CliError> {
-    let (file, plan, pairing) = find(&arguments.run, &arguments.out)?;
-    if pairing.is_real() {
-        return real::replay(&*pairing, plan, arguments.times as usize, &arguments.out, json);
-    }
-    let is_edited = plan.is_edited();
+    let out = &arguments.out;
+    let Found { file, plan, pairing } = find(&arguments.run, out)?;
+    let explains_rate = plan.is_edited() && pairing.has_open_load();
+
     // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
-    let is_recorded = |folder: &PathBuf| plan.is_recorded_in(folder);
-    let own = file.parent().map(Path::to_owned).filter(is_recorded);
-    let own = own.or_else(|| run_of(&plan, &arguments.out).filter(is_recorded));
-    let own = own.as_deref();
-    let plan = if own.is_some() { plan } else { renamed_if_taken(plan, &arguments.out) };
-    let mut judged = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
+    let folders = [file.parent().map(Path::to_owned), run_of(&plan, out)];
+    let own = folders.into_iter().flatten().find(|folder| plan.is_recorded_in(folder));
+    let plan = if own.is_some() { plan } else { renamed_if_taken(plan, out) };
+
+    match pairing.replay(plan, Repetitions::new(arguments.times as usize, &real::print_progress)) {
+        Ok(Replay::Exact(run)) => report_exact(&*pairing, run, own.as_deref(), explains_rate, out, json),
+        Ok(Replay::Sampled { worst, records }) => real::report_replay(worst, records, out, json),
+        Err(error) => report_error(error, &file),
+    }
+}
+
+/// Reports why the plan in `file` could not be run.
+pub(super) fn report_error(error: RunError, file: &Path) -> Result<Status, CliError> {
+    match error {
+        RunError::Aborted { .. } => Ok(real::print_error(error)),
+        _ => Err(CliError(format!("{}: {error}", file.display()))),
+    }
+}
+
+/// Compares a run with the recording in its `own` directory, or saves it if it has none.
+fn report_exact(
+    pairing: &dyn Pairing,
+    mut judged: JudgedRun,
+    own: Option<&Path>,
+    explains_rate: bool,
+    out: &Path,
+    json: bool,
+) -> Result<Status, CliError> {
     let (verdict, differs) = match own {
         Some(folder) => (recorded_verdict(folder)?, compare(folder, &judged)?),
         None => (None, None),
     };
+
     // The plan alone does not say whether the failure needs all of its faults.
     judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
-    investigate(&*pairing, &mut judged, parallel::cores());
+    investigate(pairing, &mut judged, parallel::cores());
     judged.set_original(own.and_then(|folder| directory::read_explanation(folder).ok()??.original));
+
     let folder = match own {
         Some(folder) => {
             judged.settle(folder, campaign::replay(folder));
             folder.to_owned()
         }
         None => {
-            let _root = directory::prepare(&arguments.out)?;
-            judged.save(&arguments.out, &campaign::replay)?
+            let _root = directory::prepare(out)?;
+            judged.save(out, &campaign::replay)?
         }
     };
 
@@ -68,14 +91,16 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
         print(json!({"schema": "shakedown/replay/1", "identical": identical, "run": record}));
         return Ok(status);
     }
+
     print_result(&judged, &folder);
     print_unstarted_faults(&judged);
-    if let Some(note) = rate_note(&judged.plan).filter(|_| is_edited && pairing.has_open_load()) {
+    if explains_rate && let Some(note) = rate_note(&judged.plan) {
         print(note);
     }
     if let Some(was) = verdict.filter(|was| *was != judged.record.verdict) {
         print(format_args!("the recorded verdict was {}", was.as_str()));
     }
+
     match (own, differs) {
         (_, Some(place)) => print(format_args!("replayed: DIFFERS from the recorded run, first at {place}")),
         (Some(_), None) => print(format_args!(
@@ -157,8 +182,14 @@ fn recorded_verdict(folder: &Path) -> Result<Option<VerdictWord>, CliError> {
     }
 }
 
+pub(super) struct Found {
+    pub file: PathBuf,
+    pub plan: Plan,
+    pub pairing: Box<dyn Pairing>,
+}
+
 /// Finds the plan for a name or path given by the user, and the pairing that runs it.
-pub(super) fn find(typed: &Path, out: &Path) -> Result<(PathBuf, Plan, Box<dyn Pairing>), CliError> {
+pub(super) fn find(typed: &Path, out: &Path) -> Result<Found, CliError> {
     let candidates = [typed.to_owned(), typed.join("plan.json"), out.join(typed), out.join(typed).join("plan.json")];
     let file = candidates.into_iter().find(|path| path.is_file()).ok_or_else(|| {
         CliError(format!(
@@ -168,29 +199,28 @@ pub(super) fn find(typed: &Path, out: &Path) -> Result<(PathBuf, Plan, Box<dyn P
         ))
     })?;
     let plan = Plan::read(&file)?;
-    let place = |CliError(trouble)| CliError(format!("{}: {trouble}", file.display()));
-    limits::check_plan(&plan).map_err(place)?;
-    #[cfg(unix)]
-    if let Some(test) = shakedown_processes::maelstrom::Maelstrom::of(&plan) {
-        let test = test.map_err(|error| place(error.into()))?;
-        return Ok((file, plan, Box::new(test)));
+
+    match limits::check_plan(&plan).and_then(|()| pairing_of(&plan, &file)) {
+        Ok(pairing) => Ok(Found { file, plan, pairing }),
+        Err(CliError(problem)) => Err(CliError(format!("{}: {problem}", file.display()))),
     }
-    let origin = Origin::of(&plan).map(|origin| Origin { system: real::near(&file, origin.system), ..origin });
-    let pairings = real::pairings(&[&plan.mode], origin.as_slice()).map_err(place)?;
+}
+
+fn pairing_of(plan: &Plan, file: &Path) -> Result<Box<dyn Pairing>, CliError> {
+    let pairings = real::pairings_of_plan(plan, file)?;
     let (served, others): (Vec<_>, Vec<_>) =
         pairings.into_iter().partition(|pairing| pairing.system().name == plan.system);
     if served.is_empty() {
         let mut systems: Vec<&str> = others.iter().map(|pairing| pairing.system().name.as_str()).collect();
         systems.dedup();
-        return Err(place(unknown("system", &plan.system, &systems)));
+        return Err(unknown("system", &plan.system, &systems));
     }
+
     let workloads: Vec<&str> = served.iter().map(|pairing| pairing.workload()).collect();
     // If no pairing has the mode, the first one reports that.
     let of_workload = served.into_iter().filter(|pairing| pairing.workload() == plan.workload);
-    match of_workload.min_by_key(|pairing| pairing.system().mode(&plan.mode).is_none()) {
-        Some(pairing) => Ok((file, plan, pairing)),
-        None => Err(place(unknown("workload", &plan.workload, &workloads))),
-    }
+    let best = of_workload.min_by_key(|pairing| pairing.system().mode(&plan.mode).is_none());
+    best.ok_or_else(|| unknown("workload", &plan.workload, &workloads))
 }
 
 /// The first line at which the run differs from the recorded one.

@@ -12,7 +12,7 @@ use shakedown_results::{Place, VerdictWord, plural};
 
 use crate::turning::turning_point;
 
-use super::replay::find;
+use super::replay::{Found, find};
 use super::run::{found, stored_reduction};
 use super::suite::path_in_repository;
 use super::{CliError, Status, print, print_line, program, warn};
@@ -146,7 +146,7 @@ fn warn_of_gaps(journal: &Journal) {
 
 /// Reruns the plan with other message timings, and stores the turning point with the run.
 fn look_for_turning_point(folder: &Path) -> Result<(), CliError> {
-    let (file, plan, pairing) = find(folder, folder)?;
+    let Found { file, plan, pairing } = find(folder, folder)?;
     super::real::refuse(&*pairing, "--turning-point")?;
     let failing = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
     let threads = parallel::cores();

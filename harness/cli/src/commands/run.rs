@@ -443,7 +443,9 @@ fn shrink_failures(records: &[RunRecord], out: &Path, threads: usize, arguments:
             continue;
         }
         // The files may have been removed since the run.
-        let Ok((_, plan, pairing)) = super::replay::find(Path::new(folder), out) else { continue };
+        let Ok(super::replay::Found { plan, pairing, .. }) = super::replay::find(Path::new(folder), out) else {
+            continue;
+        };
         let activity = Activity::reducing(&plan);
         let Ok(failing) = pairing.run(plan) else { continue };
         let effort = Effort { runs: SMALLER_PLANS, threads, interrupted: Some(&INTERRUPTED) };

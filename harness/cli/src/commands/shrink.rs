@@ -1,20 +1,25 @@
 //! `shakedown shrink`: reduces a failing run to a minimal reproduction.
 
+use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
 use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
-use shakedown_engine::shrink::{Effort, shrink_and_report};
+use shakedown_engine::catalogue::JudgedRun;
+use shakedown_engine::reproduce::{Reduction, Repetitions};
+use shakedown_engine::shrink::Effort;
 use shakedown_results::{RunRecord, VerdictWord, directory};
 
 use crate::turning::quick_turning_point;
 
 use super::ending::warn_if_unlinked;
 use super::progress::Activity;
-use super::replay::find;
+use super::replay::{Found, find, report_error};
 use super::{CliError, Status, print, print_line, real};
+
+const SCHEMA: &str = "shakedown/shrink/1";
 
 #[derive(Args)]
 pub(super) struct ShrinkArguments {
@@ -29,54 +34,78 @@ pub(super) struct ShrinkArguments {
     /// Number of parallel runs [default: the number of cores]; the result does not depend on it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
-    /// For real processes: the number of runs of each smaller plan that does not fail
+    /// For real processes: the number of runs that measure how often a plan fails
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
 }
 
 pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, CliError> {
-    let (file, plan, pairing) = find(&arguments.run, &arguments.out)?;
-    if pairing.is_real() {
-        let effort @ (times, _) = (arguments.times as usize, arguments.runs as usize);
-        #[cfg(unix)]
-        if let Some(test) = shakedown_processes::maelstrom::Maelstrom::of(&plan) {
-            return real::shrunk(test?.shrink(&plan, effort, &real::print_progress), times, &arguments.out, json);
-        }
-        let result = shakedown_processes::shrink(&*pairing, &plan, effort, &real::print_progress);
-        return real::shrunk(result, times, &arguments.out, json);
-    }
-    let judged = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
-    let (run, verdict) = (judged.record.run.clone(), judged.record.verdict);
-    // The plan may be a copy, or may have been edited since its run.
-    let is_same = |kept: &RunRecord| kept.run == run && kept.events_hash == judged.record.events_hash;
-    let beside = file.parent().map(|folder| Path::new(".").join(folder));
-    let original = beside
-        .filter(|folder| directory::read_record(folder).is_ok_and(|kept| is_same(&kept)))
-        .or_else(|| directory::find(&arguments.out, &run, is_same)?.directory.map(PathBuf::from));
+    let Found { file, plan, pairing } = find(&arguments.run, &arguments.out)?;
     let threads = arguments.jobs.map_or_else(parallel::cores, |jobs| jobs as usize);
     let effort = Effort { runs: arguments.runs as usize, threads, interrupted: None };
-    let activity = Activity::reducing(&judged.plan);
-    let shrunk = shrink_and_report(&*pairing, judged, effort, &|operations| activity.left(operations));
+    let repetitions = Repetitions::new(arguments.times as usize, &real::print_progress);
+
+    let activity = LazyCell::new(|| Activity::reducing(&plan));
+    let reduction = pairing.reduce(plan.clone(), effort, repetitions, &|operations| activity.left(operations));
     drop(activity);
-    let Some(mut shrunk) = shrunk else {
-        if json {
-            print(json!({"schema": "shakedown/shrink/1", "run": null}));
-        } else {
-            print(format_args!("{run}: {}, there is nothing to shrink", verdict.as_str()));
+
+    match reduction {
+        Ok(Reduction::Reduced { mut run, original }) => {
+            run.record.turning_point = quick_turning_point(&*pairing, &run, threads);
+            let original = folder_of(&original, &file, &arguments.out);
+            keep(&mut run, original.as_deref(), &arguments.out, json)?;
+            Ok(Status::Broken)
         }
-        return Ok(if verdict == VerdictWord::Valid { Status::Held } else { Status::Undecided });
-    };
-    shrunk.record.turning_point = quick_turning_point(&*pairing, &shrunk, threads);
-    let _root = directory::prepare(&arguments.out)?;
-    let folder = shrunk.save(&arguments.out, &campaign::replay)?;
+        Ok(Reduction::NoFailure(record)) => {
+            print_no_run(&format!("{}: {}, there is nothing to shrink", record.run, record.verdict.as_str()), json);
+            Ok(if record.verdict == VerdictWord::Valid { Status::Held } else { Status::Undecided })
+        }
+        Ok(Reduction::NotReproduced) => {
+            let times = arguments.times;
+            let reason = format!("the plan failed 0 of {times} times, so there is nothing to shrink; try more --times");
+            print_no_run(&reason, json);
+            Ok(Status::Undecided)
+        }
+        Err(error) => report_error(error, &file),
+    }
+}
+
+/// The directory that holds this very run. The plan's `file` may be a copy, or may have been edited since its run.
+fn folder_of(run: &RunRecord, file: &Path, out: &Path) -> Option<PathBuf> {
+    let is_same = |kept: &RunRecord| kept.run == run.run && kept.events_hash == run.events_hash;
+
+    let beside = Path::new(".").join(file.parent()?);
+    if directory::read_record(&beside).is_ok_and(|kept| is_same(&kept)) {
+        return Some(beside);
+    }
+    directory::find(out, &run.run, is_same)?.directory.map(PathBuf::from)
+}
+
+/// Saves and prints a reduced run.
+fn keep(run: &mut JudgedRun, original: Option<&Path>, out: &Path, json: bool) -> Result<(), CliError> {
+    let _root = directory::prepare(out)?;
+    let folder = run.save(out, &campaign::replay)?;
     if let Some(original) = original {
-        warn_if_unlinked(directory::link_reduction(&original, &folder));
+        warn_if_unlinked(directory::link_reduction(original, &folder));
     }
+
     if json {
-        print(json!({"schema": "shakedown/shrink/1", "run": serde_json::to_value(&shrunk.record)?}));
-    } else {
-        print(shrunk.finding(super::program()));
-        print_line(format_args!("Report  {}/report.html", folder.display()));
+        print(json!({"schema": SCHEMA, "run": serde_json::to_value(&run.record)?}));
+        return Ok(());
     }
-    Ok(Status::Broken)
+
+    print(run.finding(super::program()));
+    print_line(format_args!("Report  {}/report.html", folder.display()));
+    if let Some(repetitions) = run.record.repetitions() {
+        print(format_args!("the reduced plan {repetitions}"));
+    }
+    Ok(())
+}
+
+fn print_no_run(reason: &str, json: bool) {
+    if json {
+        print(json!({"schema": SCHEMA, "run": null}));
+    } else {
+        print(reason);
+    }
 }

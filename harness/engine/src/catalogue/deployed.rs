@@ -11,6 +11,7 @@ use super::{JudgedRun, Pairing};
 use crate::chance::Seed;
 use crate::faults::is_of_clients;
 use crate::plan::{Deployment, FaultKind, LASTING_MS, Network, Plan, PlanError, Region, Regions, Simulation};
+use crate::reproduce::Reproducer;
 use crate::runner::Execution;
 use crate::scenario::Scenario;
 
@@ -105,6 +106,10 @@ impl Pairing for Deployed<'_> {
 
     fn has_open_load(&self) -> bool {
         self.base.has_open_load()
+    }
+
+    fn reproducer(&self) -> &dyn Reproducer {
+        self.base.reproducer()
     }
 
     fn real_options(&self) -> Option<String> {

@@ -4,6 +4,7 @@ use shakedown_system::{Design, SystemInfo};
 
 use super::{JudgedRun, Pairing};
 use crate::plan::{Plan, PlanError};
+use crate::reproduce::Reproducer;
 use crate::scenario::Scenario;
 
 /// A pairing that differs from another one only in its plans.
@@ -38,6 +39,10 @@ impl<R: Replanned> Pairing for R {
 
     fn has_open_load(&self) -> bool {
         self.base().has_open_load()
+    }
+
+    fn reproducer(&self) -> &dyn Reproducer {
+        self.base().reproducer()
     }
 
     fn real_options(&self) -> Option<String> {

@@ -15,6 +15,7 @@ use super::observers::Observers;
 use super::trace_file::TraceFile;
 use super::trace_line::Line;
 use super::{Passage, TraceEvent};
+use crate::clients::InvokedStep;
 use crate::plan::Plan;
 use crate::simulation::spans::Span;
 use crate::simulation::tap::Tap;
@@ -42,6 +43,9 @@ pub struct Execution {
     pub phases: Phases,
     /// The first event after the idle phase, if the run reached it.
     pub quiet: Option<EventPosition>,
+    /// The steps of the plan that were invoked, in order. Only real runs record them.
+    #[doc(hidden)]
+    pub invoked_steps: Vec<InvokedStep>,
     /// The totals of the network.
     pub messages: Messages,
     /// All messages, in the order in which they were sent.
@@ -84,6 +88,7 @@ impl Execution {
             unexercised: Vec::new(),
             figures: Vec::new(),
             quiet: None,
+            invoked_steps: Vec::new(),
             messages: Messages::default(),
             passages: Vec::new(),
             spans: Vec::new(),

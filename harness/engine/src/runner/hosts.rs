@@ -206,7 +206,7 @@ pub(super) fn clients(
                     let context = Rc::clone(&context);
                     begin(Box::new(move || context()))
                 };
-                let client = clients::client(shared, task, begin);
+                let client = async move { drop(clients::client(shared, task, begin).await) };
                 tokio::task::spawn_local(host_context::run_on(host, client));
             }
             if has_operator {

@@ -37,6 +37,7 @@ impl Run {
         if has_setup {
             self.set_up(recovery_ms).await;
         }
+
         let begun = self.time();
         self.shared.enter(Phase::Faults);
         // Faults end when the clients stop, because a fault has no visible effect on an idle cluster.
@@ -44,12 +45,15 @@ impl Run {
         let actions = self.nemesis.heal(healed, self.step);
         self.perform(actions);
         let healed_at = self.time();
+
         let recovered = self.recover(healed, recovery_ms).await;
         if recovered.is_some() && healed.len() == self.nodes.len() {
             self.end_remaining_faults(recovery_ms).await;
         }
+
         let rests = (recovered.is_some() || self.may_block) && !self.broken && quiet_ms > 0;
         let quiet = if rests { Some(self.rest_and_read(quiet_ms, final_reads_ms).await) } else { None };
+
         let phases = Phases { begun, healed: healed_at, recovered, ended: self.time() };
         if recovered.is_some() && quiet.is_some() && !self.broken && healed.len() == self.nodes.len() {
             self.observers.finish(phases.ended, &mut self.findings);
@@ -67,7 +71,8 @@ impl Run {
     async fn set_up(&mut self, limit_ms: u64) {
         self.advance_until(limit_ms, Run::all_done).await;
         if !self.broken && !self.all_done() {
-            let (seconds, complaint) = (limit_ms as f64 / 1e3, self.last_complaint());
+            let seconds = limit_ms as f64 / 1e3;
+            let complaint = self.last_complaint();
             self.find("no-setup", format!("the setup did not complete within {seconds:.1} s{complaint}"));
             self.broken = true;
         }
@@ -76,7 +81,7 @@ impl Run {
     /// Returns the time at which the cluster answered all clients again.
     async fn recover(&mut self, healed: &[String], limit_ms: u64) -> Option<u64> {
         // Operations in progress complete first.
-        self.shared.phase.set(Phase::Recovery);
+        self.shared.enter(Phase::Recovery);
         self.shared.last_error.take();
         self.advance_until(self.step + limit_ms, |run| run.has_recovered(healed)).await;
         if self.has_recovered(healed) {
@@ -104,64 +109,84 @@ impl Run {
         self.shared.enter(Phase::Quiet);
         let last_arrival = self.mailboxes.last_arrival().unwrap_or(0);
         self.advance_until((self.step + quiet_ms).max(last_arrival + quiet_ms / 2), |_| false).await;
-        self.shared.note("last-look".to_owned(), "all clients");
-        let quiet = self.shared.history.borrow().next_position();
-        self.shared.enter(Phase::FinalReads);
-        let mut until = self.step + final_reads_ms;
-        while !self.broken && self.step < until && !self.all_done() {
+
+        let quiet = self.shared.begin_final_reads();
+        self.await_final_reads(final_reads_ms).await;
+        quiet
+    }
+
+    async fn await_final_reads(&mut self, limit_ms: u64) {
+        // In a system that may block, clients can still be in earlier phases. Each such phase that ends counts in place
+        // of one client's final reads. The histories of stored runs end by this rule.
+        let overdue = self.open_phases() - self.clients;
+
+        let mut until = self.step + limit_ms;
+        while !self.broken && self.step < until && self.open_phases() > overdue {
             self.advance().await;
             if self.shared.has_seen.take() {
-                until = self.step + final_reads_ms;
+                until = self.step + limit_ms;
             }
         }
-        if !self.broken && !self.may_block && !self.all_done() {
-            let left = self.clients - self.shared.done.get();
-            self.find(
-                "no-recovery",
-                format!("{left} of {} did not complete the final reads", plural(self.clients, "client")),
-            );
+
+        let left = self.shared.unfinished(Phase::FinalReads);
+        if !self.broken && !self.may_block && left > 0 {
+            let all = plural(self.clients, "client");
+            self.find("no-recovery", format!("{left} of {all} did not complete the final reads"));
         }
-        quiet
+    }
+
+    /// The number of phases that the clients together have yet to finish.
+    fn open_phases(&self) -> usize {
+        [Phase::Faults, Phase::Recovery, Phase::FinalReads].into_iter().map(|phase| self.shared.unfinished(phase)).sum()
     }
 
     /// True if every client has received an answer. If all nodes are healed, pending operator requests must have
     /// completed too.
     fn has_recovered(&self, healed: &[String]) -> bool {
         let waits = healed.len() == self.nodes.len() && self.shared.commands.first_pending().is_some();
-        self.shared.done.get() >= 2 * self.clients && !waits
+        self.shared.all_finished(Phase::Recovery) && !waits
     }
 
     fn all_done(&self) -> bool {
-        self.shared.done.get() >= self.clients
+        self.shared.all_finished(self.shared.phase.get())
     }
 
     fn describe_missing_recovery(&self, recovery_ms: u64) -> String {
-        let waiting = (2 * self.clients).saturating_sub(self.shared.done.get()).min(self.clients);
-        let nodes: Vec<String> = (0..self.nodes.len())
-            .map(|host| {
-                let role = landmarks(self.trace_file.as_ref(), &self.trace)
-                    .rfind(|event| event.host == host && event.event == "role");
-                let epoch = |word| role.and_then(|event| Some((event.text("role")?, word, event.number(word)?)));
-                let is = match (role.and_then(|event| event.text("role")), epoch("term").or_else(|| epoch("epoch"))) {
-                    _ if self.nemesis.is_down(host) => "down".to_owned(),
-                    (_, Some((role, word, epoch))) => format!("{role} in {word} {epoch}"),
-                    (Some(role), None) => role.to_owned(),
-                    (None, None) => "up".to_owned(),
-                };
-                format!("{} {is}", self.nodes[host])
-            })
-            .collect();
+        let waiting = self.shared.unfinished(Phase::Recovery);
         let missing = match self.shared.commands.first_pending() {
             Some(command) if waiting == 0 => format!("the operator request `{command}` did not complete"),
             _ => format!("{waiting} of {} completed no request", plural(self.clients, "client")),
         };
-        let (seconds, nodes) = (recovery_ms as f64 / 1000.0, nodes.join(", "));
+
+        let seconds = recovery_ms as f64 / 1000.0;
+        let nodes = (0..self.nodes.len()).map(|host| self.describe_node(host)).collect::<Vec<_>>().join(", ");
+
         let since = self.step.saturating_sub(recovery_ms);
         let waits = unanswered::describe(&self.fabric.passages, since, &self.nodes);
         let waits = waits.map(|waits| format!("; {waits}")).unwrap_or_default();
+
         let error = self.shared.last_error.borrow();
         let error = error.as_ref().map(|error| format!("; the last error was: {error}")).unwrap_or_default();
         format!("{missing} within {seconds:.1} s after healing ({nodes}){waits}{error}{}", self.last_complaint())
+    }
+
+    /// For example, `n1 leader in term 3`.
+    fn describe_node(&self, host: usize) -> String {
+        let name = &self.nodes[host];
+        if self.nemesis.is_down(host) {
+            return format!("{name} down");
+        }
+
+        let mut events = landmarks(self.trace_file.as_ref(), &self.trace);
+        let last = events.rfind(|event| event.host == host && event.event == "role");
+        let Some(role) = last.and_then(|event| event.text("role")) else { return format!("{name} up") };
+
+        for word in ["term", "epoch"] {
+            if let Some(number) = last.and_then(|event| event.number(word)) {
+                return format!("{name} {role} in {word} {number}");
+            }
+        }
+        format!("{name} {role}")
     }
 
     /// The last warning of a node, or the error with which it ended. It may tell why the node does not serve.

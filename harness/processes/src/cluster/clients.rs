@@ -20,9 +20,9 @@ use tokio::time::{sleep, timeout};
 use super::host::{Host, Running};
 use super::keeper::protocol::{Program, Reply};
 use super::output::{LONGEST_LINE, Lines, Tail, shortened};
-use super::recorder::Recorder;
 use crate::bodies;
-use crate::pairing::{Accept, Transport};
+use crate::driver::Recorder;
+use crate::session::{Accept, NoReply, Transport};
 
 /// A program that is silent for this time beyond its own timeout hangs.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -145,13 +145,13 @@ impl Transport for ClientPool {
         node: Option<&'a str>,
         request: &'a Json,
         accept: Accept<'a>,
-    ) -> Local<'a, Reply> {
+    ) -> Local<'a, Result<(), NoReply>> {
         Box::pin(async move {
             if self.recorder.error.get().is_some() {
                 return std::future::pending().await;
             }
             if self.fails_over && self.open.get() >= MOST_OPEN {
-                return accept(&json!({"type": "error", "code": 11, "text": "too many requests are open"}));
+                return Err(NoReply::NotSent("too many requests are open"));
             }
             let named = self.recorder.nodes.iter().position(|name| Some(name.as_str()) == node);
             self.open.update(|open| open + 1);
@@ -159,7 +159,7 @@ impl Transport for ClientPool {
             self.open.update(|open| open - 1);
             done.map_err(|error| {
                 self.recorder.abort(error);
-                "the client failed".to_owned()
+                NoReply::Aborted("the client failed")
             })
         })
     }
@@ -207,6 +207,8 @@ impl ClientProcess {
             LONGEST_LINE.. => format!("a line may have at most {} MiB", LONGEST_LINE >> 20),
             _ => "that is not JSON; logs belong on standard error".to_owned(),
         })?;
+        bodies::check_supported(&reply)?;
+
         match &reply["in_reply_to"] {
             id if id.is_null() || *id == self.last_id => Ok(reply),
             _ => Err("`in_reply_to` names another request".to_owned()),

@@ -12,7 +12,7 @@ use super::host::{Host, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{Tail, shortened};
 use super::recipe::{Probe, Recipe};
-use super::recorder::Recorder;
+use crate::driver::Recorder;
 
 /// The number of lines of a node's output that the trace keeps.
 const MOST_LINES: usize = 20_000;

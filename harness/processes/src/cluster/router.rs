@@ -14,7 +14,7 @@ use shakedown_results::Messages;
 use tokio::net::unix::pipe::Receiver;
 
 use super::addresses::NETWORK;
-use super::recorder::Recorder;
+use crate::driver::Recorder;
 
 /// Each packet costs two system calls, so they are larger than on Ethernet.
 pub const MTU: usize = 9_000;

@@ -10,7 +10,7 @@ use shakedown_workloads::FINAL_READ_ATTEMPTS;
 /// This many successes are enough even if they are less than a tenth, as when most transactions conflict.
 const ENOUGH: usize = 50;
 
-/// The first reason why the run shows too little.
+/// The first reason why a run of servers shows too little.
 pub fn first(execution: &Execution, clients: u32) -> Option<String> {
     few_succeeded(execution)
         .or_else(|| ineffective(execution))
@@ -19,9 +19,9 @@ pub fn first(execution: &Execution, clients: u32) -> Option<String> {
 }
 
 fn few_succeeded(execution: &Execution) -> Option<String> {
-    // A `cas` also fails on a healthy system, and writes nothing then.
+    // A `cas` also fails on a healthy system, and writes nothing then. An `assign` never writes.
     let counts = |operation: &Operation<'_>| {
-        operation.invoked_at() < Some(execution.phases.healed) && operation.function() != "cas"
+        operation.invoked_at() < Some(execution.phases.healed) && !matches!(operation.function(), "cas" | "assign")
     };
     let (reads, writes): (Vec<_>, Vec<_>) = execution.history.operations().filter(counts).partition(only_reads);
     if reads.is_empty() && writes.is_empty() {
@@ -41,23 +41,38 @@ fn ineffective(execution: &Execution) -> Option<String> {
     if swaps.len() >= ENOUGH && !swaps.iter().any(is_ok) {
         return Some(format!("no cas succeeded, so use the workload `registers`{}", last_error(&swaps)));
     }
-    let is_something =
-        |value: &Value| !matches!(value, Value::Nil) && !matches!(value, Value::List(list) if list.is_empty());
-    let has_found = |read: Operation<'_>| match (read.function(), read.result()) {
-        ("txn", Value::List(steps)) => {
+
+    // `echo` and `unique-ids` have no reads.
+    let reads: Vec<_> = execution.history.operations().filter(only_reads).collect();
+    if reads.is_empty() || reads.iter().any(|read| is_ok(read) && has_found(read)) {
+        return None;
+    }
+    Some("no read returned anything that was written".to_owned())
+}
+
+fn has_found(read: &Operation<'_>) -> bool {
+    match (read.function(), read.result()) {
+        ("txn" | "poll", Value::List(steps)) => {
             steps.iter().any(|step| matches!(step, Value::List(step) if step.last().is_some_and(is_something)))
         }
         (_, value) => is_something(value),
-    };
-    let mut reads = execution.history.operations().filter(is_ok).filter(only_reads);
-    (!reads.any(has_found)).then(|| "no read returned anything that was written".to_owned())
+    }
+}
+
+fn is_something(value: &Value) -> bool {
+    match value {
+        Value::Nil => false,
+        Value::List(items) => !items.is_empty(),
+        Value::Map(entries) => !entries.is_empty(),
+        _ => true,
+    }
 }
 
 fn only_reads(operation: &Operation<'_>) -> bool {
     let is_read = |step: &Value| matches!(step, Value::List(step) if step.first() == Some(&Value::text("r")));
     match (operation.function(), operation.argument()) {
         ("txn", Value::List(steps)) => steps.iter().all(is_read),
-        (function, _) => function == "read",
+        (function, _) => matches!(function, "read" | "poll"),
     }
 }
 
@@ -67,23 +82,30 @@ fn last_error(operations: &[Operation<'_>]) -> String {
 }
 
 /// A client gives up a final read after several failures in a row.
-fn unread(execution: &Execution, clients: u32) -> Option<String> {
+pub fn unread(execution: &Execution, clients: u32) -> Option<String> {
     let Some(quiet) = execution.quiet else { return Some("the run has no final reads".to_owned()) };
+
     let mut failures: BTreeMap<u32, usize> = BTreeMap::new();
-    let given_up =
-        execution.history.operations().filter(|operation| operation.invoked() >= quiet).find(|operation| {
-            let failures = failures.entry(operation.process() % clients).or_default();
-            *failures = if operation.outcome() == Outcome::Ok { 0 } else { *failures + 1 };
-            *failures == FINAL_READ_ATTEMPTS
-        })?;
-    Some(format!("a final read failed {FINAL_READ_ATTEMPTS} times{}", last_error(&[given_up])))
+    for read in execution.history.operations().filter(|operation| operation.invoked() >= quiet) {
+        // Other clients repeat a failed poll, and the check reports messages that nobody got.
+        if matches!(read.function(), "assign" | "poll") {
+            continue;
+        }
+
+        let failures = failures.entry(read.process() % clients).or_default();
+        *failures = if read.outcome() == Outcome::Ok { 0 } else { *failures + 1 };
+        if *failures == FINAL_READ_ATTEMPTS {
+            return Some(format!("a final read failed {FINAL_READ_ATTEMPTS} times{}", last_error(&[read])));
+        }
+    }
+    None
 }
 
 fn undisturbed(execution: &Execution) -> Option<String> {
     let first = execution.faults.first().filter(|_| execution.faults.iter().all(|fault| fault.effects.is_empty()))?;
     let reason = match first.began {
         None => "never began, for example because no node was found to lead",
-        Some(_) if super::clock::is_moved_by(&first.kind) => {
+        Some(_) if crate::cluster::clock::is_moved_by(&first.kind) => {
             "was not seen: the server does not read the date through libfaketime"
         }
         Some(_) => "changed nothing",

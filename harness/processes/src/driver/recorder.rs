@@ -23,9 +23,6 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::pairing::Ran;
 
-/// The note in a history that precedes the final reads.
-pub const FINAL_READS: &str = "last-look";
-
 pub struct Recorder {
     pub nodes: Vec<String>,
     pub clients: Rc<Shared>,
@@ -49,11 +46,11 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    pub fn new(plan: &Plan) -> Recorder {
+    pub fn new(plan: &Plan, clients: Shared) -> Recorder {
         let deployment = plan.deployment();
         Recorder {
             nodes: plan.nodes.clone(),
-            clients: Rc::new(Shared::new(plan.clients.len() as u32, plan.stop_ms).with_open_load(deployment.open_load)),
+            clients: Rc::new(clients.recording_steps()),
             nemesis: RefCell::new(Nemesis::of(plan, &deployment)),
             began: OnceCell::new(),
             trace: RefCell::default(),
@@ -149,8 +146,7 @@ impl Recorder {
     }
 
     pub fn begin_final_reads(&self) {
-        self.clients.note(FINAL_READS.to_owned(), "all clients");
-        self.quiet.set(Some(self.clients.history.borrow().next_position()));
+        self.quiet.set(Some(self.clients.begin_final_reads()));
     }
 
     /// The recording. An aborted run has the figure [`ABORTED`], and the reason as its doubt.
@@ -158,6 +154,9 @@ impl Recorder {
         let mut execution = Execution::of(self.clients.history.take().finish(), self.trace.take(), self.phases.take());
         (execution.quiet, execution.messages) = (self.quiet.get(), self.packets.get());
         (execution.findings, execution.faults) = (self.findings.take(), self.nemesis.borrow().records());
+        execution.invoked_steps = self.clients.take_steps();
+        execution.invoked_steps.shared_sort_by_key(|step| step.index);
+
         let startup = self.began.get().map_or(self.launched.elapsed(), |began| *began - self.launched);
         execution.figures.push((STARTUP, startup.as_nanos() as u64));
         execution.figures.extend(self.error.get().map(|_| (ABORTED, 1)));

@@ -16,9 +16,10 @@ use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{sleep, timeout};
 
 use super::network::{Network, Peer};
-use super::options::Workload;
 use crate::bodies::check_type;
-use crate::cluster::{Host, LONGEST_LINE, Lines, Order, Program, Running, Tail, shortened, until};
+use crate::cluster::{Host, LONGEST_LINE, Lines, Order, Program, Running, Tail, shortened};
+use crate::driver::until;
+use crate::workloads::WorkloadKind;
 
 /// The limit for `init`, as in Maelstrom.
 pub const INIT_LIMIT: Duration = Duration::from_secs(10);
@@ -110,7 +111,7 @@ impl Node {
     async fn initialise(&self, limit: Duration) -> Result<(), String> {
         let (Network { recorder, options, .. }, nodes) = (&*self.network, &self.network.recorder.nodes);
         let init = json!({"type": "init", "node_id": nodes[self.position], "node_ids": nodes});
-        let topology = (options.workload == Workload::Broadcast).then(|| options.topology.request(&recorder.nodes));
+        let topology = (options.workload == WorkloadKind::Broadcast).then(|| options.topology.request(&recorder.nodes));
         let greet = async {
             for (id, mut request) in (1..).zip([init].into_iter().chain(topology)) {
                 request["msg_id"] = Json::from(id);

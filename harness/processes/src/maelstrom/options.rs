@@ -8,9 +8,9 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
-use strum::IntoStaticStr;
 
 use super::topology::Topology;
+use crate::workloads::{Shape, WorkloadKind};
 
 /// The kinds of faults. Maelstrom has the first one.
 pub const NEMESES: [&str; 9] =
@@ -21,7 +21,7 @@ pub const NEMESES: [&str; 9] =
 pub struct Options {
     /// The requests of the clients, and their check
     #[arg(short, long, value_enum, default_value = "lin-kv", value_name = "NAME")]
-    pub(super) workload: Workload,
+    pub(super) workload: WorkloadKind,
     /// The program of a node
     #[arg(long, value_name = "FILE")]
     pub(super) bin: PathBuf,
@@ -64,13 +64,13 @@ pub struct Options {
     #[arg(long, value_delimiter = ',', default_value = "strict-serializable", value_name = "LIST")]
     pub(super) consistency_models: Vec<String>,
     /// For transactions and kafka: number of keys in use at a time
-    #[arg(long, default_value_t = 10, value_name = "N")]
+    #[arg(long, default_value_t = Shape::USUAL.key_count, value_name = "N")]
     pub(super) key_count: usize,
     /// Most reads and writes in a transaction
-    #[arg(long, default_value_t = 4, value_name = "N")]
+    #[arg(long, default_value_t = Shape::USUAL.max_txn_length, value_name = "N")]
     pub(super) max_txn_length: usize,
     /// For transactions and kafka: number of writes after which a new key replaces an old one
-    #[arg(long, default_value_t = 16, value_name = "N")]
+    #[arg(long, default_value_t = Shape::USUAL.max_writes_per_key, value_name = "N")]
     pub(super) max_writes_per_key: i64,
     /// Always wait ten seconds before the final reads, as Maelstrom does, even if the nodes agree sooner
     #[arg(long)]
@@ -87,22 +87,6 @@ pub struct Options {
     #[arg(long)]
     #[serde(skip)]
     pub(super) log_net_recv: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize, IntoStaticStr)]
-#[serde(rename_all = "kebab-case")]
-#[strum(serialize_all = "kebab-case")]
-pub enum Workload {
-    Echo,
-    UniqueIds,
-    Broadcast,
-    GSet,
-    GCounter,
-    PnCounter,
-    LinKv,
-    TxnListAppend,
-    TxnRwRegister,
-    Kafka,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum, Serialize, Deserialize)]
@@ -133,11 +117,7 @@ impl Options {
         count.parse::<usize>().unwrap_or(0).saturating_mul(factor)
     }
 
-    /// The node of a process in the history. Each node has a client, if only for the final reads.
-    pub(super) fn node_of(&self, process: u32) -> usize {
-        process as usize % self.clients_with_readers() % self.node_count()
-    }
-
+    /// Each node has a client, if only for the final reads.
     pub(super) fn clients_with_readers(&self) -> usize {
         self.clients().max(self.node_count())
     }
@@ -147,7 +127,7 @@ impl Options {
         within(&format!("--concurrency {}: the number of clients", self.concurrency), self.clients(), 1..=1_000)?;
         within("--time-limit", self.time_limit, 1..=3_600)?;
         // Each read of a set returns all elements, so memory grows with the square.
-        let most = if matches!(self.workload, Workload::Broadcast | Workload::GSet) { 3e4 } else { 1e6 };
+        let most = if matches!(self.workload, WorkloadKind::Broadcast | WorkloadKind::GSet) { 3e4 } else { 1e6 };
         within("--rate times --time-limit", self.rate * self.time_limit as f64, 0.0..=most)?;
         within("--latency", self.latency, 0..=10_000)?;
         within("--nemesis-interval", self.nemesis_interval, 0.1..=3_600.0)?;

@@ -14,8 +14,8 @@ use shakedown_results::owned::Folder;
 use shakedown_results::{VerdictWord, directory, jepsen};
 
 use super::Tested;
-use super::checks::{AVAILABLE, by_function, final_reads, missing_in, never_succeeded};
-use super::options::Workload;
+use crate::workloads::WorkloadKind;
+use crate::workloads::checks::{AVAILABLE, by_function, final_reads, missing_in, never_succeeded};
 
 /// The names of the counts of messages in a run's record.
 pub const NET_FIGURES: [&str; 4] =
@@ -57,14 +57,14 @@ impl Tested {
 
     /// Maelstrom's name of a function. Shakedown's checkers know a broadcast as an add.
     fn function<'a>(&self, name: &'a str) -> &'a str {
-        if name == "add" && self.workload == Workload::Broadcast { "broadcast" } else { name }
+        if name == "add" && self.workload == WorkloadKind::Broadcast { "broadcast" } else { name }
     }
 
     fn figures_of_workload(&self) -> Json {
         let history = &self.run.execution.history;
         let number = |value: &Value| if let Value::Int(number) = value { Some(*number) } else { None };
         match self.workload {
-            Workload::Broadcast | Workload::GSet => {
+            WorkloadKind::Broadcast | WorkloadKind::GSet => {
                 let mut all = elements(history).unwrap_or_default();
                 let missing = final_reads(history).into_iter().flat_map(|read| missing_in(history, read));
                 let missing: BTreeSet<&Value> = missing.map(|add| add.argument()).collect();
@@ -84,7 +84,7 @@ impl Tested {
                     "stable-latencies": quantiles(latencies),
                 })
             }
-            Workload::GCounter | Workload::PnCounter => {
+            WorkloadKind::GCounter | WorkloadKind::PnCounter => {
                 json!({"final-reads": final_reads(history).iter().map(|read| number(read.result())).collect::<Json>()})
             }
             _ => json!({}),

@@ -8,12 +8,10 @@ use shakedown_checkers::{
     Anomaly, Consistency, History, Level, ModelName, Operation, Outcome, Question, Rule, Subject, Undecided, Value,
     Verdict,
 };
-use shakedown_engine::plan::offered;
 use shakedown_results::{plural, visible};
-use shakedown_workloads::Check;
+use shakedown_workloads::{Check, LAST_LOOK};
 
-use super::options::{Options, Workload};
-use crate::cluster::FINAL_READS;
+use super::{Target, WorkloadKind};
 
 const ECHOED: Rule = Rule { name: "echo", summary: "each reply has the text of its request" };
 const UNIQUE: Rule = Rule { name: "unique-ids", summary: "no id is given twice" };
@@ -27,38 +25,38 @@ const LOGGED: Rule =
     Rule { name: "log-order", summary: "consumers get each acknowledged message once, in order, and at its offset" };
 pub const AVAILABLE: Rule = Rule { name: "availability", summary: "enough of the requests succeed" };
 
-pub fn of(options: &Options) -> Result<Vec<Check>, String> {
-    let level = |subject, level| Check::question(level, Question::new(subject, Consistency::Level(level)));
-    let levels = |transactions| -> Result<Vec<Check>, String> {
-        let subject = Subject::Transactions(transactions);
-        options.consistency_models.iter().map(|name| Ok(level(subject, level_named(name.trim(), subject)?))).collect()
-    };
-    let own = options.clone();
-    let mut checks = match options.workload {
-        Workload::Echo => vec![Check::claim(ECHOED, |history, _| echoed(history))],
-        Workload::UniqueIds => vec![Check::invariant(UNIQUE, Invariant::UniqueIds, Default::default())],
-        Workload::Broadcast | Workload::GSet => {
-            vec![Check::claim(DELIVERED, move |history, _| delivered(history, &own))]
-        }
-        Workload::GCounter | Workload::PnCounter => {
-            vec![Check::claim(COUNTED, move |history, _| counted(history, &own))]
-        }
-        Workload::LinKv => vec![level(Subject::Objects(ModelName::Kv), Level::Linearizable)],
-        Workload::TxnListAppend => levels(Transactions::ListAppend)?,
-        Workload::TxnRwRegister => levels(Transactions::RwRegister)?,
-        Workload::Kafka => vec![Check::invariant(LOGGED, Invariant::Kafka, Default::default())],
-    };
-    checks
-        .extend(options.availability.map(|share| Check::claim(AVAILABLE, move |history, _| available(history, share))));
-    Ok(checks)
+/// The rules that a system file can claim.
+pub const RULES: [Rule; 5] = [ECHOED, UNIQUE, DELIVERED, COUNTED, LOGGED];
+
+pub fn of(kind: WorkloadKind, target: Target) -> Check {
+    use WorkloadKind::*;
+
+    match kind {
+        Echo => Check::claim(ECHOED, move |history, _| echoed(history, target)),
+        UniqueIds => Check::invariant(UNIQUE, Invariant::UniqueIds, Default::default()),
+        Broadcast | GSet => Check::claim(DELIVERED, move |history, _| delivered(history, target)),
+        GCounter | PnCounter => Check::claim(COUNTED, move |history, _| counted(history, target)),
+        LinKv => level(Subject::Objects(ModelName::Kv), Level::Linearizable),
+        TxnListAppend => Check::Levels(Subject::Transactions(Transactions::ListAppend)),
+        TxnRwRegister => Check::Levels(Subject::Transactions(Transactions::RwRegister)),
+        Kafka => Check::invariant(LOGGED, Invariant::Kafka, Default::default()),
+    }
 }
 
-fn level_named(name: &str, subject: Subject) -> Result<Level, String> {
-    let is_decided = |level: &Level| subject.decides(Consistency::Level(*level));
-    Level::from_name(name).filter(is_decided).ok_or_else(|| {
-        let known: Vec<&str> = Level::ALL.iter().copied().filter(is_decided).map(Level::name).collect();
-        format!("--consistency-models: there is no level {name:?} for transactions; {}", offered(name, &known))
-    })
+pub fn level(subject: Subject, level: Level) -> Check {
+    Check::question(level, Question::new(subject, Consistency::Level(level)))
+}
+
+pub fn availability(share: f64) -> Check {
+    Check::claim(AVAILABLE, move |history, _| available(history, share))
+}
+
+/// Names the node that served an operation. The client of a server may ask any node.
+fn node_of(operation: Operation<'_>, target: Target) -> String {
+    match target {
+        Target::MaelstromNodes { clients, nodes } => format!("n{}", operation.process() as usize % clients % nodes),
+        Target::Servers => format!("the node that process {} asked", operation.process()),
+    }
 }
 
 fn is_ok(operation: &Operation<'_>) -> bool {
@@ -78,16 +76,19 @@ fn unknown(reason: impl ToString) -> Verdict {
     Verdict::Unknown(Undecided { reason: reason.to_string() })
 }
 
-fn echoed(history: &History) -> Verdict {
-    match history.operations().find(|echo| !is_ok(echo) || echo.result() != echo.argument()) {
-        Some(echo) if is_ok(&echo) => {
-            invalid("wrong-echo", &[echo], format!("the answer to {} was {}", echo.argument(), echo.result()))
+fn echoed(history: &History, target: Target) -> Verdict {
+    // Faults may cut a server off from its clients.
+    let must_answer = target != Target::Servers;
+
+    for echo in history.operations() {
+        if is_ok(&echo) && echo.result() != echo.argument() {
+            return invalid("wrong-echo", &[echo], format!("the answer to {} was {}", echo.argument(), echo.result()));
         }
-        Some(echo) => {
-            invalid("missing-echo", &[echo], format!("{} was not echoed: {}", echo.argument(), error_of(echo)))
+        if must_answer && !is_ok(&echo) {
+            return invalid("missing-echo", &[echo], format!("{} was not echoed: {}", echo.argument(), error_of(echo)));
         }
-        None => Verdict::Valid,
     }
+    Verdict::Valid
 }
 
 fn error_of(operation: Operation<'_>) -> String {
@@ -108,7 +109,7 @@ fn available(history: &History, share: f64) -> Verdict {
 
 /// The successful reads after the recovery.
 pub fn final_reads(history: &History) -> Vec<Operation<'_>> {
-    let from = history.nemesis().iter().find(|note| note.function == FINAL_READS).map(|note| note.position);
+    let from = history.nemesis().iter().find(|note| note.function == LAST_LOOK).map(|note| note.position);
     history.operations().filter(|read| is_ok(read) && from.is_some_and(|from| read.invoked() > from)).collect()
 }
 
@@ -123,15 +124,17 @@ pub fn missing_in<'a>(history: &'a History, read: Operation<'a>) -> impl Iterato
 }
 
 /// Maelstrom lets the very last read decide. Here, the final read of every node counts.
-fn delivered(history: &History, options: &Options) -> Verdict {
+fn delivered(history: &History, target: Target) -> Verdict {
     let reads = final_reads(history);
     for read in &reads {
         let mut lost = missing_in(history, *read);
         let Some(add) = lost.next() else { continue };
-        let ([origin, node], element) =
-            ([add, *read].map(|operation| options.node_of(operation.process())), add.argument());
+
+        let origin = node_of(add, target);
+        let node = node_of(*read, target);
+        let element = add.argument();
         let sentence = format!(
-            "n{origin} acknowledged {element}, but n{node} lacks it in the end ({} missing)",
+            "{origin} acknowledged {element}, but {node} lacks it in the end ({} missing)",
             plural(1 + lost.count(), "element")
         );
         return invalid("lost-element", &[add, *read], sentence);
@@ -150,7 +153,7 @@ pub fn possible_sums(certain: i64, uncertain: impl Iterator<Item = i64>) -> BTre
     })
 }
 
-fn counted(history: &History, options: &Options) -> Verdict {
+fn counted(history: &History, target: Target) -> Verdict {
     let deltas = |outcome| {
         adds(history, outcome)
             .filter_map(|add| if let Value::Int(delta) = add.argument() { Some(*delta) } else { None })
@@ -162,8 +165,8 @@ fn counted(history: &History, options: &Options) -> Verdict {
     };
     let uncertain = if sums.len() > 1 { ", and no adds of unknown outcome make up the difference" } else { "" };
     let sentence = format!(
-        "n{} has {} in the end, but the acknowledged adds sum to {certain}{uncertain}",
-        options.node_of(read.process()),
+        "{} has {} in the end, but the acknowledged adds sum to {certain}{uncertain}",
+        node_of(*read, target),
         read.result()
     );
     // All adds together are the proof. Only a short list of them is of use.

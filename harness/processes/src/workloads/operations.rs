@@ -1,24 +1,22 @@
-//! The operations of all workloads: how they are drawn, and their form in messages and in the history.
+//! The operations of Maelstrom's workloads, and their form in messages and in the history.
 
-use rand::seq::IndexedRandom;
-use rand::{Rng, RngExt};
+use std::collections::BTreeSet;
+
 use serde::de::DeserializeSeed;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::Value;
-use shakedown_engine::chance::Seed;
-use shakedown_engine::plan::{self, ClientPlan};
 use shakedown_history::internal::AValue;
+use shakedown_results::visible;
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::{Step, Transaction};
-use shakedown_workloads::{Invocation, Kv, ListAppend, Workload as _};
+use shakedown_workloads::{Invocation, Kv, ListAppend, Outcome, Workload as _};
 
-use super::options::{Options, Workload};
-use crate::bodies::{Body, field};
+use super::WorkloadKind;
+use super::logs::{Offsets, Polled, polled};
+use crate::bodies::{self, Body, NO_SUCH_KEY, field};
 
-/// The number of operations of `lin-kv` on each key. Longer histories with repeated values are slow to check.
-const PER_REGISTER: i64 = 60;
-
+/// An operation in a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Operation {
@@ -36,91 +34,22 @@ pub enum Operation {
     Poll,
 }
 
-/// Spreads the operations evenly over time, and randomly over the clients.
-pub fn draw(options: &Options, seed: u64) -> Vec<ClientPlan> {
-    let chance = &mut Seed(seed).stream("operations");
-    let mut keys =
-        Keys { active: (0..options.key_count as u32).map(|key| (key, 0)).collect(), next: options.key_count as u32 };
-    let mut clients = vec![(0, ClientPlan { operations: Vec::new() }); options.clients()];
-    for nth in 0..(options.rate * options.time_limit as f64) as i64 {
-        let at_ms = ((nth as f64 + chance.random::<f64>()) * 1e3 / options.rate) as u64;
-        let (last_ms, client) = &mut clients[chance.random_range(0..options.clients())];
-        let operation = match options.workload {
-            Workload::Kafka if client.operations.is_empty() => keys.assignment(chance),
-            _ => operation(options, nth, &mut keys, chance),
-        };
-        client
-            .operations
-            .push(plan::Step { after_ms: at_ms - std::mem::replace(last_ms, at_ms), operation: json!(operation) });
-    }
-    clients.into_iter().map(|(_, client)| client).collect()
+/// An operation as a client invokes it.
+#[derive(Clone)]
+pub struct Request {
+    pub operation: Operation,
+    pub offsets: Offsets,
 }
 
-fn operation(options: &Options, nth: i64, keys: &mut Keys, chance: &mut impl Rng) -> Operation {
-    use Workload::*;
-    let (reads, most) = (chance.random_bool(0.5), options.max_writes_per_key);
-    match options.workload {
-        Echo => Operation::Echo(format!("Please echo {}", chance.random_range(0..128))),
-        UniqueIds => Operation::Generate,
-        Broadcast | GSet | GCounter | PnCounter if reads => Operation::Read,
-        Broadcast | GSet => Operation::Add(nth),
-        GCounter => Operation::Add(chance.random_range(0..5)),
-        PnCounter => Operation::Add(chance.random_range(-5..5)),
-        LinKv => {
-            let (key, [value, new]) = ((nth / PER_REGISTER) as u32, [(); 2].map(|()| chance.random_range(0..5)));
-            Operation::Register(match (reads, chance.random_bool(0.5)) {
-                (true, _) => KvOperation::Read { key },
-                (false, true) => KvOperation::Write { key, value },
-                (false, false) => KvOperation::Cas { key, expected: Some(value), new },
-            })
-        }
-        TxnListAppend | TxnRwRegister => {
-            let write = if options.workload == TxnListAppend { Step::Append } else { Step::Write };
-            let steps = 0..chance.random_range(1..=options.max_txn_length);
-            let step = |_| {
-                if chance.random_bool(0.5) {
-                    Step::Read(keys.choose(chance).0)
-                } else {
-                    keys.write(most, chance, write)
-                }
-            };
-            Operation::Txn(steps.map(step).collect())
-        }
-        Kafka if chance.random_bool(0.1) => keys.assignment(chance),
-        Kafka if reads => Operation::Poll,
-        Kafka => keys.write(most, chance, Operation::Send),
-    }
-}
-
-/// The keys in use, each with its number of writes.
-struct Keys {
-    active: Vec<(u32, i64)>,
-    next: u32,
-}
-
-impl Keys {
-    /// Each key is twice as likely as the next one, as in Elle.
-    fn choose(&mut self, chance: &mut impl Rng) -> &mut (u32, i64) {
-        let position = chance.next_u64().leading_zeros() as usize % self.active.len();
-        &mut self.active[position]
-    }
-
-    /// Creates a write of a new value. After `most` writes, a new key takes the place of the old one.
-    fn write<T>(&mut self, most: i64, chance: &mut impl Rng, create: fn(u32, i64) -> T) -> T {
-        let (next, slot) = (self.next, self.choose(chance));
-        *slot = if slot.1 < most { (slot.0, slot.1 + 1) } else { (next, 1) };
-        let (key, value) = *slot;
-        self.next = next.max(key + 1);
-        create(key, value)
-    }
-
-    fn assignment(&self, chance: &mut impl Rng) -> Operation {
-        Operation::Assign(self.active.sample(chance, 4).map(|(key, _)| *key).collect())
-    }
+pub struct Answer {
+    /// The result, as the history records it.
+    pub value: Value,
+    /// Empty unless the operation is a poll.
+    pub polled: Polled,
 }
 
 /// The form of JSON in a history.
-pub fn value(json: &Json) -> Value {
+fn value(json: &Json) -> Value {
     AValue::outermost().deserialize(json).unwrap_or_else(|_| Value::text(&json.to_string()))
 }
 
@@ -139,14 +68,20 @@ impl Operation {
         };
         Invocation { function, key: None, value }
     }
+}
 
-    /// The body of the request. The client adds its offsets to a poll.
-    pub fn request(&self, workload: Workload) -> Json {
-        match (self, workload) {
+impl Request {
+    /// A request of a client that polls no log.
+    pub fn of(operation: Operation) -> Request {
+        Request { operation, offsets: Offsets::default() }
+    }
+
+    pub fn body(&self, kind: WorkloadKind) -> Json {
+        match (&self.operation, kind) {
             (Operation::Echo(text), _) => json!({"type": "echo", "echo": text}),
             (Operation::Generate, _) => json!({"type": "generate"}),
-            (Operation::Add(message), Workload::Broadcast) => json!({"type": "broadcast", "message": message}),
-            (Operation::Add(element), Workload::GSet) => json!({"type": "add", "element": element}),
+            (Operation::Add(message), WorkloadKind::Broadcast) => json!({"type": "broadcast", "message": message}),
+            (Operation::Add(element), WorkloadKind::GSet) => json!({"type": "add", "element": element}),
             (Operation::Add(delta), _) => json!({"type": "add", "delta": delta}),
             (Operation::Read, _) => json!({"type": "read"}),
             (Operation::Register(operation), _) => operation.request(),
@@ -155,23 +90,33 @@ impl Operation {
             (Operation::Assign(keys), _) => {
                 json!({"type": "list_committed_offsets", "keys": keys.iter().map(u32::to_string).collect::<Json>()})
             }
-            (Operation::Poll, _) => json!({"type": "poll"}),
+            (Operation::Poll, _) => json!({"type": "poll", "offsets": self.offsets}),
         }
     }
 
-    /// The result in a successful reply, as the history records it.
-    pub fn result(&self, workload: Workload, reply: &Json) -> Result<Value, String> {
-        let set = |name| {
-            let elements: std::collections::BTreeSet<i64> = field(reply, name)?;
-            Ok(Value::List(elements.into_iter().map(Value::Int).collect()))
-        };
-        match (self, workload) {
+    /// The outcome that a reply to this `body` stands for, or what is wrong with the reply.
+    pub fn outcome(&self, kind: WorkloadKind, body: &Json, reply: &Json) -> Result<Outcome<Answer>, String> {
+        // Maelstrom counts such a read as failed, so a store that loses all its data passes there.
+        let reads_key = matches!(self.operation, Operation::Register(KvOperation::Read { .. }));
+        if reads_key && reply["type"] == "error" && reply["code"] == NO_SUCH_KEY {
+            return Ok(Outcome::Ok(Answer { value: Value::Nil, polled: Polled::new() }));
+        }
+        if let Some(failure) = failure_in(body, reply)? {
+            return Ok(failure);
+        }
+
+        let polled = if matches!(self.operation, Operation::Poll) { polled(reply)? } else { Polled::new() };
+        Ok(Outcome::Ok(Answer { value: self.result(kind, reply, &polled)?, polled }))
+    }
+
+    fn result(&self, kind: WorkloadKind, reply: &Json, polled: &Polled) -> Result<Value, String> {
+        match (&self.operation, kind) {
             (Operation::Echo(_), _) => field(reply, "echo").map(|echo| value(&echo)),
             (Operation::Generate, _) => {
                 field::<Option<Json>>(reply, "id")?.map(|id| value(&id)).ok_or("`id` is null".to_owned())
             }
-            (Operation::Read, Workload::Broadcast) => set("messages"),
-            (Operation::Read, Workload::GSet) => set("value"),
+            (Operation::Read, WorkloadKind::Broadcast) => set(reply, "messages"),
+            (Operation::Read, WorkloadKind::GSet) => set(reply, "value"),
             (Operation::Read, _) => field(reply, "value").map(Value::Int),
             (Operation::Register(KvOperation::Read { .. }), _) => field(reply, "value").map(|read| value(&read)),
             (Operation::Txn(steps), _) => {
@@ -183,19 +128,30 @@ impl Operation {
                 Ok(value(&json!([["send", key, [offset, message]]])))
             }
             (Operation::Poll, _) => {
-                let logs =
-                    polled(reply)?.into_iter().map(|(key, pairs)| (Value::Int(key.into()), value(&json!(pairs))));
+                let logs = polled.iter().map(|(&key, pairs)| (Value::Int(key.into()), value(&json!(pairs))));
                 Ok(Value::List([Value::pair(Value::text("poll"), Value::Map(logs.collect()))].into()))
             }
-            (Operation::Add(_) | Operation::Register(_) | Operation::Assign(_), _) => Ok(self.invocation().value),
+            (Operation::Add(_) | Operation::Register(_) | Operation::Assign(_), _) => {
+                Ok(self.operation.invocation().value)
+            }
         }
     }
 }
 
-/// The offsets and messages of each key, in the order of the keys.
-pub type Polled = Vec<(u32, Vec<[i64; 2]>)>;
+/// The outcome of an error; `None` for a successful reply of the right type.
+pub fn failure_in<T>(body: &Json, reply: &Json) -> Result<Option<Outcome<T>>, String> {
+    if reply["type"] != "error" {
+        return bodies::check_type(body, reply).map(|()| None);
+    }
 
-pub fn polled(reply: &Json) -> Result<Polled, String> {
-    let logs: std::collections::BTreeMap<u32, Option<Vec<[i64; 2]>>> = field(reply, "msgs")?;
-    Ok(logs.into_iter().filter_map(|(key, pairs)| Some((key, pairs.filter(|pairs| !pairs.is_empty())?))).collect())
+    // A poll consists of two requests, so errors name theirs.
+    let request = body["type"].as_str().unwrap_or_default();
+    let code = bodies::error_code(reply)?;
+    let text = visible(bodies::error_text(reply).as_deref().unwrap_or("no text"));
+    Ok(Some(bodies::failure(code, format!("error {code} in {request}: {text}"), body)))
+}
+
+fn set(reply: &Json, name: &str) -> Result<Value, String> {
+    let elements: BTreeSet<i64> = field(reply, name)?;
+    Ok(Value::List(elements.into_iter().map(Value::Int).collect()))
 }

@@ -1,0 +1,139 @@
+//! Decides when a client invokes each step of its plan.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::{ClientRun, Phase, Step};
+use crate::runner::MILLISECOND;
+use crate::simulation::host_context;
+use crate::untyped::AnyClient;
+
+/// A scheduled operation is left out if its client is still busy this long after it was due.
+const PATIENCE_MS: u64 = 500;
+
+/// The meaning of the pauses in a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Pace {
+    /// Each pause begins with the answer to the previous operation.
+    AfterAnswer,
+    /// The pauses add up to fixed times. A client has one open operation, and leaves out those that are too late.
+    Scheduled,
+    /// The pauses add up to fixed times, and no operation waits for another.
+    OpenLoad,
+}
+
+/// A step of the plan that a client has invoked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct InvokedStep {
+    /// The index of the operation in the history.
+    pub index: u64,
+    pub client: usize,
+    /// The position among the client's steps.
+    pub position: usize,
+    /// The end of the pause before the operation.
+    pub due_ms: u64,
+    /// The beginning of the next pause.
+    pub resumed_ms: u64,
+}
+
+pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
+    for (position, step) in steps.into_iter().enumerate() {
+        // Limits the pause to the end of the phase. Otherwise the client would seem to get no answer.
+        let left_ms = client.seat.shared.stop_ms.saturating_sub(now_ms());
+        sleep(Duration::from_millis(step.after_ms.min(left_ms))).await;
+        if client.phase() != Phase::Faults {
+            break;
+        }
+
+        invoke(client, &step, position, None).await;
+    }
+}
+
+pub(super) async fn on_schedule(client: &mut ClientRun, steps: Vec<Step>) {
+    let mut due_ms = 0;
+    for (position, step) in steps.into_iter().enumerate() {
+        due_ms += step.after_ms;
+        if now_ms().max(due_ms) >= client.seat.shared.stop_ms {
+            break;
+        }
+        if now_ms() > due_ms + PATIENCE_MS {
+            continue;
+        }
+
+        sleep_until(due_ms).await;
+        invoke(client, &step, position, Some(due_ms)).await;
+    }
+}
+
+/// Each operation runs on an idle client, or on a new client if none is idle. Returns one of the clients once all
+/// operations have completed.
+pub(super) async fn as_open_load(
+    first: ClientRun,
+    steps: Vec<Step>,
+    begin: &dyn Fn() -> Box<dyn AnyClient>,
+) -> ClientRun {
+    let seat = Rc::clone(&first.seat);
+    let idle = Rc::new(RefCell::new(vec![first]));
+    let mut clients = 1;
+
+    let mut due_ms = now_ms();
+    for (position, step) in steps.into_iter().enumerate() {
+        due_ms += step.after_ms;
+        sleep_until(due_ms.min(seat.shared.stop_ms)).await;
+        if seat.shared.phase.get() != Phase::Faults {
+            break;
+        }
+
+        let step = Rc::new(step);
+        for _ in 0..=seat.shared.more.get() {
+            let waiting = idle.borrow_mut().pop();
+            let mut client = waiting.unwrap_or_else(|| {
+                clients += 1;
+                ClientRun::on(Rc::clone(&seat), begin())
+            });
+
+            let idle = Rc::clone(&idle);
+            let step = Rc::clone(&step);
+            tokio::task::spawn_local(host_context::run_on(seat.host, async move {
+                invoke(&mut client, &step, position, Some(due_ms)).await;
+                idle.borrow_mut().push(client);
+            }));
+        }
+    }
+
+    while idle.borrow().len() < clients {
+        sleep(Duration::from_millis(1)).await;
+    }
+    idle.take().remove(0)
+}
+
+/// `fixed_ms` is the time of the step, if that does not depend on answers.
+async fn invoke(client: &mut ClientRun, step: &Step, position: usize, fixed_ms: Option<u64>) {
+    client.follow_churn();
+    let index = client.seat.shared.history.borrow().next_position().into();
+    let due_ms = fixed_ms.unwrap_or_else(now_ms);
+
+    client.perform(&step.operation, step.at.as_deref()).await;
+
+    if let Some(invoked) = &client.seat.shared.invoked {
+        let resumed_ms = fixed_ms.unwrap_or_else(now_ms);
+        let client = client.seat.number as usize;
+        invoked.borrow_mut().push(InvokedStep { index, client, position, due_ms, resumed_ms });
+    }
+}
+
+async fn sleep_until(at_ms: u64) {
+    let left_ms = at_ms.saturating_sub(now_ms());
+    if left_ms > 0 {
+        sleep(Duration::from_millis(left_ms)).await;
+    }
+}
+
+fn now_ms() -> u64 {
+    host_context::now() / MILLISECOND
+}

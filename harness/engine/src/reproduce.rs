@@ -1,0 +1,129 @@
+//! Lets a pairing replay and reduce a plan. A simulated plan always gives the same run, but a plan of real processes
+//! must run several times.
+
+use shakedown_results::RunRecord;
+use thiserror::Error;
+
+use crate::catalogue::{JudgedRun, Pairing};
+use crate::plan::{Plan, PlanError};
+use crate::shrink::{Effort, shrink_and_report};
+
+/// A way to replay and reduce plans. [`Pairing::reproducer`] chooses it.
+pub trait Reproducer {
+    /// True if a plan always gives the same run.
+    fn is_exact(&self) -> bool;
+
+    fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError>;
+
+    /// `progress` gets the number of remaining operations, unless the runs are reported one by one.
+    fn reduce(
+        &self,
+        pairing: &dyn Pairing,
+        plan: Plan,
+        effort: Effort,
+        repetitions: Repetitions<'_>,
+        progress: &dyn Fn(usize),
+    ) -> Result<Reduction, RunError>;
+}
+
+impl dyn Pairing + '_ {
+    /// Runs a plan again.
+    #[doc(hidden)]
+    pub fn replay(&self, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError> {
+        self.reproducer().replay(self, plan, repetitions)
+    }
+
+    /// Searches for a smaller plan that fails in the same way.
+    #[doc(hidden)]
+    pub fn reduce(
+        &self,
+        plan: Plan,
+        effort: Effort,
+        repetitions: Repetitions<'_>,
+        progress: &dyn Fn(usize),
+    ) -> Result<Reduction, RunError> {
+        self.reproducer().reduce(self, plan, effort, repetitions, progress)
+    }
+}
+
+/// The settings for plans whose runs differ.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub struct Repetitions<'a> {
+    /// The number of runs that measure how often a plan fails.
+    pub times: usize,
+    /// Gets the record of each run.
+    pub report: &'a dyn Fn(&RunRecord),
+}
+
+impl<'a> Repetitions<'a> {
+    pub fn new(times: usize, report: &'a dyn Fn(&RunRecord)) -> Repetitions<'a> {
+        Repetitions { times, report }
+    }
+}
+
+pub enum Replay {
+    /// The only run that the plan can give.
+    Exact(JudgedRun),
+    /// Some of the runs that the plan can give.
+    Sampled { worst: JudgedRun, records: Vec<RunRecord> },
+}
+
+pub enum Reduction {
+    /// `original` is a failing run of the whole plan.
+    Reduced { run: Box<JudgedRun>, original: Box<RunRecord> },
+    /// The only run that the plan can give has no failure to reduce.
+    NoFailure(Box<RunRecord>),
+    /// No repetition failed. A further one still may.
+    NotReproduced,
+}
+
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum RunError {
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+    /// A mistake of a real program ended the run. The reason may end with that program's last lines.
+    #[error("{system}: {reason}")]
+    Aborted { system: String, reason: String },
+}
+
+impl RunError {
+    pub fn into_plan_error(self) -> PlanError {
+        match self {
+            RunError::Plan(error) => error,
+            RunError::Aborted { system, reason } => PlanError::Nonsense { place: system, problem: reason },
+        }
+    }
+}
+
+/// The reproducer of simulated runs.
+pub(crate) struct Exact;
+
+impl Reproducer for Exact {
+    fn is_exact(&self) -> bool {
+        true
+    }
+
+    fn replay(&self, pairing: &dyn Pairing, plan: Plan, _: Repetitions<'_>) -> Result<Replay, RunError> {
+        Ok(Replay::Exact(pairing.run(plan)?))
+    }
+
+    fn reduce(
+        &self,
+        pairing: &dyn Pairing,
+        plan: Plan,
+        effort: Effort,
+        _: Repetitions<'_>,
+        progress: &dyn Fn(usize),
+    ) -> Result<Reduction, RunError> {
+        let judged = pairing.run(plan)?;
+        let original = Box::new(judged.record.clone());
+
+        progress(judged.plan.operations());
+        Ok(match shrink_and_report(pairing, judged, effort, progress) {
+            Some(run) => Reduction::Reduced { run: Box::new(run), original },
+            None => Reduction::NoFailure(original),
+        })
+    }
+}

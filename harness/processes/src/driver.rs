@@ -1,0 +1,103 @@
+//! Takes real nodes through a run: their start, the operations under faults, and the [`ending`]. Servers and
+//! Maelstrom's nodes differ only in how they implement [`Nodes`].
+
+pub mod doubts;
+mod ending;
+mod recorder;
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use shakedown_engine::clients::{self, ClientRun, Phase, Task};
+use shakedown_engine::nemesis::Action;
+use shakedown_engine::plan::{Plan, PlanError};
+use shakedown_system::Local;
+use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::{Instant, sleep};
+
+use crate::session::{Clients, Session, Transport};
+pub use recorder::{Recorder, on_own_thread, until};
+
+/// A problem of the nodes or of the machine, in words for the user.
+pub type Error = Box<dyn std::error::Error>;
+
+/// The nodes of one run, with the network between them.
+pub trait Nodes {
+    /// Starts all nodes, and waits until clients can send requests.
+    fn start(&self) -> Local<'_, Result<(), Error>>;
+
+    fn transport(&self) -> Rc<dyn Transport>;
+
+    /// Carries out an action of the nemesis.
+    fn perform(&self, action: Action);
+
+    /// Delivers the messages that are due. The driver calls this every millisecond.
+    fn deliver(&self);
+
+    /// The longest time without progress after the faults.
+    fn patience(&self) -> Duration;
+
+    /// Waits until all nodes are ready after the faults.
+    fn await_ready(&self) -> Local<'_, Result<(), Error>>;
+
+    /// Gives the nodes time to converge before the final reads. Nodes that can be watched get until `deadline`.
+    fn settle(&self, deadline: Instant) -> Local<'_, ()>;
+}
+
+pub struct Driver<'a> {
+    pub plan: &'a Plan,
+    pub recorder: &'a Recorder,
+    pub nodes: &'a dyn Nodes,
+    pub clients: &'a Arc<dyn Clients>,
+}
+
+impl Driver<'_> {
+    /// Runs the plan to its end, or until a task aborts the run. Must be called within [`Recorder::block_on`].
+    ///
+    /// # Errors
+    /// If the nodes do not start.
+    pub async fn run(&self) -> Result<(), Error> {
+        let nemesis = self.recorder.tick_until_aborted(|action| self.nodes.perform(action), || self.nodes.deliver());
+        tokio::select! {
+            () = nemesis => Ok(()),
+            ended = self.through_all_phases() => ended,
+        }
+    }
+
+    async fn through_all_phases(&self) -> Result<(), Error> {
+        let tasks = self.tasks()?;
+        self.nodes.start().await?;
+
+        self.recorder.begin();
+        self.recorder.clients.enter(Phase::Faults);
+        let clients = tasks.into_iter().map(|task| self.spawn(task)).collect();
+        sleep(Duration::from_millis(self.plan.stop_ms)).await;
+
+        if let Err(reason) = self.end(clients).await {
+            self.recorder.unfinished.set(Some(reason.to_string()));
+        }
+        Ok(())
+    }
+
+    /// Clients beyond those of the plan take part only in the ending.
+    fn tasks(&self) -> Result<Vec<Task>, PlanError> {
+        let mut steps = self.clients.steps(self.plan)?;
+        steps.resize_with(self.recorder.clients.count() as usize, Vec::new);
+
+        let nodes: Arc<[String]> = self.recorder.nodes.as_slice().into();
+        let tasks = (0..).zip(steps).map(|(number, operations)| Task {
+            host: nodes.len(),
+            number,
+            operations,
+            nodes: Arc::clone(&nodes),
+        });
+        Ok(tasks.collect())
+    }
+
+    fn spawn(&self, task: Task) -> JoinHandle<ClientRun> {
+        let session = Session { transport: self.nodes.transport(), client: task.number };
+        let workload = Arc::clone(self.clients);
+        spawn_local(clients::client(Rc::clone(&self.recorder.clients), task, move || workload.open(session.clone())))
+    }
+}

@@ -1,0 +1,173 @@
+//! Derives smaller plans from a failing run. The remaining operations keep their places among the faults.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_engine::catalogue::JudgedRun;
+use shakedown_engine::clients::InvokedStep;
+use shakedown_engine::plan::{ClientPlan, Moment, Plan, Step};
+
+/// The longest time in which nothing happens in a shortened plan, in milliseconds. It leaves time for a restart.
+const GAP_MS: u64 = 1_000;
+
+pub struct Cuts<'a> {
+    plan: &'a Plan,
+    /// In the order of the history.
+    steps: &'a [InvokedStep],
+    /// The indexes of the operations that prove the failure.
+    proof: BTreeSet<u64>,
+    shortens_faults: bool,
+}
+
+impl<'a> Cuts<'a> {
+    pub fn of(failing: &'a JudgedRun, shortens_faults: bool) -> Cuts<'a> {
+        let proof = failing.record.anomalies[0].operations.iter().copied().collect();
+        Cuts { plan: &failing.plan, steps: &failing.execution.invoked_steps, proof, shortens_faults }
+    }
+
+    /// The most promising plans come first.
+    pub fn smaller_plans(&self, is_bold: bool) -> impl Iterator<Item = Plan> {
+        let plan = self.plan;
+        let bold = if is_bold { self.bold() } else { Vec::new() };
+        let one_fault = plan.faults.iter().map(|fault| with_faults(plan, &|id| id == fault.id));
+        let fewer_faults = plan.faults.iter().map(|fault| with_faults(plan, &|id| id != fault.id));
+        let parts = self.parts().into_iter().map(|steps| self.shortened(plan, &steps));
+
+        bold.into_iter().chain(one_fault).chain(parts).chain(fewer_faults).filter(|smaller| self.is_smaller(smaller))
+    }
+
+    /// The times of real runs vary, so a plan that is only a little shorter does not count.
+    fn is_smaller(&self, other: &Plan) -> bool {
+        other.faults.len() < self.plan.faults.len()
+            || other.operations() < self.plan.operations()
+            || other.stop_ms + GAP_MS / 10 < self.plan.stop_ms
+    }
+
+    fn bold(&self) -> Vec<Plan> {
+        let calm = with_faults(self.plan, &|_| false);
+        let proof = self.steps_where(&|_, step| self.proves(step));
+        let end = self.steps.iter().rposition(|step| self.proves(step)).map_or(self.steps.len(), |last| last + 1);
+
+        vec![
+            self.shortened(&calm, &proof),
+            self.shortened(self.plan, &proof),
+            retimed(self.plan, &proof, &|at_ms| at_ms),
+            self.shortened(&calm, self.steps),
+            self.shortened(self.plan, &self.steps[..end]),
+        ]
+    }
+
+    /// Each quarter of the steps together with the proof, and then all steps without one quarter.
+    fn parts(&self) -> Vec<Vec<InvokedStep>> {
+        let size = self.steps.len().div_ceil(4).max(1);
+        let quarters = 0..self.steps.len().div_ceil(size);
+
+        let only =
+            quarters.clone().map(|quarter| self.steps_where(&|at, step| at / size == quarter || self.proves(step)));
+        let without = quarters.map(|quarter| self.steps_where(&|at, _| at / size != quarter));
+        only.chain(without).collect()
+    }
+
+    fn proves(&self, step: &InvokedStep) -> bool {
+        self.proof.contains(&step.index)
+    }
+
+    fn steps_where(&self, keeps: &dyn Fn(usize, &InvokedStep) -> bool) -> Vec<InvokedStep> {
+        self.steps.iter().enumerate().filter(|(at, step)| keeps(*at, step)).map(|(_, step)| *step).collect()
+    }
+
+    /// Keeps these steps, and shortens the times in which nothing happens.
+    fn shortened(&self, plan: &Plan, steps: &[InvokedStep]) -> Plan {
+        let mut moments = BTreeSet::from([plan.stop_ms]);
+        moments.extend(steps.iter().flat_map(|step| [step.due_ms, step.resumed_ms]));
+
+        let mut gap_ms = GAP_MS;
+        for fault in &plan.faults {
+            if let Moment::At { at_ms } = fault.begins {
+                moments.extend([at_ms, at_ms + fault.lasts_ms]);
+            }
+            if !self.shortens_faults {
+                gap_ms = gap_ms.max(fault.lasts_ms);
+            }
+        }
+
+        let moved = close_gaps(moments, gap_ms);
+        retimed(plan, steps, &|at_ms| moved[&at_ms])
+    }
+}
+
+pub fn with_faults(plan: &Plan, keeps: &dyn Fn(u32) -> bool) -> Plan {
+    let mut smaller = plan.clone();
+    smaller.faults.retain(|fault| keeps(fault.id));
+    smaller
+}
+
+/// The new time of each moment, if no gap may exceed `gap_ms`.
+fn close_gaps(moments: BTreeSet<u64>, gap_ms: u64) -> BTreeMap<u64, u64> {
+    let mut moved = BTreeMap::new();
+    let mut last_ms = 0;
+    let mut new_ms = 0;
+    for at_ms in moments {
+        new_ms += gap_ms.min(at_ms - last_ms);
+        last_ms = at_ms;
+        moved.insert(at_ms, new_ms);
+    }
+    moved
+}
+
+/// Keeps only these steps, and moves each moment of the plan. `moved` must keep the order of moments.
+fn retimed(plan: &Plan, steps: &[InvokedStep], moved: &dyn Fn(u64) -> u64) -> Plan {
+    let clients = clients_with(&plan.clients, steps, moved);
+    let mut smaller = Plan { stop_ms: moved(plan.stop_ms), clients, ..plan.clone() };
+
+    for fault in &mut smaller.faults {
+        if let Moment::At { at_ms } = &mut fault.begins {
+            fault.lasts_ms = moved(*at_ms + fault.lasts_ms) - moved(*at_ms);
+            *at_ms = moved(*at_ms);
+        }
+    }
+    smaller
+}
+
+fn clients_with(planned: &[ClientPlan], steps: &[InvokedStep], moved: &dyn Fn(u64) -> u64) -> Vec<ClientPlan> {
+    let mut clients = vec![ClientPlan { operations: Vec::new() }; planned.len()];
+    let mut resumed_ms = vec![0; planned.len()];
+
+    for step in steps {
+        let after_ms = moved(step.due_ms).saturating_sub(resumed_ms[step.client]);
+        let operation = planned[step.client].operations[step.position].operation.clone();
+        clients[step.client].operations.push(Step { after_ms, operation });
+        resumed_ms[step.client] = moved(step.resumed_ms);
+    }
+    clients
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn invoked(position: usize, due_ms: u64, resumed_ms: u64) -> InvokedStep {
+        let mut step = InvokedStep::default();
+        step.position = position;
+        step.due_ms = due_ms;
+        step.resumed_ms = resumed_ms;
+        step
+    }
+
+    #[test]
+    fn a_pause_makes_up_for_a_removed_operation_that_was_slow() {
+        let operations = (0..3).map(|number| Step { after_ms: 10, operation: number.into() }).collect();
+        let kept = [invoked(0, 10, 15), invoked(2, 535, 540)];
+
+        let clients = clients_with(&[ClientPlan { operations }], &kept, &|at_ms| at_ms);
+        assert_eq!(
+            clients[0].operations,
+            [Step { after_ms: 10, operation: 0.into() }, Step { after_ms: 520, operation: 2.into() }]
+        );
+    }
+
+    #[test]
+    fn only_long_gaps_shrink() {
+        let moved = close_gaps(BTreeSet::from([300, 5_000, 5_020]), 1_000);
+        assert_eq!(Vec::from_iter(moved.into_values()), [300, 1_300, 1_320]);
+    }
+}

@@ -1,0 +1,128 @@
+//! Connects the engine's clients to real nodes: a workload turns its operations into requests, and a [`Transport`]
+//! carries them.
+
+use std::rc::Rc;
+
+use serde_json::Value as Json;
+use shakedown_engine::clients::{ClientRun, Step, steps_of};
+use shakedown_engine::plan::{Plan, PlanError};
+use shakedown_engine::untyped::{AnyClient, any_client};
+use shakedown_system::Local;
+use shakedown_workloads::{Invoke, Outcome, Workload};
+use tokio::time::Instant;
+
+use crate::bodies::{self, Body};
+
+/// Carries the requests of clients to the nodes.
+pub trait Transport {
+    /// Sends a request for a client, to the given node or else its own. Passes the reply to `accept`, and aborts the
+    /// run if that refuses it.
+    fn call<'a>(
+        &'a self,
+        client: u32,
+        node: Option<&'a str>,
+        request: &'a Json,
+        accept: Accept<'a>,
+    ) -> Local<'a, Result<(), NoReply>>;
+}
+
+pub type Accept<'a> = &'a mut dyn FnMut(&Json) -> Result<(), String>;
+
+/// The reason why a request has no acceptable reply, with the text for the history.
+pub enum NoReply {
+    NotSent(&'static str),
+    TimedOut(String),
+    /// A mistake of the program has ended the run.
+    Aborted(&'static str),
+}
+
+/// The connection of one client.
+#[derive(Clone)]
+pub struct Session {
+    pub transport: Rc<dyn Transport>,
+    pub client: u32,
+}
+
+impl Session {
+    /// Sends a request. `read` returns the outcome that a reply stands for, or what is wrong with the reply.
+    pub async fn call<T>(
+        &self,
+        node: Option<&str>,
+        request: &Json,
+        read: &dyn Fn(&Json) -> Result<Outcome<T>, String>,
+    ) -> Outcome<T> {
+        let mut outcome = None;
+        let called = self
+            .transport
+            .call(self.client, node, request, &mut |reply| {
+                outcome = Some(read(reply)?);
+                Ok(())
+            })
+            .await;
+
+        match called {
+            Ok(()) => outcome.expect("the reply was accepted"),
+            Err(NoReply::NotSent(reason)) => Outcome::Fail(reason.to_owned()),
+            Err(NoReply::TimedOut(reason)) => bodies::failure(bodies::TIMEOUT, reason, request),
+            Err(NoReply::Aborted(reason)) => Outcome::Info(reason.to_owned()),
+        }
+    }
+}
+
+/// A workload that real nodes can serve.
+pub trait Served: Workload {
+    async fn perform(&self, session: &Session, node: Option<&str>, operation: &Self::Operation)
+    -> Outcome<Self::Value>;
+
+    /// Further final reads, which depend on what earlier ones return. They are repeated until the deadline at most.
+    async fn read_the_rest(&self, _clients: &mut [ClientRun], _deadline: Instant) {}
+}
+
+/// Workloads in which each operation is one request.
+impl<W: Workload<Operation: Body<Result = W::Value>>> Served for W {
+    async fn perform(&self, session: &Session, node: Option<&str>, operation: &W::Operation) -> Outcome<W::Value> {
+        let request = operation.request();
+        session.call(node, &request, &|reply| bodies::outcome(operation, &request, reply)).await
+    }
+}
+
+/// A [`Served`] workload without its types, so that the driver is compiled once.
+pub trait Clients: Send + Sync {
+    fn steps(&self, plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError>;
+
+    fn open(&self, session: Session) -> Box<dyn AnyClient>;
+
+    /// See [`Served::read_the_rest`].
+    fn finish_reading<'a>(&'a self, clients: &'a mut [ClientRun], deadline: Instant) -> Local<'a, ()>;
+}
+
+impl<W: Served> Clients for W {
+    fn steps(&self, plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
+        steps_of::<W>(plan)
+    }
+
+    fn open(&self, session: Session) -> Box<dyn AnyClient> {
+        let caller = Caller { workload: self.clone(), session };
+        any_client(self.clone(), Box::new(move || caller.clone()))
+    }
+
+    fn finish_reading<'a>(&'a self, clients: &'a mut [ClientRun], deadline: Instant) -> Local<'a, ()> {
+        Box::pin(self.read_the_rest(clients, deadline))
+    }
+}
+
+#[derive(Clone)]
+struct Caller<W> {
+    workload: W,
+    session: Session,
+}
+
+impl<W: Served> Invoke<W> for Caller<W> {
+    async fn invoke(&mut self, operation: &W::Operation) -> Outcome<W::Value> {
+        self.workload.perform(&self.session, None, operation).await
+    }
+
+    async fn invoke_at(&mut self, node: &str, operation: &W::Operation) -> Outcome<W::Value> {
+        self.workload.perform(&self.session, Some(node), operation).await
+    }
+}
