@@ -21,6 +21,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+// Only a feature of rustix is needed. Cargo 1.100 warns about a dependency that no code names.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+use rustix as _;
+
 mod allocator;
 mod apart;
 mod files;
