@@ -13,8 +13,9 @@ thread_local! {
 /// Runs a function on a new thread, and waits for it. A panic is passed on.
 ///
 /// # Errors
-/// A sentence, if a simulation on that thread waits for something that never comes. The thread then sleeps for the rest
-/// of the program, and none of its values is dropped. On any other thread, such a simulation ends the program.
+/// A sentence, if a simulation on that thread waits for something that never comes, or exits in a way that can't be
+/// simulated with this version of Rust. The thread then sleeps for the rest of the program, and none of its values is
+/// dropped. On any other thread, such a simulation ends the program.
 pub fn apart<T: Send>(run: impl FnOnce() -> T + Send) -> Result<T, String> {
     let (caller, stuck) = mpsc::channel();
     let run = move || {

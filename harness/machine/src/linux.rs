@@ -17,6 +17,7 @@ macro_rules! forwarded {
     )+)* };
 }
 
+mod assumptions;
 mod buffers;
 mod clocks;
 mod errno;

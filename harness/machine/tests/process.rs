@@ -52,7 +52,6 @@ fn two_machines() -> Simulating {
     simulating
 }
 
-/// If the standard library guards `exit` in another way, the second call aborts, or this program never ends.
 #[test]
 fn exit_unwinds_and_can_be_called_again_from_any_thread() {
     let exit_twice = || {
@@ -64,6 +63,48 @@ fn exit_unwinds_and_can_be_called_again_from_any_thread() {
     };
     for _ in 0..2 {
         assert_eq!(apart(exit_twice), Ok(vec!["exit 3".to_owned(), "exit 0".to_owned()]));
+    }
+}
+
+/// Without a free descriptor, the search for the guard fails as it does with an unknown standard library.
+fn hide_the_guard_of_exit() {
+    // SAFETY: the address is that of a living limit.
+    assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &libc::rlimit { rlim_cur: 0, rlim_max: 0 }) }, 0);
+}
+
+fn assert_exit_is_refused(is_in_thread: bool) {
+    let ended = apart(|| {
+        let _simulating = two_machines();
+        if is_in_thread {
+            _ = std::thread::spawn(|| std::process::exit(0)).join();
+        } else {
+            std::process::exit(0);
+        }
+    });
+
+    assert!(ended.is_err_and(|why| why.starts_with("process::exit can't be simulated with this version of Rust")));
+}
+
+/// The guard stays taken, so this test runs in a program of its own.
+#[test]
+fn exit_with_an_unknown_guard_ends_only_its_simulation() {
+    const FIRST_EXIT: &str = "FIRST_EXIT";
+
+    if let Ok(place) = std::env::var(FIRST_EXIT) {
+        hide_the_guard_of_exit();
+        assert_exit_is_refused(place == "thread");
+        assert_exit_is_refused(place != "thread");
+        variables_numbers_and_names_belong_to_one_machine();
+        return;
+    }
+
+    for place in ["task", "thread"] {
+        let mut program = std::process::Command::new(std::env::current_exe().expect("it runs"));
+        let output = program.arg("exit_with_an_unknown_guard").env(FIRST_EXIT, place).output().expect("it starts");
+
+        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains("process::exit can't be simulated"), "{output:?}");
+        assert_eq!(output.status.code(), Some(101));
     }
 }
 

@@ -13,11 +13,13 @@ use std::sync::{Arc, Mutex};
 
 use libc::{pid_t, size_t};
 
+use super::assumptions::{self, Assumptions, refusal};
 use super::errno::{done, error, null_with};
 use super::real::real;
 use super::{lock, threads};
 use crate::Process;
 
+pub use exit::fail_program;
 pub use signals::send_sigterm;
 
 /// The kernel gives out only smaller numbers, so a simulated one never names a real process.
@@ -32,14 +34,36 @@ pub struct Running {
     variables: Mutex<BTreeMap<Vec<u8>, Option<CString>>>,
     /// The current directory, or `None` while the process uses that of the program.
     pub directory: Mutex<Option<PathBuf>>,
+    thread_assumptions: &'static Assumptions,
 }
 
 /// See [`start_process`](crate::start_process).
 pub fn start_process(owner: usize, process: Process) {
+    start_assuming(owner, process, &assumptions::CALLS, &assumptions::THREADS);
+}
+
+/// Starts a process, and reports the calls that would bypass its simulation.
+pub fn start_assuming(owner: usize, process: Process, calls: &Assumptions, threads: &'static Assumptions) {
+    for feature in calls.broken() {
+        (process.on_refusal)(&refusal(feature));
+    }
+
+    register(owner, process, threads);
+}
+
+/// Makes a process the current one of its machine.
+pub fn register(owner: usize, process: Process, thread_assumptions: &'static Assumptions) {
     let variable = |(name, value): &(String, String)| (name.clone().into_bytes(), CString::new(&**value).ok());
     let variables = Mutex::new(process.variables.iter().map(variable).collect());
     threads::set_process(owner, |nth| {
-        Arc::new(Running { owner, id: FIRST_ID + nth, process, variables, directory: Mutex::new(None) })
+        Arc::new(Running {
+            owner,
+            id: FIRST_ID + nth,
+            process,
+            variables,
+            directory: Mutex::new(None),
+            thread_assumptions,
+        })
     });
 }
 
@@ -51,6 +75,14 @@ impl Running {
     pub fn refuse(&self, what: &str) -> io::Error {
         (self.process.on_refusal)(what);
         error(libc::EOPNOTSUPP)
+    }
+
+    /// Refuses a new thread if the scheduler does not know the locks of this standard library.
+    pub fn admit_thread(&self) -> io::Result<()> {
+        match self.thread_assumptions.broken() {
+            [] => Ok(()),
+            broken => Err(self.refuse(&format!("a node can't start threads, because {}", refusal(&broken.join(", "))))),
+        }
     }
 }
 

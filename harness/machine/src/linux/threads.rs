@@ -17,6 +17,7 @@ mod answers;
 mod calls;
 #[cfg(test)]
 mod internals;
+mod observer;
 mod shared_locks;
 mod signal;
 mod turns;
@@ -35,8 +36,9 @@ use libc::pthread_t;
 use super::process::Running;
 use crate::{ANSWERS, Answers, Files, Shared};
 pub use calls::{futex, pthread_create};
+pub use observer::first_wait;
 use signal::{RUN, Signal, VANISH};
-pub use turns::give_up;
+pub use turns::{abandon_simulation, give_up};
 
 /// Turns that other threads get at the end of a step. Those that still want to run continue in the next step.
 const TURNS_PER_STEP: u32 = 100;
@@ -64,6 +66,8 @@ struct State {
     processes: (BTreeMap<usize, Arc<Running>>, i32),
     files: Option<&'static dyn Files>,
     address: fn(&str) -> Option<IpAddr>,
+    /// Why another thread has told that of the simulation to abandon it.
+    abandoned_for: String,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -235,6 +239,7 @@ pub fn begin(answers: &Answers) {
         processes: Default::default(),
         files: (answers.files)(),
         address: answers.address,
+        abandoned_for: String::new(),
     };
     HERE.set(Some(Here {
         threads: Arc::new(Threads { state: Mutex::new(state), wakes: AtomicU32::new(0) }),

@@ -2,22 +2,32 @@
 //!
 //! The caller is a task on the thread of the simulation, which has to continue. So `exit` unwinds, as a panic does.
 //! The standard library declares `exit` as a function that does not unwind, so this rests on how `std::process::exit`
-//! is compiled rather than on the language: it has nothing to drop, and its callers expect a panic. `tests/process.rs`
-//! fails if that changes. Any other way to exit ends the program with an error, because its callers expect no panic.
+//! is compiled rather than on the language: it has nothing to drop, and its callers expect a panic. If it has something to
+//! drop, or its guard is not found, the simulation is abandoned, and other simulations continue. Any other way to exit
+//! ends the program with an error, because its callers expect no panic.
+
+mod frames;
 
 use std::ffi::{c_int, c_void};
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use super::super::assumptions::refusal;
 use super::super::real::real;
-use super::super::threads::{give_up, unsimulated};
+use super::super::threads::{abandon_simulation, give_up, unsimulated};
 use super::{Running, current};
+use frames::Frames;
 
 /// The status of a process whose own status was lost, see [`pause`].
 const UNKNOWN: c_int = 255;
+/// The status of a program whose tests have failed.
+const FAILED: c_int = 101;
+
+/// True once a process has taken the guard of `std::process::exit` for good, see [`release_guard`].
+static IS_GUARD_LOST: AtomicBool = AtomicBool::new(false);
 
 /// The payload with which a thread of the process unwinds.
 struct Exited;
@@ -36,15 +46,39 @@ fn refuse(name: &str, status: c_int) -> ! {
     ))
 }
 
+fn refuse_exit_of_std() -> ! {
+    abandon_simulation(&format!("{}. It also needs to read /proc/self/mem", refusal("process::exit")))
+}
+
+/// Ends the program with an error. The thread must not simulate.
+pub fn fail_program() -> ! {
+    if IS_GUARD_LOST.load(Ordering::Acquire) {
+        // SAFETY: the function accepts any status.
+        unsafe { _exit(FAILED) }
+    }
+    std::process::exit(FAILED)
+}
+
 /// # Safety
 /// As for `exit(3)`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn exit(status: c_int) -> ! {
-    match current() {
-        Some(running) if unsimulated(release_guard) => unwind(&running, status),
-        Some(_) => refuse("exit", status),
+    let Some(running) = current() else {
         // SAFETY: the call is passed on unchanged.
-        None => unsafe { real!(c"exit" as unsafe extern "C" fn(c_int) -> !)(status) },
+        unsafe { real!(c"exit" as unsafe extern "C" fn(c_int) -> !)(status) }
+    };
+
+    let is_released = unsimulated(release_guard);
+    let frames = unsimulated(|| frames::between(std::process::exit as *const (), exit as *const ()));
+
+    match (is_released, frames) {
+        (true, Frames::Plain | Frames::Absent) => unwind(&running, status),
+        (true, Frames::WithCleanup) => refuse_exit_of_std(),
+        (false, Frames::Absent) => refuse("exit", status),
+        (false, Frames::Plain | Frames::WithCleanup) => {
+            IS_GUARD_LOST.store(true, Ordering::Release);
+            refuse_exit_of_std()
+        }
     }
 }
 
@@ -68,13 +102,18 @@ other_exits! { _exit c"_exit" _Exit c"_Exit" quick_exit c"quick_exit" }
 
 /// `std::process::exit` waits here forever if it finds the guard taken, by a process of another simulation that exits at
 /// the same moment. The status is lost then. A test notices that the run differs, and repeats it alone.
+/// If the guard is lost, the end of the program arrives here too, without its status.
 ///
 /// # Safety
 /// As for `pause(2)`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn pause() -> c_int {
+    let is_guard_lost = IS_GUARD_LOST.load(Ordering::Acquire);
+
     match current() {
+        Some(_) if is_guard_lost => refuse_exit_of_std(),
         Some(running) => unwind(&running, UNKNOWN),
+        None if is_guard_lost => give_up(&refusal("process::exit")),
         // SAFETY: the function has no arguments.
         None => unsafe { real!(c"pause" as unsafe extern "C" fn() -> c_int)() },
     }
@@ -83,7 +122,7 @@ pub unsafe extern "C-unwind" fn pause() -> c_int {
 /// Lets the program exit again. `std::process::exit` admits one thread in the life of a program: it stores the address
 /// of that thread's `errno` in a private `static`, and blocks all later callers, including the end of `main`.
 ///
-/// Returns false if this thread does not hold the guard, so that its caller is not `std::process::exit`.
+/// Returns false if this thread does not hold the guard, or if the guard is not found.
 fn release_guard() -> bool {
     static GUARD: OnceLock<usize> = OnceLock::new();
     // SAFETY: the function has no arguments.

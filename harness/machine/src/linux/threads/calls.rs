@@ -34,9 +34,10 @@ thread_local! {
 
 /// Handles a `futex` call of a simulation. Returns none if the C library should handle it.
 pub fn futex(address: c_long, operation: c_int, value: u32, timeout: *const libc::timespec) -> Option<c_long> {
-    #[cfg(test)]
-    super::internals::record(address as usize, operation, value);
-    let here = here()?;
+    let Some(here) = here() else {
+        super::observer::record(address as usize, operation, value);
+        return None;
+    };
     let operation_only = operation & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME);
     if operation_only == libc::FUTEX_WAKE && here.continue_parked(address as usize) {
         return Some(1);
@@ -131,6 +132,10 @@ pub unsafe extern "C" fn pthread_create(
         // SAFETY: the call is passed on unchanged.
         return unsafe { real!(c"pthread_create" as Create)(thread, attributes, start, argument) };
     };
+    if super::process().is_some_and(|process| process.admit_thread().is_err()) {
+        return libc::EOPNOTSUPP;
+    }
+
     HAS_OTHERS.set(true);
     let signal = Arc::new(Signal::new());
     let started = Some(unsimulated(Backtrace::force_capture));

@@ -16,6 +16,8 @@ pub const RUN: u32 = 1;
 pub const STUCK: u32 = 2;
 /// The machine of the thread no longer exists.
 pub const VANISH: u32 = 3;
+/// The simulation can't continue. Only the thread of the simulation gets this.
+pub const ABANDON: u32 = 4;
 
 impl Signal {
     pub fn new() -> Signal {

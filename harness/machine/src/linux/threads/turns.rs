@@ -9,8 +9,8 @@ use std::time::Duration;
 use super::super::real::{real, real_syscall};
 use super::super::report;
 use super::shared_locks::PARKED;
-use super::signal::{RUN, STUCK, VANISH};
-use super::{Clocks, Event, HERE, Here, Known, READY, SIMULATION, Wait, unsimulated, value_at};
+use super::signal::{ABANDON, RUN, STUCK, VANISH};
+use super::{Clocks, Event, HERE, Here, Known, READY, SIMULATION, Wait, here, unsimulated, value_at};
 use crate::{ANSWERS, Opened};
 
 /// Real time without any progress, in seconds, after which the program ends with an error: a thread waits for something
@@ -139,6 +139,10 @@ impl Here {
                     // queues of parking_lot refer to values on the stacks of waiting threads.
                     unsafe { real_syscall(libc::SYS_exit, [0; 6]) };
                 }
+                Some(ABANDON) => {
+                    let why = std::mem::take(&mut self.threads.lock().abandoned_for);
+                    abandon_simulation(&why);
+                }
                 Some(value) => return value,
                 None if self.id == SIMULATION => {
                     let now = cpu_time();
@@ -190,7 +194,7 @@ fn cpu_time() -> Duration {
     Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec.max(0) as u32)
 }
 
-/// Ends a simulation whose threads all wait. Its own thread stays behind, or else the program ends.
+/// Ends a simulation whose threads all wait.
 fn abandon(awaited: &str) -> ! {
     let what = describe(&format!("it waits for {awaited}"), &unsimulated(Backtrace::force_capture));
     let why = format!(
@@ -198,11 +202,26 @@ fn abandon(awaited: &str) -> ! {
          simulated: use a library whose threads belong to a value, such as redb or fjall. For a worker that waits for \
          work, use std::thread in place of spawn_blocking"
     );
+    abandon_simulation(&why)
+}
+
+/// Ends the simulation from any of its threads, without unwinding. Its own thread stays behind, or else the program ends.
+pub fn abandon_simulation(why: &str) -> ! {
+    if let Some(here) = here()
+        && here.id != SIMULATION
+    {
+        here.threads.lock().abandoned_for = why.to_owned();
+        here.send(SIMULATION, ABANDON);
+        loop {
+            here.receive();
+        }
+    }
+
     super::super::end_threads_of_all();
     HERE.set(None);
     ANSWERS.set(None);
-    crate::apart::abandon(&why);
-    give_up(&why)
+    crate::apart::abandon(why);
+    give_up(why)
 }
 
 /// Says that a node is stuck, and names the place in the service's code.
@@ -234,5 +253,5 @@ pub fn give_up(why: &str) -> ! {
     ANSWERS.set(None);
     // `eprintln!` would write to the captured output of a test.
     _ = writeln!(std::io::stderr(), "shakedown: {why}");
-    std::process::exit(101)
+    super::super::process::fail_program()
 }
