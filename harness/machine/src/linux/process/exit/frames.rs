@@ -80,7 +80,8 @@ mod tests {
     #[inline(never)]
     fn with_a_value() -> Frames {
         let _value = black_box(String::new());
-        callee(with_a_value as *const ())
+        // Otherwise, the optimiser may prove that the call never unwinds.
+        black_box(callee as fn(*const ()) -> Frames)(with_a_value as *const ())
     }
 
     #[test]
