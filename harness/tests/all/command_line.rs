@@ -10,6 +10,7 @@ mod checks;
 mod compare;
 mod own_files;
 mod runs;
+mod stored;
 mod untrusted_files;
 
 fn shakedown(folder: &Path, arguments: &[&str]) -> Output {

@@ -1,0 +1,86 @@
+//! The files that an earlier release stored still open, and its runs replay byte for byte.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use shakedown::plan::{Network, Plan};
+use tempfile::TempDir;
+
+use super::{folder, shakedown, text};
+
+const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
+
+/// Commands write beside the files that they read, so they get a copy.
+fn copy_of(name: &str) -> TempDir {
+    let here = folder();
+    let copy = here.path().join(name);
+    fs::create_dir(&copy).unwrap();
+
+    for file in fs::read_dir(Path::new(STORED).join(name)).unwrap().map(Result::unwrap) {
+        fs::copy(file.path(), copy.join(file.file_name())).unwrap();
+    }
+    here
+}
+
+fn read(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+fn output(here: &TempDir, arguments: &[&str], status: i32) -> String {
+    let output = shakedown(here.path(), arguments);
+    assert_eq!(output.status.code(), Some(status), "{arguments:?}: {output:?}");
+    text(&output.stdout).to_owned()
+}
+
+/// `status` is that of the run's verdict.
+fn assert_opens_and_replays(run: &str, status: i32) {
+    let here = copy_of(run);
+    let recorded = read(&here.path().join(run).join("verdict.json"));
+
+    output(&here, &["report", run], 0);
+    assert!(here.path().join(run).join("report.html").is_file());
+    output(&here, &["report", run, "--as", "otlp"], 0);
+    output(&here, &["check", &format!("{run}/history.jsonl")], status);
+
+    let replayed: Value = serde_json::from_str(&output(&here, &["replay", run, "--format", "json"], status)).unwrap();
+    assert_eq!(replayed["identical"], true);
+    for field in ["plan_hash", "events_hash", "verdict"] {
+        assert_eq!(replayed["run"][field], recorded[field], "{field}");
+    }
+}
+
+#[test]
+fn a_run_in_regions_replays() {
+    assert_opens_and_replays("regions", 0);
+}
+
+#[test]
+fn a_run_with_details_of_the_simulation_replays() {
+    assert_opens_and_replays("simulation", 0);
+
+    // Both networks give the same run, so a replay would not show a lost detail.
+    let plan: Plan = serde_json::from_value(read(&Path::new(STORED).join("simulation/plan.json"))).unwrap();
+    let details = plan.simulation();
+    assert_eq!(details.network, Network::Turmoil);
+    assert!(details.splits_broadcasts && details.keeps_unsynced_names);
+}
+
+#[test]
+fn a_reduced_failure_replays_and_its_nearest_plan_passes() {
+    assert_opens_and_replays("reduced", 1);
+    output(&copy_of("reduced"), &["replay", "reduced/passing.json"], 0);
+}
+
+#[test]
+fn a_campaign_merges_to_the_same_summary() {
+    let here = copy_of("campaign");
+    let printed = output(&here, &["merge", "campaign", "--out", "merged", "--against", "campaign/summary.json"], 0);
+    assert!(printed.contains("No changes since"), "{printed}");
+
+    let recorded = read(&here.path().join("campaign/summary.json"));
+    let merged = read(&here.path().join("merged/summary.json"));
+    for field in ["runs", "valid", "operations", "reach"] {
+        assert_eq!(merged[field], recorded[field], "{field}");
+    }
+}
