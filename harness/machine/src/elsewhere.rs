@@ -33,3 +33,7 @@ pub fn share(_: Arc<Shared>) {}
 pub fn shared() -> Option<(Arc<Shared>, usize)> {
     None
 }
+
+pub fn refused_features() -> Vec<String> {
+    Vec::new()
+}

@@ -149,6 +149,13 @@ pub fn start_process(owner: usize, process: Process) {
     platform::start_process(owner, process);
 }
 
+/// Describes each feature of this standard library that bypasses the simulation. Their use can't be seen, so a run must
+/// report all of them.
+#[doc(hidden)]
+pub fn refused_features() -> Vec<String> {
+    platform::refused_features()
+}
+
 /// Runs the program's handler of SIGTERM, and lets the reactors of this simulation see its effect. Returns false if
 /// there is none.
 ///

@@ -45,6 +45,11 @@ pub fn begin(answers: &'static Answers) {
     threads::begin(answers);
 }
 
+/// See [`refused_features`](crate::refused_features).
+pub fn refused_features() -> Vec<String> {
+    assumptions::CALLS.refusals()
+}
+
 /// Ends the threads of one simulated machine.
 pub fn end_threads(owner: usize) {
     threads::end_of(|known| known == owner);

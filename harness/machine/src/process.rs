@@ -12,7 +12,6 @@ pub struct Process {
     /// Called with the status when its code calls `exit`. The calling thread then unwinds, as in a panic.
     pub on_exit: fn(i32),
     /// Called with a description when its code makes a call that is not simulated. That call fails.
-    /// Also called at the start, for each feature of a newer standard library that would bypass the simulation.
     pub on_refusal: fn(&str),
 }
 

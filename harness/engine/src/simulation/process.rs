@@ -32,6 +32,15 @@ pub struct Reports {
 }
 
 impl Reports {
+    /// The features that a newer standard library keeps from being simulated, as reports of the first host.
+    pub fn at_start() -> Reports {
+        let refused = shakedown_machine::refused_features().into_iter().map(|what| (0, Report::Unsupported(what)));
+
+        let reports = Reports::default();
+        reports.with(|waiting| waiting.extend(refused));
+        reports
+    }
+
     fn with<R>(&self, act: impl FnOnce(&mut Vec<(Host, Report)>) -> R) -> R {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let result = act(&mut waiting);

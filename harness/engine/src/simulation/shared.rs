@@ -17,7 +17,7 @@ pub struct Shared {
 
 /// Gives these facts to the threads that this run will start.
 pub fn share(disks: Vec<Arc<SimulatedDisk>>, hosts: Vec<(Arc<str>, IpAddr)>) -> Arc<Shared> {
-    let shared = Arc::new(Shared { disks, hosts, reports: Reports::default() });
+    let shared = Arc::new(Shared { disks, hosts, reports: Reports::at_start() });
     shakedown_machine::share(Arc::clone(&shared) as _);
     shared
 }

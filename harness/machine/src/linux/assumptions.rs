@@ -3,7 +3,7 @@
 //!
 //! | assumptions | tried | refused |
 //! | --- | --- | --- |
-//! | [`CALLS`] | when a process starts | at each start, because a call that bypasses the simulation can't be seen |
+//! | [`CALLS`] | when a run starts | in each run, because a call that bypasses the simulation can't be seen |
 //! | [`THREADS`] | when a process starts a thread | that call |
 //! | those of `process/exit.rs` | when a process exits | that simulation |
 
@@ -40,6 +40,10 @@ impl Assumptions {
     /// The features whose assumptions fail, or could not be tried.
     pub fn broken(&self) -> &[&'static str] {
         unsimulated(|| self.broken.get_or_init(|| try_apart(self.all)))
+    }
+
+    pub fn refusals(&self) -> Vec<String> {
+        self.broken().iter().copied().map(refusal).collect()
     }
 }
 

@@ -39,16 +39,7 @@ pub struct Running {
 
 /// See [`start_process`](crate::start_process).
 pub fn start_process(owner: usize, process: Process) {
-    start_assuming(owner, process, &assumptions::CALLS, &assumptions::THREADS);
-}
-
-/// Starts a process, and reports the calls that would bypass its simulation.
-pub fn start_assuming(owner: usize, process: Process, calls: &Assumptions, threads: &'static Assumptions) {
-    for feature in calls.broken() {
-        (process.on_refusal)(&refusal(feature));
-    }
-
-    register(owner, process, threads);
+    register(owner, process, &assumptions::THREADS);
 }
 
 /// Makes a process the current one of its machine.

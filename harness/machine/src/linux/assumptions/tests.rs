@@ -2,7 +2,7 @@ use std::cell::RefCell;
 use std::sync::atomic::AtomicU32;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::super::process::start_assuming;
+use super::super::process::register;
 use super::super::real::real_syscall;
 use super::calls::{PROBE, arrives};
 use super::threads::waits_for_shared_lock;
@@ -37,10 +37,8 @@ fn a_call_that_bypasses_the_simulation_is_refused_and_the_rest_works() {
     ]);
 
     let _simulating = simulate(&PROBE);
-    start_assuming(0, process(), &CHANGED, &THREADS);
-
+    assert_eq!(CHANGED.refusals(), [refusal("Instant::now")]);
     assert_eq!(thread::spawn(SystemTime::now).join().ok(), Some(UNIX_EPOCH));
-    assert_eq!(REFUSALS.take(), [refusal("Instant::now")]);
 }
 
 fn wait_for_an_unknown_value() {
@@ -57,7 +55,7 @@ fn unknown_locks_refuse_only_threads() {
     ]);
 
     let _simulating = simulate(&PROBE);
-    start_assuming(0, process(), &CALLS, &CHANGED);
+    register(0, process(), &CHANGED);
     assert!(CHANGED.broken.get().is_none(), "a process without threads does not try them");
 
     assert!(thread::Builder::new().spawn(|| ()).is_err());
