@@ -1,5 +1,5 @@
-//! The facts that only runs of real processes have. They are [figures](RunRecord::figures), because a new field of a
-//! record would break programs that build one.
+//! The facts that only runs of real processes have. The released [`RunRecord`] has no field for them, so this file
+//! stores a [`RealRun`] among its figures, and reads it from there.
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Level};
@@ -8,65 +8,147 @@ use crate::names::common_name_in;
 use crate::page::text::{anomaly_words, shortened};
 use crate::record::{AnomalyRecord, RunRecord};
 
-/// The time until all nodes and clients were ready. Every real run has it.
+/// The figure of [`RealRun::startup_ns`]. Every real run has it.
 pub const STARTUP: &str = "real-startup-ns";
-/// Present if a mistake of the system file or of the client ended the run.
+/// The figure of [`RealRun::is_aborted`].
 pub const ABORTED: &str = "real-aborted";
 /// The prefix of the name of an allowed anomaly. The value is the position of its first example.
 const ALLOWED: &str = "real-allowed:";
 const REPETITIONS: &str = "real-repetitions";
 const FAILURES: &str = "real-repetitions-failed";
 
+/// The facts of a run of real processes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RealRun {
+    /// The time until all nodes and clients were ready.
+    pub startup_ns: u64,
+    /// True if a mistake of the system file or of the client ended the run.
+    pub is_aborted: bool,
+    allowed: Vec<AllowedAnomaly>,
+    repetitions: Option<Repetitions>,
+}
+
+/// A kind of anomaly that the mode allows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct AllowedAnomaly {
+    name: String,
+    /// The position of its first example among the anomalies of the run.
+    example: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Repetitions {
+    failed: u64,
+    all: u64,
+}
+
+impl RealRun {
+    /// The facts that the driver knows when a run ends.
+    pub fn new(startup_ns: u64, is_aborted: bool) -> RealRun {
+        RealRun { startup_ns, is_aborted, allowed: Vec::new(), repetitions: None }
+    }
+
+    fn decode(record: &RunRecord) -> Option<RealRun> {
+        let figures = &record.figures;
+        let mut real = RealRun::new(*figures.get(STARTUP)?, figures.contains_key(ABORTED));
+
+        for (figure, &value) in figures {
+            if let Some(name) = figure.strip_prefix(ALLOWED) {
+                real.allowed.push(AllowedAnomaly { name: name.to_owned(), example: value as usize });
+            }
+        }
+        if let (Some(&failed), Some(&all)) = (figures.get(FAILURES), figures.get(REPETITIONS)) {
+            real.repetitions = Some(Repetitions { failed, all });
+        }
+        Some(real)
+    }
+
+    fn encode(&self, record: &mut RunRecord) {
+        let figures = &mut record.figures;
+        figures.insert(STARTUP.to_owned(), self.startup_ns);
+        if self.is_aborted {
+            figures.insert(ABORTED.to_owned(), 1);
+        }
+
+        for AllowedAnomaly { name, example } in &self.allowed {
+            figures.insert(format!("{ALLOWED}{name}"), *example as u64);
+        }
+        if let Some(Repetitions { failed, all }) = self.repetitions {
+            figures.insert(FAILURES.to_owned(), failed);
+            figures.insert(REPETITIONS.to_owned(), all);
+        }
+    }
+
+    /// Adds these facts to a record, with the names of its allowed anomalies. Only the history tells a write skew from
+    /// a lost update.
+    pub fn record_in(mut self, record: &mut RunRecord, history: &History) {
+        // In a failed run, an anomaly of a level that is not claimed may still follow from the broken claim.
+        if !record.anomalies.iter().any(|anomaly| anomaly.claimed) {
+            self.name_allowed(&mut record.anomalies, history);
+        }
+        self.encode(record);
+    }
+
+    /// Anomalies with a plain name come first, and hide those that have only a code.
+    fn name_allowed(&mut self, anomalies: &mut [AnomalyRecord], history: &History) {
+        anomalies
+            .shared_sort_by_key(|anomaly| (anomaly.breaks != "writes-kept", plain_name(anomaly, history).is_none()));
+
+        for (example, anomaly) in anomalies.iter().enumerate() {
+            let name = match plain_name(anomaly, history) {
+                Some(name) => name,
+                None if example == 0 => anomaly_words(&anomaly.name),
+                None => continue,
+            };
+            if self.allowed.iter().all(|known| known.name != name) {
+                self.allowed.push(AllowedAnomaly { name, example });
+            }
+        }
+    }
+}
+
+fn plain_name(anomaly: &AnomalyRecord, history: &History) -> Option<String> {
+    if let Some(name) = common_name_in(anomaly, history) {
+        return Some(name.to_owned());
+    }
+
+    // The anomalies of sessions have the name of their guarantee.
+    let prefix = if Level::from_name(&anomaly.name).is_some() { "violation of " } else { "" };
+    anomaly.name.starts_with(char::is_lowercase).then(|| prefix.to_owned() + &anomaly_words(&anomaly.name))
+}
+
 impl RunRecord {
     /// True for a run of real processes in real time, which does not repeat.
     pub fn is_real(&self) -> bool {
-        self.figures.contains_key(STARTUP)
+        RealRun::decode(self).is_some()
     }
 
     /// The mistake of the system file or of the client that ended a real run.
     pub fn abort_reason(&self) -> Option<&str> {
-        self.undecided.as_deref().filter(|_| self.figures.contains_key(ABORTED))
+        if RealRun::decode(self)?.is_aborted { self.undecided.as_deref() } else { None }
     }
 
     /// For a real run whose plan was repeated, the result in words: `failed 4 of 5 times`.
     pub fn repetitions(&self) -> Option<String> {
-        Some(format!("failed {} of {} times", self.figures.get(FAILURES)?, self.figures.get(REPETITIONS)?))
+        let Repetitions { failed, all } = RealRun::decode(self)?.repetitions?;
+        Some(format!("failed {failed} of {all} times"))
     }
 
     /// An example of each kind of anomaly that the mode allows: its name in words, and a short description.
     #[doc(hidden)]
-    pub fn allowed_anomalies(&self) -> impl Iterator<Item = (&str, String)> {
-        self.figures.iter().filter_map(|(figure, position)| {
-            let (name, anomaly) = (figure.strip_prefix(ALLOWED)?, self.anomalies.get(*position as usize)?);
-            Some((name, shortened(&anomaly.sentence, 500)))
+    pub fn allowed_anomalies(&self) -> impl Iterator<Item = (String, String)> {
+        let allowed = RealRun::decode(self).map(|real| real.allowed).unwrap_or_default();
+        allowed.into_iter().filter_map(|AllowedAnomaly { name, example }| {
+            Some((name, shortened(&self.anomalies.get(example)?.sentence, 500)))
         })
     }
 
-    /// Records the names of the allowed anomalies, since only the history tells a write skew from a lost update. Those
-    /// with a plain name come first, and hide those that have only a code.
-    #[doc(hidden)]
-    pub fn name_allowed_anomalies(&mut self, history: &History) {
-        let plain = |anomaly: &AnomalyRecord| {
-            // The anomalies of sessions have the name of their guarantee.
-            let prefix = if Level::from_name(&anomaly.name).is_some() { "violation of " } else { "" };
-            let own = || {
-                anomaly.name.starts_with(char::is_lowercase).then(|| prefix.to_owned() + &anomaly_words(&anomaly.name))
-            };
-            common_name_in(anomaly, history).map(str::to_owned).or_else(own)
-        };
-        // In a failed run, an anomaly of a level that is not claimed may still follow from the broken claim.
-        if self.anomalies.iter().any(|anomaly| anomaly.claimed) {
-            return;
-        }
-        self.anomalies.shared_sort_by_key(|anomaly| (anomaly.breaks != "writes-kept", plain(anomaly).is_none()));
-        for (position, anomaly) in self.anomalies.iter().enumerate().rev() {
-            let name = plain(anomaly).or_else(|| (position == 0).then(|| anomaly_words(&anomaly.name)));
-            self.figures.extend(name.map(|name| (format!("{ALLOWED}{name}"), position as u64)));
-        }
-    }
-
+    /// Records how often the plan of a real run has failed.
     #[doc(hidden)]
     pub fn set_repetitions(&mut self, failures: usize, all: usize) {
-        self.figures.extend([(FAILURES.to_owned(), failures as u64), (REPETITIONS.to_owned(), all as u64)]);
+        if let Some(mut real) = RealRun::decode(self) {
+            real.repetitions = Some(Repetitions { failed: failures as u64, all: all as u64 });
+            real.encode(self);
+        }
     }
 }

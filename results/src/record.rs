@@ -15,6 +15,10 @@ pub const RUN_SCHEMA: &str = "shakedown/run/1";
 /// The name of the mode in systems with a single mode. It isn't shown to users.
 pub const ONLY_MODE: &str = "only";
 
+/// The key of the regions in the parameters of a plan.
+#[doc(hidden)]
+pub const DEPLOYMENT_KEY: &str = "shakedown:deployment";
+
 /// A verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -136,7 +140,7 @@ impl RunRecord {
     /// Returns true if shrinking has removed the faults and operations that the failure doesn't need. A shrunk plan keeps
     /// its name when it's replayed elsewhere, but not the record of how it was shrunk.
     pub fn is_reduced(&self) -> bool {
-        self.shrunk.is_some() || self.run.ends_with("-shrunk")
+        self.shrunk.is_some() || self.run.ends_with(REDUCED)
     }
 
     /// Returns true if the failure needs each of the remaining faults. Shrinking can end before it has tried to remove all
@@ -148,6 +152,14 @@ impl RunRecord {
     pub(crate) fn has_open_load(&self) -> bool {
         has_open_load(&self.figures)
     }
+}
+
+const REDUCED: &str = "-shrunk";
+
+/// The name of the run to which this one is reduced.
+#[doc(hidden)]
+pub fn reduced_name(original: &str) -> String {
+    format!("{original}{REDUCED}")
 }
 
 /// The figure with the number of requests answered per second before a fault.

@@ -48,7 +48,7 @@ pub use kv::{Kv, KvOperation};
 pub use long_fork::LongFork;
 pub use operations::Operations;
 #[doc(hidden)]
-pub use parameters::own_parameters;
+pub use parameters::{SETTING_PREFIX, WRAPPED_PARAMETERS, own_parameters};
 pub use registers::{Registers, RegistersOperation};
 pub use requests::{RequestOperation, Requests};
 pub use saga::{Saga, SagaAnswer, SagaOperation};

@@ -5,19 +5,26 @@ use std::borrow::Cow;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
-/// The keys that hold settings of the run.
-const RESERVED: [&str; 4] =
-    ["shakedown:deployment", "shakedown:processes", "shakedown:servers", "shakedown:simulation"];
+/// The beginning of each key that holds a setting of the run.
+#[doc(hidden)]
+pub const SETTING_PREFIX: &str = "shakedown:";
 
-/// The parameters without the reserved keys.
+/// The key of a workload's parameters that are no object, and so have no room for settings.
+#[doc(hidden)]
+pub const WRAPPED_PARAMETERS: &str = "shakedown:workload";
+
+/// The parameters without the settings of the run.
 #[doc(hidden)]
 pub fn own_parameters(parameters: &Json) -> Cow<'_, Json> {
-    let is_reserved = |key: &String| RESERVED.contains(&key.as_str());
-    let Some(all) = parameters.as_object().filter(|all| all.keys().any(is_reserved)) else {
+    if let Some(wrapped) = parameters.get(WRAPPED_PARAMETERS) {
+        return Cow::Borrowed(wrapped);
+    }
+    let Some(all) = parameters.as_object().filter(|all| all.keys().any(|key| key.starts_with(SETTING_PREFIX))) else {
         return Cow::Borrowed(parameters);
     };
+
     let mut own = all.clone();
-    own.retain(|key, _| !is_reserved(key));
+    own.retain(|key, _| !key.starts_with(SETTING_PREFIX));
     Cow::Owned(if own.is_empty() { Json::Null } else { Json::Object(own) })
 }
 

@@ -130,15 +130,16 @@ impl Replanned for SamePlans<'_> {
     fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let mut plan = self.0.draw(&without_faults(scenario), seed)?;
         let (mode, has_open_load, stop_ms) = (self.system().mode(&plan.mode), self.0.has_open_load(), plan.stop_ms);
-        plan.faults = match scenario.rollout().zip(mode) {
+        match scenario.rollout().zip(mode) {
             Some((rollout, mode)) => {
                 let nodes = &plan.nodes;
                 let setting =
                     rollouts::Setting { nodes, mode, stop_ms, has_open_load, has_damage: false, is_plain: true };
-                rollouts::faults(rollout, &setting, 0, Seed(seed))
+                let faults = rollouts::faults(rollout, &setting, 0, Seed(seed));
+                plan = plan.with_faults(&faults);
             }
-            None => numbered(has_open_load.then(|| empty_caches(&plan.nodes, stop_ms)), seed),
-        };
+            None => plan.faults = numbered(has_open_load.then(|| empty_caches(&plan.nodes, stop_ms)), seed),
+        }
         let rollout = scenario.rollout().map(|rollout| format!("-{}", rollout.name())).unwrap_or_default();
         plan.name = format!("{}-{}-{}-{seed}{rollout}-compared", plan.system, plan.mode, plan.workload);
         if has_open_load {

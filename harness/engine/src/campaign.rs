@@ -50,6 +50,26 @@ pub struct Campaign<'a> {
 /// Number of failing runs with the same cause whose files are kept.
 pub const KEPT_PER_CAUSE: usize = 3;
 
+/// The number of notable runs so far, by their cause and by whether they passed.
+#[derive(Default)]
+struct Examples(BTreeMap<(String, bool), usize>);
+
+impl Examples {
+    /// Counts a run. Returns true if it is notable, and among the first of its cause.
+    fn admit(&mut self, record: &RunRecord) -> bool {
+        let has_passed = record.verdict == VerdictWord::Valid;
+        // An anomaly of a real run can't be had again, so it is kept even if the mode allows it.
+        let is_unique = record.is_real() && !record.anomalies.is_empty();
+        if has_passed && !is_unique {
+            return false;
+        }
+
+        let seen = self.0.entry((cause(record), has_passed)).or_default();
+        *seen += 1;
+        *seen <= KEPT_PER_CAUSE
+    }
+}
+
 impl Campaign<'_> {
     /// Runs the jobs. `finished` receives each run in the order of the jobs, with the error if its files could not be
     /// written. Such an error does not stop the campaign.
@@ -76,22 +96,21 @@ impl Campaign<'_> {
     ) {
         let is_interrupted = || self.interrupted.load(Ordering::Relaxed);
         let waiting = jobs.iter().take_while(|_| !is_interrupted());
-        let mut causes: BTreeMap<(String, bool), usize> = BTreeMap::new();
+        let mut examples = Examples::default();
         let mut failures = 0;
+
         parallel::for_each(
             self.threads,
             waiting,
             |job| (job, self.one(job, traces)),
             |(job, mut judged)| {
-                // An anomaly of a real run can't be had again, so it is kept even if the mode allows it.
-                let is_unique = judged.record.is_real() && !judged.record.anomalies.is_empty();
-                let is_notable = judged.record.verdict != VerdictWord::Valid || is_unique;
                 let is_aborted = judged.record.abort_reason().is_some();
-                let kept =
-                    causes.entry((cause(&judged.record), judged.record.verdict == VerdictWord::Valid)).or_default();
-                let keep = job.keep || is_aborted || is_notable && *kept < KEPT_PER_CAUSE;
-                *kept += usize::from(is_notable);
-                let unwritten = self.out.filter(|_| keep).and_then(|out| judged.save(out, self.replay).err());
+                let keep = examples.admit(&judged.record) || job.keep || is_aborted;
+                let unwritten = match self.out {
+                    Some(out) if keep => judged.save(out, self.replay).err(),
+                    _ => None,
+                };
+
                 failures += usize::from(judged.record.verdict == VerdictWord::Invalid);
                 finished(judged, unwritten);
                 match self.stop_after {
@@ -104,15 +123,19 @@ impl Campaign<'_> {
     }
 
     fn one(&self, job: &Job<'_>, traces: Option<&Path>) -> JudgedRun {
-        let (begun, apart) = (ThreadTime::now(), machine::time_apart());
+        let begun = ThreadTime::now();
+        let apart = machine::time_apart();
+
         // The caller has checked every scenario against its system.
         let plan = job.pairing.draw(job.scenario, job.seed).expect("a plan that is drawn makes sense");
         let run = |plan: Plan| job.pairing.run_drawn(plan, traces).expect("a drawn plan is valid");
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
+
         judged.record.place = job.scenario.place.clone();
         judged.record.replay = job.pairing.command(job.scenario, &job.seed.to_string());
         judged.record.seconds = (begun.elapsed() + machine::time_apart() - apart).as_secs_f64();
+
         if let Some(again) = again.filter(|again| again.record.events_hash != judged.record.events_hash) {
             judged.record.verdict = VerdictWord::Invalid;
             judged.record.anomalies.insert(0, differs(&judged, &again));

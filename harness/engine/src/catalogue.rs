@@ -11,14 +11,16 @@ use shakedown_results::{RunRecord, terminal};
 use shakedown_system::{Design, ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
+use crate::faults::Need;
 use crate::plan::{Plan, PlanError, invalid_at};
 use crate::reproduce::{Exact, Reproducer};
 use crate::runner::{self, Execution, Options, Supervisor};
 use crate::scenario::Scenario;
 use crate::simulation::admission;
 use crate::simulation::machine::{self, Schedules};
+use crate::spec::RunSpec;
 use crate::{capture, judge};
-use fit::{check_load, check_scenario, planted_bug};
+use fit::{check_load, check_scenario, planted_bug, without_signals};
 
 mod deployed;
 mod fit;
@@ -28,8 +30,6 @@ mod replanned;
 
 #[doc(hidden)]
 pub use deployed::Deployed;
-#[doc(hidden)]
-pub use fit::mode_of;
 pub use plan_text::plan_text;
 #[doc(hidden)]
 pub use replanned::Replanned;
@@ -116,6 +116,12 @@ pub struct JudgedRun {
 }
 
 impl JudgedRun {
+    /// The typed form of the plan.
+    #[doc(hidden)]
+    pub fn spec(&self) -> RunSpec<'_> {
+        RunSpec::decode(&self.plan).expect("the plan has been run")
+    }
+
     /// The text that the terminal shows for a failing run. `program` is the command that calls Shakedown.
     pub fn block(&self, program: &str) -> String {
         terminal::explained_failure(
@@ -241,6 +247,19 @@ pub(crate) struct Conditions {
     pub is_alone: Arc<AtomicBool>,
 }
 
+impl Conditions {
+    /// Executes a run on a thread of its own, as soon as the other runs of this program allow it.
+    fn isolate(
+        &self,
+        spec: &RunSpec,
+        run: &(dyn Fn() -> Result<Execution, PlanError> + Sync),
+    ) -> Result<Execution, PlanError> {
+        // A signal would reach the nodes of other runs.
+        let is_alone = self.is_alone.load(Ordering::Relaxed) || spec.has_fault_that_needs(Need::Signals);
+        admission::run(is_alone, || machine::run_apart(spec.seed, self.schedules, run))
+    }
+}
+
 /// Pairs a family of systems with a workload.
 pub fn pair<F, W>(workload: W) -> Box<dyn Pairing>
 where
@@ -249,7 +268,7 @@ where
     F::Client: Invoke<W>,
 {
     warn_if_tokio_is_not_seeded();
-    pair_in::<F, W>(workload, |_| true)
+    pair_family::<F, W>(workload, SystemInfo::of_family::<F>())
 }
 
 /// Pairs a built-in system with a workload, for some of its modes.
@@ -260,8 +279,19 @@ where
     W: Workload + Send + Sync,
     F::Client: Invoke<W>,
 {
-    let (source, mut info) = (OfFamily::<F>(PhantomData), SystemInfo::of_family::<F>());
-    info.modes.retain(|mode| serves(mode) && !source.judged(mode, &workload).is_empty());
+    let mut info = without_signals(SystemInfo::of_family::<F>());
+    info.modes.retain(serves);
+    pair_family::<F, W>(workload, info)
+}
+
+fn pair_family<F, W>(workload: W, mut info: SystemInfo) -> Box<dyn Pairing>
+where
+    F: SystemWithModes,
+    W: Workload + Send + Sync,
+    F::Client: Invoke<W>,
+{
+    let source = OfFamily::<F>(PhantomData);
+    info.modes.retain(|mode| !source.judged(mode, &workload).is_empty());
     Box::new(Pair { source, info, workload, conditions: Conditions::default() })
 }
 
@@ -273,8 +303,11 @@ where
     W: Workload + Send + Sync,
     F::Client: Invoke<W>,
 {
-    let mut info = SystemInfo { summary: F::SUMMARY.to_owned(), ..SystemInfo::of_system(&system, claims) };
-    (info.modes[0].name, info.modes[0].summary) = (name.to_owned(), summary.to_owned());
+    let mut info =
+        SystemInfo { summary: F::SUMMARY.to_owned(), ..without_signals(SystemInfo::of_system(&system, claims)) };
+    info.modes[0].name = name.to_owned();
+    info.modes[0].summary = summary.to_owned();
+
     Box::new(Pair { source: UnlistedMode(system), info, workload, conditions: Conditions::default() })
 }
 
@@ -331,8 +364,7 @@ where
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         check_scenario(scenario, self)?;
         let plan = scenario.plan(&self.workload, seed, &self.info);
-        plan.validate()?;
-        plan.check_system(&self.info)?;
+        RunSpec::of(&plan)?.check_system(&self.info)?;
         Ok(plan)
     }
 
@@ -348,11 +380,20 @@ where
     }
 
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {
-        let (mode, workload) = self.settle(&plan)?;
-        execution.observe_again(&plan, self.source.build(&plan.mode, plan.defect.as_deref()).invariants());
-        let plan_hash = &plan.content_hash();
-        Ok(self.judged(plan, plan_hash, &mode, &workload, execution))
+        let spec = RunSpec::of(&plan)?;
+        let subject = self.subject_of(&spec)?;
+        execution.observe(&spec, self.source.build(spec.mode, spec.defect).invariants());
+
+        let record = self.record(&spec, &plan.content_hash(), &subject, &mut execution);
+        Ok(JudgedRun { plan, record, execution })
     }
+}
+
+/// What a plan tests.
+struct Subject<W> {
+    /// Has only the claims that the workload can judge.
+    mode: ModeInfo,
+    workload: W,
 }
 
 impl<O: Source, W: Workload + Sync> Pair<O, W> {
@@ -360,43 +401,38 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
     where
         <O::System as System>::Client: Invoke<W>,
     {
-        let (mode, workload) = self.settle(&plan)?;
-        let Conditions { schedules, supervisor, is_alone } = &self.conditions;
-        let run = || {
-            let system = self.source.build(&plan.mode, plan.defect.as_deref());
-            runner::run_with(&plan, &workload, system, supervisor, options)
-        };
-        // SIGTERM would reach the nodes of other runs.
-        let is_alone = is_alone.load(Ordering::Relaxed) || plan.simulation().sigterm.is_some();
-        let execution = admission::run(is_alone, || machine::run_apart(plan.seed, *schedules, run))?;
-        Ok(self.judged(plan, options.plan_hash, &mode, &workload, execution))
+        let spec = RunSpec::of(&plan)?;
+        let subject = self.subject_of(&spec)?;
+
+        let mut execution = self.conditions.isolate(&spec, &|| {
+            let system = self.source.build(spec.mode, spec.defect);
+            runner::run_with(&spec, &subject.workload, system, &self.conditions.supervisor, options)
+        })?;
+
+        let record = self.record(&spec, options.plan_hash, &subject, &mut execution);
+        Ok(JudgedRun { plan, record, execution })
     }
 
-    fn judged(
-        &self,
-        plan: Plan,
-        plan_hash: &str,
-        mode: &ModeInfo,
-        workload: &W,
-        mut execution: Execution,
-    ) -> JudgedRun {
-        let mut record = judge::judge_hashed(&plan, plan_hash.to_owned(), mode, workload, &execution);
-        record.planted_bug = planted_bug(&plan, &self.info);
-        execution.glossary = self.source.build(&plan.mode, None).glossary();
-        JudgedRun { plan, record, execution }
+    fn record(&self, spec: &RunSpec, plan_hash: &str, subject: &Subject<W>, execution: &mut Execution) -> RunRecord {
+        execution.glossary = self.source.build(spec.mode, None).glossary();
+
+        let mut record = judge::judge_hashed(spec, plan_hash.to_owned(), &subject.mode, &subject.workload, execution);
+        record.planted_bug = planted_bug(spec, &self.info);
+        record
     }
 
-    /// Finds the mode of a plan, with the claims that are judged, and creates its workload.
-    fn settle(&self, plan: &Plan) -> Result<(ModeInfo, W), PlanError> {
-        let mode = mode_of(plan, &self.info, self.workload.name())?;
+    fn subject_of(&self, spec: &RunSpec) -> Result<Subject<W>, PlanError> {
+        let mut mode = spec.mode_in(&self.info, self.workload.name())?.clone();
+
         // Plans of schema 1 have no parameters.
-        let planned = plan.workload_parameters();
-        let defaults = planned.is_null().then(|| self.workload.parameters());
-        let parameters = defaults.as_ref().unwrap_or(&planned);
+        let defaults = spec.workload_parameters.is_null().then(|| self.workload.parameters());
+        let parameters = defaults.as_ref().unwrap_or(&spec.workload_parameters);
         let workload =
             self.workload.with_parameters(parameters).map_err(|problem| invalid_at("parameters", problem))?;
-        check_load(plan, workload.name(), workload.open_load().is_some())?;
-        Ok((ModeInfo { claims: self.source.judged(mode, &workload), ..mode.clone() }, workload))
+        check_load(spec, workload.open_load().is_some())?;
+
+        mode.claims = self.source.judged(&mode, &workload);
+        Ok(Subject { mode, workload })
     }
 }
 

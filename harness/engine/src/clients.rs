@@ -13,9 +13,10 @@ use shakedown_checkers::history::{Event, EventPosition, EventType, HistoryBuilde
 use shakedown_workloads::{LAST_LOOK, Workload};
 use tokio::sync::Notify;
 
-use crate::plan::{Plan, PlanError};
+use crate::plan::PlanError;
 use crate::simulation::host::Host;
 use crate::simulation::host_context;
+use crate::spec::RunSpec;
 use crate::untyped::{AnyClient, Planned};
 use commands::Commands;
 
@@ -178,8 +179,8 @@ pub struct Step {
 }
 
 /// The steps of each client of a plan.
-pub fn steps_of<W: Workload>(plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
-    let clients = plan.operations_of::<W::Planned>()?.into_iter().zip(&plan.clients).map(|(operations, client)| {
+pub fn steps_of<W: Workload>(spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError> {
+    let clients = spec.operations_of::<W::Planned>()?.into_iter().zip(spec.clients).map(|(operations, client)| {
         let steps = operations.into_iter().zip(&client.operations).map(|((after_ms, operation), step)| Step {
             after_ms,
             at: step.node().map(str::to_owned),

@@ -94,9 +94,9 @@ fn result(failure: &Failure, run: &JudgedRun) -> Trial {
 }
 
 fn changes_of_fault(pairing: &dyn Pairing, failing: &JudgedRun, id: u32) -> impl Iterator<Item = Change> + use<> {
-    let planned = failing.plan.faults.iter().find(|fault| fault.id == id);
-    let milder = planned.and_then(|fault| milder(pairing, &failing.plan, fault));
-    let milder = milder.map(|milder| Change::Milder { fault: id, kind: milder.fault.name().to_owned() });
+    let planned = failing.spec().faults.into_iter().find(|fault| fault.id == id);
+    let milder = planned.and_then(|fault| milder(pairing, &failing.plan, &fault));
+    let milder = milder.map(|milder| Change::Milder { fault: id, kind: milder.kind().name().to_owned() });
     [Change::Without { fault: id }].into_iter().chain(milder)
 }
 

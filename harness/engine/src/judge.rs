@@ -3,25 +3,25 @@
 //! A run fails if a claim is broken, a node panics, an invariant breaks that belongs to no claim, or the cluster does
 //! not recover. Anomalies that the mode permits are reported, but do not fail the run.
 
+mod proof;
 mod versions;
 
-use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_checkers::verdict::{Edge, PartialOrder, Zone};
 use shakedown_checkers::{
-    Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, OperationId, Question, Undecided,
-    Verdict, check,
+    Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, Question, Undecided, Verdict, check,
 };
 use shakedown_results::replay::ReplayCommand;
 use shakedown_results::{
-    AnomalyRecord, ClaimRecord, EdgeRecord, ExplanationRecord, FaultRecord, OrderRecord, Outcomes, RUN_SCHEMA,
-    RefusalRecord, RuledOut, RunRecord, VerdictWord, ZoneRecord,
+    AnomalyRecord, ClaimRecord, ExplanationRecord, FaultRecord, Outcomes, RUN_SCHEMA, RuledOut, RunRecord, VerdictWord,
 };
 use shakedown_system::ModeInfo;
 use shakedown_workloads::{Check, Workload};
 
 use crate::plan::Plan;
 use crate::runner::{Execution, Finding};
+use crate::spec::RunSpec;
+
+pub use proof::proved;
 
 /// The search budget for one run. It is deterministic, and much larger than valid histories of this size need. It also
 /// limits bytes, because a single state can be large, such as the content of a shopping cart.
@@ -32,18 +32,23 @@ const BUDGET: Budget = Budget { bytes: Some(64 << 20), ..Budget::of_configuratio
 const PRECURSORS: [&str; 6] =
     ["persistent-state", "current-reads", "stable-answers", "cache-coherence", "deletions-kept", "features-known"];
 
+/// Judges the execution of a plan.
+///
+/// # Panics
+/// If the plan is malformed.
 pub fn judge<W: Workload>(plan: &Plan, mode: &ModeInfo, workload: &W, execution: &Execution) -> RunRecord {
-    judge_hashed(plan, plan.content_hash(), mode, workload, execution)
+    let spec = RunSpec::decode(plan).expect("the plan has been run");
+    judge_hashed(&spec, plan.content_hash(), mode, workload, execution)
 }
 
 /// Like [`judge`], for checks that belong to no [`Workload`].
-pub fn judge_by(plan: &Plan, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
-    record(plan, plan.content_hash(), mode, Judgement::of(checks, execution), &[], execution)
+pub fn judge_by(spec: &RunSpec, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
+    record(spec, spec.content_hash(), mode, Judgement::of(checks, execution), &[], execution)
 }
 
-/// Like [`judge`], for a caller that knows [`Plan::content_hash`].
-pub(crate) fn judge_hashed<W: Workload>(
-    plan: &Plan,
+/// Like [`judge`], for a caller that has decoded the plan and knows [`Plan::content_hash`].
+pub fn judge_hashed<W: Workload>(
+    spec: &RunSpec,
     plan_hash: String,
     mode: &ModeInfo,
     workload: &W,
@@ -51,12 +56,12 @@ pub(crate) fn judge_hashed<W: Workload>(
 ) -> RunRecord {
     let figures = workload.figures(&execution.history);
     let checks = if mode.repeats { workload.checks_with_repeats() } else { workload.checks() };
-    record(plan, plan_hash, mode, Judgement::of(&checks, execution), &figures, execution)
+    record(spec, plan_hash, mode, Judgement::of(&checks, execution), &figures, execution)
 }
 
 /// Builds the record of a run, independently of the workload's type.
 fn record(
-    plan: &Plan,
+    spec: &RunSpec,
     plan_hash: String,
     mode: &ModeInfo,
     judged: Judgement,
@@ -64,34 +69,34 @@ fn record(
     execution: &Execution,
 ) -> RunRecord {
     let history = &execution.history;
-    // Stand-ins are listed after the nodes of the system, and have no versions.
-    let own_nodes = plan.nodes.split(|node| mode.stand_ins.contains(node)).next().unwrap_or_default();
     let anomalies = anomalies(&judged, mode, execution);
     let Decision { verdict, claims, undecided } = Decision::of(&judged, mode, execution, &anomalies);
+
     let [ok, fail, info] = history.outcomes();
     // An overloaded system answers again only because the load has ended.
     let stays_overloaded = anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure");
     let reached = |mark: &str| (mark.to_owned(), execution.reach.get(mark).copied().unwrap_or(0));
     let figures = judged.figures.iter().chain(figures).chain(&execution.figures);
-    let run = plan.name_with(&plan_hash);
+    let run = spec.run_name(&plan_hash);
+
     RunRecord {
         schema: RUN_SCHEMA.to_owned(),
         replay: ReplayCommand::new(run.as_ref()).to_string(),
         run,
-        system: plan.system.clone(),
-        mode: plan.mode.clone(),
-        workload: plan.workload.clone(),
-        seed: plan.seed,
-        defect: plan.defect.clone(),
+        system: spec.system.to_owned(),
+        mode: spec.mode.to_owned(),
+        workload: spec.workload.to_owned(),
+        seed: spec.seed,
+        defect: spec.defect.map(str::to_owned),
         planted_bug: None,
         verdict,
         claims,
         fingerprint: judged.fingerprint.strongest().into_iter().map(|level| level.name().to_owned()).collect(),
         ruled_out_by: ruled_out_by(&judged.fingerprint, history),
-        mixed_versions: versions::mixture(&anomalies, execution, own_nodes),
+        mixed_versions: versions::mixture(&anomalies, execution, spec.own_nodes(&mode.stand_ins)),
         anomalies,
         operations: Outcomes { ok, fail, info },
-        faults: plan.faults.len(),
+        faults: spec.faults.len(),
         recovered: execution.phases.recovered.is_some() && !stays_overloaded,
         simulated_seconds: execution.phases.ended as f64 / 1e9,
         seconds: 0.0,
@@ -100,7 +105,7 @@ fn record(
         events_hash: format!("{:016x}", execution.hash),
         directory: None,
         undecided,
-        nodes: plan.nodes.clone(),
+        nodes: spec.nodes.to_vec(),
         roles: mode.roles.iter().map(|role| (*role).to_owned()).collect(),
         applied_faults: execution.faults.iter().map(|fault| met(fault, history)).collect(),
         phases: execution.phases,
@@ -126,6 +131,7 @@ fn anomalies(judged: &Judgement, mode: &ModeInfo, execution: &Execution) -> Vec<
         let claimed = mode.claims.iter().any(|claim| claim.covers(*broken));
         anomalies.extend(verdict.anomalies().iter().map(|anomaly| proved(anomaly, broken.name(), claimed, history)));
     }
+
     // The earliest anomaly is closest to the cause.
     anomalies.shared_sort_by_key(|anomaly| {
         let is_precursor = PRECURSORS.contains(&&*anomaly.name);
@@ -147,17 +153,17 @@ impl Decision {
         let mut undecided = None;
         let mut claims = Vec::new();
         for claim in &mode.claims {
-            let verdict = match judged.verdict(*claim, execution) {
-                Verdict::Valid => VerdictWord::Valid,
-                Verdict::Invalid(_) => VerdictWord::Invalid,
-                Verdict::Unknown(Undecided { reason }) => {
-                    undecided = undecided.or(Some(reason));
-                    VerdictWord::Unknown
-                }
-            };
-            let (claim, summary) = (claim.name().to_owned(), claim.summary().to_owned());
-            claims.push(ClaimRecord { claim, summary, verdict });
+            let verdict = judged.verdict(*claim, execution);
+            claims.push(ClaimRecord {
+                claim: claim.name().to_owned(),
+                summary: claim.summary().to_owned(),
+                verdict: severity(&verdict),
+            });
+            if let Verdict::Unknown(Undecided { reason }) = verdict {
+                undecided.get_or_insert(reason);
+            }
         }
+
         let mut verdict = claims.iter().map(|claim| claim.verdict).max().unwrap_or(VerdictWord::Valid);
         for (record, claim) in claims.iter_mut().zip(&mode.claims) {
             // The run can pass without such a claim, but the claim does not count as held.
@@ -165,12 +171,14 @@ impl Decision {
                 record.verdict = VerdictWord::Unknown;
             }
         }
+
         let [ok, ..] = execution.history.outcomes();
         if ok == 0 && verdict == VerdictWord::Valid {
             verdict = VerdictWord::Unknown;
             claims.iter_mut().for_each(|claim| claim.verdict = VerdictWord::Unknown);
             undecided = Some("no operation succeeded: nothing was checked".to_owned());
         }
+
         if anomalies.iter().any(|anomaly| anomaly.claimed) {
             verdict = VerdictWord::Invalid;
         }
@@ -181,22 +189,27 @@ impl Decision {
 /// The claims that a run with this workload can judge: those that the workload or an invariant of the system checks,
 /// and the rules of the workload that follow from a claimed level.
 pub fn judged_claims(claims: &[Claim], checks: &[Check], inside: &[Claim]) -> Vec<Claim> {
-    let is_judged = |promised: &Claim| {
-        let by = |check: &Check| match (check, promised) {
-            (Check::Levels(subject), Claim::Level(level)) => subject.decides(Consistency::Level(*level)),
-            (Check::Claim { claim, .. }, promised) => claim == promised,
-            (Check::Levels(_), Claim::Rule(_)) => false,
-        };
-        inside.contains(promised) || checks.iter().any(by)
-    };
-    let follows = |check: &Check| match check {
-        Check::Claim { claim, follows_from, .. } => {
-            let promises = |weakest: &Level| claims.iter().any(|promised| promised.covers(Claim::Level(*weakest)));
-            Some(*claim).filter(|claim| !claims.contains(claim) && follows_from.iter().any(promises))
-        }
-        Check::Levels(_) => None,
-    };
-    claims.iter().copied().filter(is_judged).chain(checks.iter().filter_map(follows)).collect()
+    let mut judged = claims.to_vec();
+    judged.retain(|claim| inside.contains(claim) || checks.iter().any(|check| decides(check, *claim)));
+
+    judged.extend(checks.iter().filter_map(|check| implied_claim(check, claims)));
+    judged
+}
+
+fn decides(check: &Check, promised: Claim) -> bool {
+    match (check, promised) {
+        (Check::Levels(subject), Claim::Level(level)) => subject.decides(Consistency::Level(level)),
+        (Check::Levels(_), Claim::Rule(_)) => false,
+        (Check::Claim { claim, .. }, _) => *claim == promised,
+    }
+}
+
+/// The claim of a check, if it is not among the promised ones but follows from them.
+fn implied_claim(check: &Check, promised: &[Claim]) -> Option<Claim> {
+    let Check::Claim { claim, follows_from, .. } = check else { return None };
+    let follows = follows_from.iter().any(|level| promised.iter().any(|promise| promise.covers(Claim::Level(*level))));
+
+    (follows && !promised.contains(claim)).then_some(*claim)
 }
 
 /// The results of a workload's checks.
@@ -235,6 +248,7 @@ impl Judgement {
     fn verdict(&self, claim: Claim, execution: &Execution) -> Verdict {
         let mut known: Vec<Verdict> =
             self.claims.iter().filter(|(judged, _)| *judged == claim).map(|(_, verdict)| verdict.clone()).collect();
+
         if let Claim::Level(level) = claim {
             let print = &self.fingerprint;
             let was_looked_at = print.verdict(level).is_some() || print.holds(level) || print.is_ruled_out(level);
@@ -242,24 +256,30 @@ impl Judgement {
                 known.push(print.judged(level));
             }
         }
+
         if execution.findings.iter().any(|finding| finding.claim == Some(claim)) {
             known.push(Verdict::Invalid(Vec::new()));
         } else if execution.judged_inside.contains(&claim) {
             known.push(Verdict::Valid);
         }
-        let rank = |verdict: &Verdict| match verdict {
-            Verdict::Valid => 0,
-            Verdict::Unknown(_) => 1,
-            Verdict::Invalid(_) => 2,
+
+        known.into_iter().max_by_key(severity).unwrap_or_else(|| self.untested(claim))
+    }
+
+    fn untested(&self, claim: Claim) -> Verdict {
+        let reason = match &self.misfit {
+            Some(misfit) => misfit.clone(),
+            None => format!("nothing happened that could test the claim `{claim}`"),
         };
-        let nothing = || {
-            let reason = match &self.misfit {
-                Some(misfit) => misfit.clone(),
-                None => format!("nothing happened that could test the claim `{claim}`"),
-            };
-            Verdict::Unknown(Undecided { reason })
-        };
-        known.into_iter().max_by_key(rank).unwrap_or_else(nothing)
+        Verdict::Unknown(Undecided { reason })
+    }
+}
+
+fn severity(verdict: &Verdict) -> VerdictWord {
+    match verdict {
+        Verdict::Valid => VerdictWord::Valid,
+        Verdict::Unknown(_) => VerdictWord::Unknown,
+        Verdict::Invalid(_) => VerdictWord::Invalid,
     }
 }
 
@@ -290,6 +310,7 @@ fn broken<'a>(fingerprint: &'a Fingerprint, mode: &ModeInfo) -> Vec<(Level, Vec<
         // The checker may have stopped at a weaker level that is already broken.
         reported.push((level, if own.is_empty() { below.collect() } else { own.iter().collect() }));
     }
+
     for (level, anomaly) in just_above {
         let is_claimed = mode.claims.iter().any(|claim| claim.covers(Claim::Level(level)));
         if !is_claimed && reported.iter().all(|(_, others)| !others.contains(&anomaly)) {
@@ -321,58 +342,6 @@ fn found(finding: &Finding, mode: &ModeInfo) -> AnomalyRecord {
         why: Vec::new(),
         at: Some(finding.at),
         explanation: ExplanationRecord::default(),
-    }
-}
-
-/// Converts an anomaly to its record, which refers to operations by index.
-pub fn proved(anomaly: &Anomaly, breaks: &str, claimed: bool, history: &History) -> AnomalyRecord {
-    let operations = anomaly.operations();
-    let blamed = anomaly.proof.iter().filter(|id| !anomaly.sources.contains(id));
-    let index = |id: &OperationId| history.operation(*id).index();
-    let edge = |edge: &Edge| EdgeRecord {
-        from: index(&edge.from),
-        to: index(&edge.to),
-        kind: edge.kind.to_owned(),
-        reason: edge.reason.clone(),
-    };
-    let time_of = |event: Option<EventPosition>, zone: &Zone| {
-        let operations = zone.operations.iter().map(|id| history.operation(*id));
-        let ends = operations.flat_map(|o| [(o.invoked(), o.invoked_at()), (o.completed(), o.completed_at())]);
-        ends.into_iter().find(|(position, _)| Some(*position) == event).and_then(|(_, time)| time)
-    };
-    let zone = |zone: &Zone| ZoneRecord {
-        value: zone.value.clone(),
-        forward: zone.forward,
-        from: time_of(zone.from, zone),
-        to: time_of(zone.to, zone),
-        sentence: zone.sentence.clone(),
-        operations: zone.operations.iter().map(index).collect(),
-    };
-    let order = |order: &PartialOrder| OrderRecord {
-        taken: order.taken.iter().map(index).collect(),
-        state: order.state.clone(),
-        refused: order
-            .refused
-            .iter()
-            .map(|(id, why)| RefusalRecord { operation: index(id), why: why.clone() })
-            .collect(),
-    };
-    AnomalyRecord {
-        name: anomaly.name.to_owned(),
-        breaks: breaks.to_owned(),
-        claimed,
-        operations: operations.iter().map(index).collect(),
-        sources: anomaly.sources.iter().map(index).collect(),
-        sentence: anomaly.sentence.clone(),
-        why: anomaly.why.clone(),
-        at: blamed.filter_map(|id| history.operation(*id).completed_at()).max(),
-        explanation: ExplanationRecord {
-            edges: anomaly.edges.iter().map(edge).collect(),
-            zones: anomaly.zones.iter().flatten().map(zone).collect(),
-            orders: anomaly.orders.iter().map(order).collect(),
-            impossible_by: anomaly.impossible_by,
-            unreduced: anomaly.unreduced,
-        },
     }
 }
 

@@ -12,7 +12,7 @@
 //!
 //! A run is a pure function of its plan: the same plan gives the same history and the same trace, byte for byte.
 //!
-//! To learn how it works, read `plan.rs`, `runner.rs`, `nemesis.rs` and `simulation.rs`, in that order.
+//! To learn how it works, read `plan.rs`, `spec.rs`, `runner.rs`, `nemesis.rs` and `simulation.rs`, in that order.
 
 pub mod catalogue;
 pub mod faults;
@@ -56,6 +56,8 @@ pub mod shell;
 pub mod shrink;
 #[doc(hidden)]
 pub mod simulation;
+#[doc(hidden)]
+pub mod spec;
 #[doc(hidden)]
 pub mod untyped;
 

@@ -8,9 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use shakedown_results::FaultRecord;
 
-use crate::faults::{Cluster, DiskFault, Effect, FaultKind, LinkRule};
-use crate::plan::{Deployment, Fault, LASTING_MS, Moment, Plan, Region};
+use crate::faults::{Cluster, DiskFault, Impact, LinkRule, Tag};
+use crate::plan::{Fault, LASTING_MS, Moment, Region};
 use crate::simulation::host::Host;
+use crate::spec::{FaultSpec, RunSpec};
 
 mod action;
 mod effects;
@@ -48,10 +49,8 @@ pub struct Nemesis {
     newest: u32,
     /// Processes that have exited, each with the time at which it restarts.
     restarting: Vec<(u64, Host)>,
-    /// See [`Nemesis::with_sigterm`].
-    sigterm: Option<u32>,
-    /// The processes that got SIGTERM and still run.
-    in_grace: BTreeSet<Host>,
+    /// The processes that got SIGTERM and still run, each with the fault that sent it.
+    in_grace: BTreeMap<Host, u32>,
     /// The nodes that are healed, once healing has started.
     healed: Option<Vec<bool>>,
     /// All clocks run slower than true time by this factor.
@@ -63,7 +62,7 @@ pub struct Nemesis {
 }
 
 struct ActiveFault {
-    plan: Fault,
+    spec: FaultSpec,
     /// The start time of the fault, once known.
     due: Option<u64>,
     /// The node on which the triggering event occurred.
@@ -73,7 +72,7 @@ struct ActiveFault {
     began: Option<u64>,
     ended: Option<u64>,
     /// The effect, while it lasts.
-    effect: Option<Effect>,
+    effect: Option<Impact>,
     /// The nodes that are down, suspended, or have a faulty clock or disk because of this fault.
     held: Vec<Host>,
     /// Processes that exited because of this fault.
@@ -86,33 +85,13 @@ struct ActiveFault {
 }
 
 impl ActiveFault {
-    /// The earliest time at which the fault begins, acts or ends. `None` if it has ended, or waits for an event.
-    fn idle_until(&self) -> Option<u64> {
-        match (self.began, self.ended) {
-            (None, _) => self.due,
-            (Some(began), None) if self.effect.as_ref().is_some_and(effects::is_periodic) => Some(began),
-            (Some(began), None) => Some(began + self.plan.lasts_ms),
-            (Some(_), Some(_)) => None,
-        }
-    }
-}
-
-impl Nemesis {
-    pub fn of(plan: &Plan, deployment: &Deployment) -> Nemesis {
-        Nemesis::new(&plan.nodes, plan.clients_are_apart(), &plan.faults)
-            .with_regional_clients(deployment.regions.iter().map(Region::clients))
-            .with_timeout_factor(deployment.timeout_factor)
-            .with_sigterm(plan.simulation().sigterm)
-    }
-
-    pub fn new(nodes: &[String], clients_are_apart: bool, faults: &[Fault]) -> Nemesis {
-        let cluster = Cluster { nodes: nodes.to_vec(), clients_are_apart, holders: BTreeMap::new(), there: None };
-        let waiting = |plan: &Fault| ActiveFault {
-            due: match plan.begins {
+    fn waiting(spec: &FaultSpec, cluster: &Cluster) -> ActiveFault {
+        ActiveFault {
+            due: match spec.begins {
                 Moment::At { at_ms } => Some(at_ms),
                 Moment::On { .. } => None,
             },
-            plan: plan.clone(),
+            spec: spec.clone(),
             there: None,
             seen: 0,
             began: None,
@@ -120,14 +99,43 @@ impl Nemesis {
             effect: None,
             held: Vec::new(),
             gave_up: Vec::new(),
-            description: plan.fault.describe(&cluster),
+            description: spec.fault.describe(cluster),
             targets: Vec::new(),
             effects: BTreeMap::new(),
             disk_effects_on: BTreeSet::new(),
-        };
+        }
+    }
+
+    /// The earliest time at which the fault begins, acts or ends. `None` if it has ended, or waits for an event.
+    fn idle_until(&self) -> Option<u64> {
+        match (self.began, self.ended) {
+            (None, _) => self.due,
+            (Some(began), None) if self.effect.as_ref().is_some_and(effects::is_periodic) => Some(began),
+            (Some(began), None) => Some(began + self.spec.lasts_ms),
+            (Some(_), Some(_)) => None,
+        }
+    }
+}
+
+impl Nemesis {
+    pub fn of(spec: &RunSpec) -> Nemesis {
+        Nemesis::with_faults(spec.nodes, spec.clients_are_apart(), &spec.faults)
+            .with_regional_clients(spec.deployment.regions.iter().map(Region::clients))
+            .with_timeout_factor(spec.deployment.timeout_factor)
+    }
+
+    /// A nemesis for faults of the released kinds.
+    pub fn new(nodes: &[String], clients_are_apart: bool, faults: &[Fault]) -> Nemesis {
+        let faults: Vec<FaultSpec> = faults.iter().map(FaultSpec::unrefined).collect();
+        Nemesis::with_faults(nodes, clients_are_apart, &faults)
+    }
+
+    fn with_faults(nodes: &[String], clients_are_apart: bool, faults: &[FaultSpec]) -> Nemesis {
+        let cluster = Cluster { nodes: nodes.to_vec(), clients_are_apart, holders: BTreeMap::new(), there: None };
+
         Nemesis {
             kind_of: Box::new(|_| None),
-            faults: faults.iter().map(waiting).collect(),
+            faults: faults.iter().map(|fault| ActiveFault::waiting(fault, &cluster)).collect(),
             triggered: (0..faults.len()).filter(|at| matches!(faults[*at].begins, Moment::On { .. })).collect(),
             cluster,
             rules: Vec::new(),
@@ -138,8 +146,7 @@ impl Nemesis {
             installed: nodes.iter().map(|_| Installed::FIRST).collect(),
             newest: 1,
             restarting: Vec::new(),
-            sigterm: None,
-            in_grace: BTreeSet::new(),
+            in_grace: BTreeMap::new(),
             healed: None,
             timeout_factor: 1,
             now: 0,
@@ -177,7 +184,7 @@ impl Nemesis {
         }
         for at in &self.triggered {
             let fault = &mut self.faults[*at];
-            let (Moment::On { on, node, nth, plus_ms }, None) = (&fault.plan.begins, fault.due) else { continue };
+            let (Moment::On { on, node, nth, plus_ms }, None) = (&fault.spec.begins, fault.due) else { continue };
             let name = self.cluster.nodes.get(host);
             let has_happened = on == event || event == "role" && role == Some(on);
             if has_happened && (node.is_none() || node.as_ref() == name) {
@@ -205,7 +212,7 @@ impl Nemesis {
             }
             let fault = &self.faults[at];
             let Some(began) = fault.began.filter(|_| fault.ended.is_none()) else { continue };
-            if began + fault.plan.lasts_ms <= now {
+            if began + fault.spec.lasts_ms <= now {
                 self.end(at, &mut actions);
             } else if began < now {
                 // `begin` has already carried out the first period.
@@ -223,7 +230,7 @@ impl Nemesis {
             return actions;
         }
         for at in 0..self.faults.len() {
-            let Fault { begins, lasts_ms, .. } = &self.faults[at].plan;
+            let FaultSpec { begins, lasts_ms, .. } = &self.faults[at].spec;
             let is_over = *lasts_ms == 0;
             if matches!(begins, Moment::On { plus_ms: 0, .. }) && self.is_due(at) {
                 self.begin(at, &mut actions);
@@ -238,7 +245,7 @@ impl Nemesis {
     /// True if a fault starts now. A fault that targets a role waits until the role has a holder.
     fn is_due(&self, at: usize) -> bool {
         let fault = &self.faults[at];
-        let is_aimless = || fault.plan.fault.groups().into_iter().flatten().any(|name| !self.cluster.knows(name));
+        let is_aimless = || fault.spec.names().any(|name| !self.cluster.knows(name));
         fault.began.is_none() && fault.due.is_some_and(|due| due <= self.now) && !is_aimless()
     }
 
@@ -250,7 +257,7 @@ impl Nemesis {
         self.now = now;
         let mut actions = Vec::new();
         let mask: Vec<bool> = self.cluster.nodes.iter().map(|name| healed.contains(name)).collect();
-        let lasts = |fault: &ActiveFault| fault.began.is_some() && fault.plan.lasts_ms >= LASTING_MS;
+        let lasts = |fault: &ActiveFault| fault.began.is_some() && fault.spec.lasts_ms >= LASTING_MS;
         let mask = if self.faults.iter().any(lasts) { mask } else { vec![true; mask.len()] };
         let all = mask.iter().all(|healed| *healed);
         for at in 0..self.faults.len() {
@@ -310,7 +317,7 @@ impl Nemesis {
         }
         let now = self.now;
         let explains = |fault: &&mut ActiveFault| {
-            let Effect::Disk { fault: what, .. } = fault.plan.fault.begin(&self.cluster) else { return false };
+            let Impact::Disk { fault: what, .. } = fault.spec.fault.begin(&self.cluster) else { return false };
             let until = fault.ended.map(|ended| ended + AFTERMATH_MS * self.timeout_factor);
             fault.disk_effects_on.contains(&node)
                 && match what {
@@ -322,7 +329,7 @@ impl Nemesis {
         let Some(fault) = self.faults.iter_mut().find(explains) else { return false };
         if fault.ended.is_none() {
             fault.gave_up.push(node);
-        } else if !FaultKind::is_instant(fault.plan.fault.name()) {
+        } else if !fault.spec.kind().has(Tag::Instant) {
             self.restart_after(node, 0);
         }
         true
@@ -330,7 +337,7 @@ impl Nemesis {
 
     /// Counts an effect of a disk fault on a node.
     pub fn count_disk_effect(&mut self, node: Host, fault: u32, effect: &str, times: u64) {
-        if let Some(active) = self.faults.iter_mut().find(|active| active.plan.id == fault) {
+        if let Some(active) = self.faults.iter_mut().find(|active| active.spec.id == fault) {
             active.disk_effects_on.insert(node);
         }
         self.count_effect(fault, effect, times);
@@ -347,8 +354,8 @@ impl Nemesis {
         self.faults
             .iter()
             .map(|fault| FaultRecord {
-                id: fault.plan.id,
-                kind: fault.plan.fault.name().to_owned(),
+                id: fault.spec.id,
+                kind: fault.spec.kind().name().to_owned(),
                 description: fault.description.clone(),
                 targets: fault.targets.clone(),
                 began: nanoseconds(fault.began),
@@ -366,7 +373,7 @@ fn count(faults: &mut [ActiveFault], id: u32, effect: &str, times: u64) {
     if times == 0 {
         return;
     }
-    if let Some(fault) = faults.iter_mut().find(|fault| fault.plan.id == id) {
+    if let Some(fault) = faults.iter_mut().find(|fault| fault.spec.id == id) {
         match fault.effects.get_mut(effect) {
             Some(known) => *known += times,
             None => {

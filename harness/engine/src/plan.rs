@@ -6,6 +6,7 @@
 
 mod deployment;
 mod regions;
+mod settings;
 mod simulation;
 mod stretch;
 mod validation;
@@ -25,6 +26,7 @@ pub use crate::faults::FaultKind;
 pub(crate) use deployment::MOST_REGIONS;
 pub use deployment::{Deployment, Region};
 pub use regions::{Regions, RegionsError};
+pub(crate) use settings::Setting;
 pub use simulation::{Network, Simulation};
 pub(crate) use validation::invalid_at;
 pub use validation::{MOST_NODES, offered, refusal};
@@ -58,7 +60,8 @@ pub struct Plan {
     pub defect: Option<String>,
     /// The workload that chooses and checks the operations.
     pub workload: String,
-    /// The workload's parameters. Keys that begin with `shakedown:` hold the [`Deployment`] and the [`Simulation`].
+    /// The workload's parameters. Keys that begin with `shakedown:` hold settings of the run, such as the
+    /// [`Deployment`] and the [`Simulation`].
     #[serde(default, skip_serializing_if = "Json::is_null")]
     pub parameters: Json,
     /// The seed of all randomness during the run: latencies, election timeouts, torn writes.
@@ -149,15 +152,6 @@ pub struct Fault {
     pub lasts_ms: u64,
     /// The kind of fault, with its parameters.
     pub fault: FaultKind,
-}
-
-impl Fault {
-    /// The same fault with a milder kind, if there is one.
-    pub(crate) fn milder(&self) -> Option<Fault> {
-        let fault = self.fault.milder()?;
-        let lasts_ms = if FaultKind::is_instant(fault.name()) { 0 } else { self.lasts_ms };
-        Some(Fault { fault, lasts_ms, ..self.clone() })
-    }
 }
 
 /// The duration of a fault on nodes that are never healed: longer than any run.
@@ -312,7 +306,7 @@ impl Plan {
         named.any(|name| HALVES.contains(&name.as_str()))
     }
 
-    /// The parameters without the deployment and the simulation.
+    /// The parameters without the settings of the run.
     pub fn workload_parameters(&self) -> Cow<'_, Json> {
         shakedown_workloads::own_parameters(&self.parameters)
     }
@@ -356,4 +350,4 @@ struct Head {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

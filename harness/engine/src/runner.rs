@@ -8,6 +8,7 @@ mod exits;
 mod hosts;
 mod observers;
 mod phases;
+mod processes;
 mod trace_file;
 mod trace_line;
 mod unanswered;
@@ -25,9 +26,9 @@ use shakedown_workloads::{Invoke, Workload};
 
 use crate::chance::Seed;
 use crate::clients::{Phase, Shared, Step, steps_of};
-use crate::faults::CLIENTS;
+use crate::faults::{CLIENTS, Need, Runner};
 use crate::nemesis::Nemesis;
-use crate::plan::{Deployment, Network, Plan, PlanError, Simulation, invalid_at};
+use crate::plan::{Network, Plan, PlanError, Simulation, invalid_at};
 use crate::simulation::engine::{self, Engine, StepError};
 use crate::simulation::fabric::Fabric;
 pub use crate::simulation::fabric::Passage;
@@ -41,6 +42,7 @@ use crate::simulation::process::Variable;
 use crate::simulation::shared;
 use crate::simulation::spans;
 use crate::simulation::tap::Depth;
+use crate::spec::RunSpec;
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
 use execution::ExitFacts;
@@ -48,6 +50,7 @@ use execution::landmarks;
 use hosts::Machine;
 use observers::Observers;
 use phases::Timetable;
+use processes::Processes;
 use trace_file::TraceFile;
 
 pub use execution::{Execution, Finding};
@@ -68,7 +71,7 @@ where
     S::Client: Invoke<W>,
 {
     let options = Options { plan_hash: &plan.content_hash(), traces: None, depth: None };
-    run_with(plan, workload, system, &Supervisor::default(), options)
+    run_with(&RunSpec::decode(plan)?, workload, system, &Supervisor::default(), options)
 }
 
 /// The way in which the processes of the system's own nodes are started.
@@ -92,7 +95,7 @@ pub(crate) struct Options<'a> {
 
 /// Like [`run`], with options.
 pub(crate) fn run_with<S, W>(
-    plan: &Plan,
+    spec: &RunSpec,
     workload: &W,
     system: S,
     supervisor: &Supervisor,
@@ -103,95 +106,71 @@ where
     W: Workload,
     S::Client: Invoke<W>,
 {
-    let steps = steps_of::<W>(plan)?;
-    if plan.simulation().network == Network::Turmoil && !system.properties().shares_runtime {
-        let problem = "the network `turmoil` is for systems that set `Properties::shares_runtime`; this one has a \
-                       turmoil host for each node already";
-        return Err(invalid_at("parameters", problem.to_owned()));
-    }
-    exits::check_sigterm(plan, &system.properties().stand_ins)?;
+    let operations = steps_of::<W>(spec)?;
     let system = Rc::new(system);
     let begin = untyped::client_factory(Rc::clone(&system), workload.clone());
-    Ok(execute(plan, steps, !workload.setup().is_empty(), &(system as _), begin, supervisor, options))
+    let load = Load { operations, begin, has_setup: !workload.setup().is_empty() };
+
+    execute(spec, load, &(system as _), supervisor, options)
 }
 
-/// A generous guess at the number of events, and of messages, for each planned operation.
-const ITEMS_PER_OPERATION: usize = 20;
+/// The clients of a run, without the type of its workload.
+struct Load {
+    operations: Vec<Vec<Step>>,
+    begin: Begin,
+    has_setup: bool,
+}
 
 /// Executes a plan, independently of the types of system and workload.
 fn execute(
-    plan: &Plan,
-    operations: Vec<Vec<Step>>,
-    has_setup: bool,
+    spec: &RunSpec,
+    load: Load,
     cluster: &Rc<dyn Cluster>,
-    begin: Begin,
     supervisor: &Supervisor,
     options: Options<'_>,
-) -> Execution {
-    let planned: usize = operations.iter().map(Vec::len).sum();
-    let deployment = plan.deployment();
-    let shared = Rc::new(Shared::new(plan.clients.len() as u32, plan.stop_ms).with_open_load(deployment.open_load));
-    let names = hosts::names(plan, &deployment);
-    let recording = Recording::begin(names.to_vec());
-    spans::begin(options.plan_hash);
-    let mailboxes = Arc::new(Mailboxes::new(Arc::clone(&names)));
-    let (disks, machines) = hosts::machines(plan, &deployment, &names);
-    machine::set_machines(Seed(plan.seed), &names, machines.iter().map(|machine| machine.clock.clone()));
-    let mounted = mount(disks.clone());
-    let mut processes = hosts::nodes(plan, cluster, &mailboxes, &machines, &names);
-    processes.extend(hosts::clients(plan, operations, cluster, &begin, &shared, &mailboxes, &names));
-    let own_nodes = plan.nodes.len().saturating_sub(cluster.stand_ins().len());
-    let processes = hosts::started_by(supervisor, own_nodes, processes);
-    let (engine, driver) = hosts::engine(plan, cluster.shares_runtime(), processes, &mailboxes);
-    let mut run = Box::new(Run {
-        recording,
-        shared,
-        facts: shared::share(disks, engine.addresses()),
-        supervised: if supervisor.restarts { own_nodes } else { 0 },
-        thread_panics: FxHashMap::default(),
-        machines,
-        _disks: mounted,
-        mailboxes,
-        engine,
-        fabric: hosts::fabric(plan, &deployment, &names),
-        nemesis: nemesis(plan, &deployment, Rc::clone(cluster)),
-        observers: Observers::new(cluster.invariants(), plan),
-        nodes: plan.nodes.clone(),
-        seed: plan.seed,
-        simulation: plan.simulation(),
-        clients: plan.clients.len(),
-        may_block: cluster.may_block(),
-        step: 0,
-        has_stepped: false,
-        trace: Vec::new(),
-        trace_file: None,
-        traces: options.traces.map(|directory| (directory.to_owned(), plan.name.clone())),
-        findings: Vec::new(),
-        exits: Vec::new(),
-        reach: FxHashMap::default(),
-        digest: Digest::default(),
-        broken: false,
-    });
-    // Reserving avoids copying both lists each time they double.
-    let expected = (ITEMS_PER_OPERATION * planned).min(trace_file::BATCH);
-    run.trace.reserve(expected);
-    run.fabric.passages.reserve(expected);
+) -> Result<Execution, PlanError> {
+    check_simulated(spec, &**cluster)?;
+
+    let timetable = Timetable::of(spec, load.has_setup);
+    let planned = load.operations.iter().map(Vec::len).sum();
+    let (mut run, driver) = Run::start(spec, load, cluster, supervisor, options);
+    run.reserve_for(planned);
     if let Some(depth) = options.depth {
         run.record_content(depth);
     }
-    let timetable = Timetable::of(plan, has_setup);
+
     let all_phases = async move { (run.through_all_phases(timetable).await, run) };
     let ((phases, quiet), run) = match driver {
         Some(driver) => driver.complete(all_phases),
         None => engine::at_once(all_phases),
     };
-    run.finish(phases, quiet, &**cluster)
+    Ok(run.finish(phases, quiet, &**cluster))
 }
 
-fn nemesis(plan: &Plan, deployment: &Deployment, system: Rc<dyn Cluster>) -> Nemesis {
-    Nemesis::of(plan, deployment)
-        .with_versions(system.versions())
-        .with_kinds(move |datagram| system.message_kind(datagram))
+/// Refuses what the simulation cannot do.
+fn check_simulated(spec: &RunSpec, cluster: &dyn Cluster) -> Result<(), PlanError> {
+    if spec.simulation.network == Network::Turmoil && !cluster.shares_runtime() {
+        let problem = "the network `turmoil` is for systems that set `Properties::shares_runtime`; this one has a \
+                       turmoil host for each node already";
+        return Err(invalid_at("parameters", problem.to_owned()));
+    }
+
+    for (at, fault) in spec.faults.iter().enumerate() {
+        let kind = fault.kind();
+        let problem = if !kind.runs_in(Runner::Simulation) {
+            format!("the simulation does not support {kind}")
+        } else if kind.needs(Need::Signals) && fault.names().ne(spec.own_nodes(&cluster.stand_ins())) {
+            format!("simulated nodes share their signals, so a {kind} must name all nodes, in their order")
+        } else {
+            continue;
+        };
+        return Err(invalid_at(format!("faults[{at}].fault"), problem));
+    }
+    Ok(())
+}
+
+fn nemesis(spec: &RunSpec, system: Rc<dyn Cluster>) -> Nemesis {
+    Nemesis::of(spec).with_versions(system.versions()).with_kinds(move |datagram| system.message_kind(datagram))
 }
 
 struct Run {
@@ -233,6 +212,75 @@ struct Run {
 }
 
 impl Run {
+    /// Sets up the hosts. A shared host comes with the driver of its steps.
+    fn start(
+        spec: &RunSpec,
+        load: Load,
+        cluster: &Rc<dyn Cluster>,
+        supervisor: &Supervisor,
+        options: Options<'_>,
+    ) -> (Box<Run>, Option<engine::Driver>) {
+        let shared =
+            Rc::new(Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load));
+        let names = hosts::names(spec);
+        let recording = Recording::begin(names.to_vec());
+        spans::begin(options.plan_hash);
+
+        let mailboxes = Arc::new(Mailboxes::new(Arc::clone(&names)));
+        let disks = hosts::disks(spec, &names);
+        let machines = hosts::machines(spec, &disks);
+        machine::set_machines(Seed(spec.seed), &names, machines.iter().map(|machine| machine.clock.clone()));
+        let mounted = mount(disks.clone());
+
+        let own_nodes = spec.nodes.len().saturating_sub(cluster.stand_ins().len());
+        let processes = Processes::new(spec, cluster, &mailboxes, &names);
+        let mut all = processes.of_nodes(spec, &machines);
+        all.extend(processes.of_clients(spec, load.operations, &load.begin, &shared));
+        let all = processes.started_by(supervisor, own_nodes, all);
+        let (engine, driver) = hosts::engine(spec, cluster.shares_runtime(), all, &mailboxes);
+
+        let run = Box::new(Run {
+            recording,
+            shared,
+            facts: shared::share(disks, engine.addresses()),
+            supervised: if supervisor.restarts { own_nodes } else { 0 },
+            thread_panics: FxHashMap::default(),
+            machines,
+            _disks: mounted,
+            mailboxes,
+            engine,
+            fabric: hosts::fabric(spec, &names),
+            nemesis: nemesis(spec, Rc::clone(cluster)),
+            observers: Observers::new(cluster.invariants(), spec),
+            nodes: spec.nodes.to_vec(),
+            seed: spec.seed,
+            simulation: spec.simulation,
+            clients: spec.clients.len(),
+            may_block: cluster.may_block(),
+            step: 0,
+            has_stepped: false,
+            trace: Vec::new(),
+            trace_file: None,
+            traces: options.traces.map(|directory| (directory.to_owned(), spec.name.to_owned())),
+            findings: Vec::new(),
+            exits: Vec::new(),
+            reach: FxHashMap::default(),
+            digest: Digest::default(),
+            broken: false,
+        });
+        (run, driver)
+    }
+
+    /// Avoids copying the trace and the messages each time they double.
+    fn reserve_for(&mut self, operations: usize) {
+        /// A generous guess at the number of events, and of messages.
+        const PER_OPERATION: usize = 20;
+
+        let expected = (PER_OPERATION * operations).min(trace_file::BATCH);
+        self.trace.reserve(expected);
+        self.fabric.passages.reserve(expected);
+    }
+
     /// Simulates one millisecond.
     async fn advance(&mut self) {
         self.recording.set_time(self.step * MILLISECOND);
@@ -241,24 +289,50 @@ impl Run {
         if !self.may_split(&due) {
             self.perform(std::mem::take(&mut due));
         }
-        match poll_fn(|context| self.engine.poll_step(context)).await {
-            Ok(()) => {}
-            Err(StepError::Failed(error)) => self.fails(&error),
-            // A panicking process aborted the step. The panic is recorded, and the other processes continue.
-            Err(StepError::Panicked(_)) if self.recording.has_exits() || self.facts.reports.has_exit() => {
-                self.recording.sort_since_panic();
-                self.engine.step_aborted(&mut self.fabric, &mut self.nemesis, self.step);
-                self.mailboxes.sort_last_messages();
-            }
-            Err(StepError::Panicked(panicked)) => self.fails(&host_context::message_of(panicked.as_ref())),
+
+        if let Err(error) = poll_fn(|context| self.engine.poll_step(context)).await {
+            self.step_failed(error);
         }
         self.has_stepped = true;
         self.take_events();
+
         if self.shared.phase.get() != Phase::Setup && !self.broken {
             self.perform(due);
             let actions = self.nemesis.follow_at_once();
             self.perform_at(actions, true);
         }
+        self.count_effects();
+        self.collect_syncs();
+
+        if !self.broken {
+            self.engine.carry(&mut self.fabric, &mut self.nemesis, self.step);
+            self.mailboxes.carry(&mut self.fabric, &mut self.nemesis, self.step);
+        }
+        self.take_events();
+        self.collect_exits();
+
+        if self.trace.len() >= trace_file::BATCH {
+            self.write_trace();
+        }
+        self.step += 1;
+        self.has_stepped = false;
+    }
+
+    fn step_failed(&mut self, error: StepError) {
+        match error {
+            StepError::Failed(error) => self.fails(&error),
+            // A panicking process aborted the step. The panic is recorded, and the other processes continue.
+            StepError::Panicked(_) if self.recording.has_exits() || self.facts.reports.has_exit() => {
+                self.recording.sort_since_panic();
+                self.engine.step_aborted(&mut self.fabric, &mut self.nemesis, self.step);
+                self.mailboxes.sort_last_messages();
+            }
+            StepError::Panicked(panicked) => self.fails(&host_context::message_of(panicked.as_ref())),
+        }
+    }
+
+    /// Tells the nemesis what its faults did to commands and disks in this step.
+    fn count_effects(&mut self) {
         for (fault, done) in self.shared.commands.take_completed() {
             self.nemesis.count_effect(fault, if done { "commands done" } else { "commands refused" }, 1);
         }
@@ -267,18 +341,6 @@ impl Run {
                 self.nemesis.count_disk_effect(node, fault, effect, times);
             }
         }
-        self.collect_syncs();
-        if !self.broken {
-            self.engine.carry(&mut self.fabric, &mut self.nemesis, self.step);
-            self.mailboxes.carry(&mut self.fabric, &mut self.nemesis, self.step);
-        }
-        self.take_events();
-        self.collect_exits();
-        if self.trace.len() >= trace_file::BATCH {
-            self.write_trace();
-        }
-        self.step += 1;
-        self.has_stepped = false;
     }
 
     /// Moves the events in memory to the file. If that fails, the rest of the trace stays in memory.
@@ -343,9 +405,11 @@ impl Run {
         let tap = self.take_content(cluster);
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
+
         let history = self.shared.history.take().finish();
         self.observers.check_history(&history, phases.ended, &mut self.findings);
         let hash = self.digest.finish(&history, self.fabric.digest.digest());
+
         Execution {
             invoked_steps: Vec::new(),
             history,

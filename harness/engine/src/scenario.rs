@@ -19,9 +19,10 @@ use shakedown_system::{ModeInfo, Recovery, SystemInfo};
 use shakedown_workloads::{OpenLoad, Workload};
 
 use crate::chance::Seed;
-use crate::faults::Group;
-use crate::plan::{ClientPlan, Fault, FaultKind, LASTING_MS, PLAN_SCHEMA, Plan, Step};
+use crate::faults::{Group, Tag};
+use crate::plan::{ClientPlan, FaultKind, LASTING_MS, PLAN_SCHEMA, Plan, Step};
 use crate::shell::quoted;
+use crate::spec::FaultSpec;
 
 #[doc(hidden)]
 pub use kinds::is_damaging;
@@ -157,29 +158,38 @@ impl Scenario {
             let name = self.run_name(workload.name(), seed);
             return Plan { name, ..longer.plan(workload, seed, system) }.sealed();
         }
-        // The caller reports an unknown mode when it checks the plan against the system.
-        let mode = system.mode(&self.mode).unwrap_or(&system.modes[0]);
+
         let seed = Seed(seed);
         let workload = &workload.varied(&mut seed.stream("workload"));
-        let usual = || match mode.least_nodes {
-            ..=3 => *NODES.choose(&mut seed.stream("nodes")).unwrap_or(&3),
-            least => least as u32,
+        let load = DrawnLoad {
+            workload: workload.name(),
+            parameters: workload.parameters(),
+            is_open: workload.open_load().is_some(),
+            clients: (0..self.clients).map(|client| self.client(workload, seed, client)).collect(),
         };
-        let count = self.nodes.unwrap_or_else(usual);
+        self.plan_around(load, seed, system)
+    }
+
+    /// Draws the cluster and its faults. It is not generic, so that it is compiled only once.
+    fn plan_around(&self, load: DrawnLoad, seed: Seed, system: &SystemInfo) -> Plan {
+        // The caller reports an unknown mode when it checks the plan against the system.
+        let mode = system.mode(&self.mode).unwrap_or(&system.modes[0]);
+
+        let count = self.nodes.unwrap_or_else(|| usual_nodes(mode, seed));
         let own_nodes: Vec<String> = (1..=count).map(|n| format!("n{n}")).collect();
         let nodes = [&own_nodes[..], &mode.stand_ins].concat();
-        let (faults, healed) = self.disturb(&own_nodes, &nodes, mode, workload.open_load().is_some(), seed);
-        let clients = (0..self.clients).map(|client| self.client(workload, seed, client)).collect();
+        let Disturbance { faults, healed } = self.disturb(&own_nodes, &nodes, mode, load.is_open, seed);
+
         let mut plan = Plan {
             schema: PLAN_SCHEMA.to_owned(),
-            name: self.run_name(workload.name(), seed.0),
+            name: self.run_name(load.workload, seed.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             hash: String::new(),
             system: self.system.clone(),
             mode: self.mode.clone(),
             defect: self.defect.clone(),
-            workload: workload.name().to_owned(),
-            parameters: workload.parameters(),
+            workload: load.workload.to_owned(),
+            parameters: load.parameters,
             seed: seed.0,
             latency_ms: [1, 3],
             branch: None,
@@ -187,17 +197,16 @@ impl Scenario {
             stop_ms: self.stop_ms,
             recovery_ms: 5_000,
             quiet_ms: 800,
-            faults,
+            faults: Vec::new(),
             healed,
             nodes,
-            clients,
+            clients: load.clients,
         };
-        details::draw(&mut plan, mode, workload, seed);
-        plan.sealed()
+        plan.store_simulation(details::draw(&faults, mode, seed));
+        plan.with_faults(&faults).sealed()
     }
 
-    /// Draws the faults of a plan, and the nodes that are healed before the final checks. `nodes` also contains the
-    /// stand-ins.
+    /// `nodes` also contains the stand-ins.
     fn disturb(
         &self,
         own_nodes: &[String],
@@ -205,34 +214,44 @@ impl Scenario {
         mode: &ModeInfo,
         has_open_load: bool,
         seed: Seed,
-    ) -> (Vec<Fault>, Vec<String>) {
+    ) -> Disturbance {
         let recovery = if self.heal_all || self.rollout().is_some() { Recovery::All } else { mode.recovery };
         let mut healed = healed(own_nodes, recovery, &mut seed.stream("heal"));
         let mut faults = schedule::faults(self, own_nodes, &healed, mode, has_open_load, seed);
         twins::add(self, own_nodes, mode, &mut faults, seed);
+
         // Without a lasting fault, all nodes are healed. Clients cannot reach unhealed nodes, so an unhealed node
         // without a fault could remain the leader forever.
         if faults.iter().all(|fault| fault.lasts_ms != LASTING_MS) {
             healed = own_nodes.to_vec();
         }
+
         healed.extend(mode.stand_ins.iter().cloned());
         faults.extend(stand_ins::faults(self, nodes, mode, next_id(&faults), has_open_load, seed));
+
         if let Some(rollout) = self.rollout() {
             if !rollout.allows_damage() {
-                faults.retain(|fault| !is_damaging(fault.fault.name()));
+                faults.retain(|fault| !fault.kind().has(Tag::Damages));
             }
-            let has_damage = faults.iter().any(|fault| is_damaging(fault.fault.name()));
-            let (nodes, stop_ms) = (own_nodes, self.stop_ms);
-            let setting = rollouts::Setting { nodes, mode, stop_ms, has_open_load, has_damage, is_plain: false };
+            let has_damage = faults.iter().any(|fault| fault.kind().has(Tag::Damages));
+            let setting = rollouts::Setting {
+                nodes: own_nodes,
+                mode,
+                stop_ms: self.stop_ms,
+                has_open_load,
+                has_damage,
+                is_plain: false,
+            };
             faults.extend(rollouts::faults(rollout, &setting, next_id(&faults), seed));
         }
-        (faults, healed)
+        Disturbance { faults, healed }
     }
 
     fn client<W: Workload>(&self, workload: &W, seed: Seed, client: u32) -> ClientPlan {
         let mut chance = seed.stream(&format!("client/{client}"));
         let mut rests = seed.stream(&format!("rest/{client}"));
         let mut arrivals = workload.open_load().map(|load| Arrivals::new(load, self.clients));
+
         let count = match &arrivals {
             // No client sends a request after `stop_ms`, so none is planned after it.
             Some(arrivals) => {
@@ -241,6 +260,7 @@ impl Scenario {
             }
             None => self.operations_per_client(),
         };
+
         let planned = workload.plan(client, self.clients, count, &mut chance);
         let steps = planned.iter().map(|operation| Step {
             after_ms: match &mut arrivals {
@@ -253,7 +273,28 @@ impl Scenario {
     }
 }
 
-pub(crate) fn next_id(faults: &[Fault]) -> u32 {
+/// The part of a plan that its workload draws.
+struct DrawnLoad {
+    workload: &'static str,
+    parameters: serde_json::Value,
+    is_open: bool,
+    clients: Vec<ClientPlan>,
+}
+
+struct Disturbance {
+    faults: Vec<FaultSpec>,
+    /// The nodes that are healed before the final checks.
+    healed: Vec<String>,
+}
+
+fn usual_nodes(mode: &ModeInfo, seed: Seed) -> u32 {
+    match mode.least_nodes {
+        ..=3 => *NODES.choose(&mut seed.stream("nodes")).unwrap_or(&3),
+        least => least as u32,
+    }
+}
+
+pub(crate) fn next_id(faults: &[FaultSpec]) -> u32 {
     faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0)
 }
 
@@ -321,7 +362,7 @@ fn fault_names(kinds: &[&str], between: &str) -> String {
             _ => names.extend(mine),
         }
     }
-    // Real processes have a kind of their own.
+    // Later kinds are always named, so that the names of earlier runs stay the same.
     names.extend(kinds.iter().filter(|kind| FaultKind::group(kind).is_none()));
     names.join(between)
 }
@@ -330,8 +371,11 @@ fn fault_names(kinds: &[&str], between: &str) -> String {
 mod tests {
     use shakedown_systems::RaftKv;
 
-    use super::kinds::{changes_members, is_damaging};
     use super::*;
+
+    fn changes_members(kind: &str) -> bool {
+        matches!(kind, "remove" | "reconfigure")
+    }
 
     #[test]
     fn nodes_stay_faulty_only_with_a_lasting_fault() {

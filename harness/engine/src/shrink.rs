@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use shakedown_checkers::parallel;
 use shakedown_results::explanation::{Change, Original};
+use shakedown_results::record::reduced_name;
 use shakedown_results::{FaultRecord, ShrunkRecord};
 
 use crate::catalogue::{JudgedRun, Pairing};
@@ -89,7 +90,7 @@ pub fn shrink_and_report(
     let left = Size::of(&best.plan);
     let is_left = |fault: &FaultRecord| best.plan.faults.iter().any(|left| left.id == fault.id);
     let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
-    let plan = Plan { name: format!("{name}-shrunk"), quiet_ms, ..best.plan }.sealed();
+    let plan = Plan { name: reduced_name(&name), quiet_ms, ..best.plan }.sealed();
     // A system that is not deterministic may pass this time.
     let mut shrunk = pairing.run(plan).ok().filter(|shrunk| failure.is_in(shrunk))?;
     // The last round tried to remove every single part. But the report may now lead with another anomaly.

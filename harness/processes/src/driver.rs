@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use shakedown_engine::clients::{self, ClientRun, Phase, Task};
 use shakedown_engine::nemesis::Action;
-use shakedown_engine::plan::{Plan, PlanError};
+use shakedown_engine::plan::PlanError;
+use shakedown_engine::spec::RunSpec;
 use shakedown_system::Local;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};
@@ -46,7 +47,7 @@ pub trait Nodes {
 }
 
 pub struct Driver<'a> {
-    pub plan: &'a Plan,
+    pub spec: &'a RunSpec<'a>,
     pub recorder: &'a Recorder,
     pub nodes: &'a dyn Nodes,
     pub clients: &'a Arc<dyn Clients>,
@@ -72,7 +73,7 @@ impl Driver<'_> {
         self.recorder.begin();
         self.recorder.clients.enter(Phase::Faults);
         let clients = tasks.into_iter().map(|task| self.spawn(task)).collect();
-        sleep(Duration::from_millis(self.plan.stop_ms)).await;
+        sleep(Duration::from_millis(self.spec.stop_ms)).await;
 
         if let Err(reason) = self.end(clients).await {
             self.recorder.unfinished.set(Some(reason.to_string()));
@@ -82,7 +83,7 @@ impl Driver<'_> {
 
     /// Clients beyond those of the plan take part only in the ending.
     fn tasks(&self) -> Result<Vec<Task>, PlanError> {
-        let mut steps = self.clients.steps(self.plan)?;
+        let mut steps = self.clients.steps(self.spec)?;
         steps.resize_with(self.recorder.clients.count() as usize, Vec::new);
 
         let nodes: Arc<[String]> = self.recorder.nodes.as_slice().into();

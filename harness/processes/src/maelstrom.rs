@@ -20,12 +20,13 @@ mod transport;
 
 use serde::Deserialize;
 use serde_json::json;
-use shakedown_engine::catalogue::{JudgedRun, Pairing, mode_of};
-use shakedown_engine::faults::is_of_clients;
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::faults::{AnyFault, Kind, Runner, is_of_clients};
 use shakedown_engine::judge::judge_by;
-use shakedown_engine::plan::{FaultKind, PLAN_SCHEMA, Plan, PlanError};
+use shakedown_engine::plan::{PLAN_SCHEMA, Plan, PlanError};
 use shakedown_engine::reproduce::{Repetitions, Reproducer};
 use shakedown_engine::scenario::Scenario;
+use shakedown_engine::spec::RunSpec;
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
@@ -36,7 +37,6 @@ use crate::plans;
 use crate::repeat::Sampling;
 use crate::session::Clients;
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
-use options::NEMESES;
 pub use options::Options;
 pub use store::link_latest;
 
@@ -72,7 +72,7 @@ impl Maelstrom {
         let checks = workload.checks();
         let claim = |check: &Check| if let Check::Claim { claim, .. } = check { Some(*claim) } else { None };
         let mode = ModeInfo {
-            never_meets: FaultKind::ALL.iter().map(|(kind, _)| *kind).filter(|kind| !NEMESES.contains(kind)).collect(),
+            never_meets: Kind::missing_in(Runner::Maelstrom),
             ..ModeInfo::new(Properties::default(), ONLY_MODE, "", &checks.iter().filter_map(claim).collect::<Vec<_>>())
         };
         let name = options.bin.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -91,8 +91,9 @@ impl Maelstrom {
 
     /// Draws the plan of a seed.
     pub fn plan(&self, name: String, seed: u64) -> Plan {
-        let (options, nodes) = (&self.options, self.options.nodes());
-        let mut plan = Plan {
+        let options = &self.options;
+        let nodes = options.nodes();
+        let plan = Plan {
             schema: PLAN_SCHEMA.to_owned(),
             name,
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -114,21 +115,22 @@ impl Maelstrom {
             faults: Vec::new(),
             clients: load::draw(options, seed),
         };
-        let is_wanted = |kind: &&str| {
-            options.nemesis.iter().any(|name| name == kind) && FaultKind::is_felt_by(kind, plan.nodes.len())
-        };
-        let kinds: Vec<&str> = NEMESES.into_iter().filter(is_wanted).collect();
+
+        let mut kinds = options::nemeses();
+        kinds
+            .retain(|kind| kind.is_felt_by(plan.nodes.len()) && options.nemesis.iter().any(|name| name == kind.name()));
+
         // Each kind gets its turn, also in a short test.
         let usual_ms = ((options.nemesis_interval * 1e3) as u64).min(plan.stop_ms / 2 / kinds.len().max(1) as u64);
-        plan.faults = plans::faults(&plan, &[], usual_ms, |turn, _| kinds.get(turn % kinds.len().max(1)).copied());
-        for fault in &mut plan.faults {
-            if let FaultKind::Partition(partition) = &mut fault.fault {
+        let mut faults = plans::faults(&plan, &[], usual_ms, |turn, _| kinds.get(turn % kinds.len().max(1)).copied());
+        for fault in &mut faults {
+            if let AnyFault::Partition(partition) = &mut fault.fault {
                 // Clients reach their nodes at all times.
                 partition.sides.iter_mut().for_each(|side| side.retain(|name| !is_of_clients(name)));
                 partition.sides.retain(|side| !side.is_empty());
             }
         }
-        plan.sealed()
+        plan.with_faults(&faults).sealed()
     }
 
     /// Runs a plan and judges it.
@@ -136,20 +138,20 @@ impl Maelstrom {
     /// # Errors
     /// If the plan is invalid.
     pub fn test(&self, plan: Plan) -> Result<Tested, PlanError> {
-        let mode = mode_of(&plan, &self.info, self.workload())?;
+        let spec = RunSpec::of(&plan)?;
+        let mode = spec.mode_in(&self.info, self.workload())?;
         if plan.nodes != self.options.nodes() || plan.clients.len() != self.options.clients() {
             let problem = "`node_count` and `concurrency` must match the nodes and the clients".to_owned();
             return Err(PlanError::Nonsense { place: format!("parameters.{KEY}"), problem });
         }
 
         // Steps can't move to the thread of the run, so they are only checked here.
-        self.workload.steps(&plan)?;
-        let run::Recorded { mut ran, journal, logs } = run::execute(&self.options, &plan, &self.workload.for_new_run());
+        self.workload.steps(&spec)?;
+        let run::Recorded { mut ran, journal, logs } = run::execute(&self.options, &spec, &self.workload.for_new_run());
 
         // The requests that were open when a test was aborted would look like lost ones.
-        let is_aborted = ran.execution.figures.iter().any(|(name, _)| *name == shakedown_results::real::ABORTED);
-        let checks = if is_aborted { Vec::new() } else { self.workload.checks() };
-        let record = judge_by(&plan, mode, &checks, &ran.execution);
+        let checks = if ran.facts.is_aborted { Vec::new() } else { self.workload.checks() };
+        let record = judge_by(&spec, mode, &checks, &ran.execution);
         if record.verdict == VerdictWord::Invalid {
             ran.traffic.messages = journal.into_iter().map(network::Envelope::into_message).collect();
         }

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use shakedown_engine::plan::Plan;
+use shakedown_engine::faults::Kind;
+use shakedown_engine::spec::RunSpec;
 
 use crate::definition::Definition;
 use crate::pairing::Ran;
@@ -18,10 +19,10 @@ pub fn missing_namespaces() -> Option<&'static str> {
     Some(REFUSAL)
 }
 
-pub fn check(_: &Definition, _: &Plan, _: &[&str]) -> Result<(), String> {
+pub fn check(_: &Definition, _: &RunSpec, _: &[Kind]) -> Result<(), String> {
     Err(REFUSAL.to_owned())
 }
 
-pub fn execute(_: &Definition, _: &Plan, _: &Arc<dyn Clients>) -> Ran {
+pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>) -> Ran {
     unreachable!("`check` refuses every plan")
 }

@@ -5,13 +5,16 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use shakedown_checkers::Claim;
-use shakedown_engine::catalogue::{JudgedRun, Pairing, mode_of};
-use shakedown_engine::judge::{judge, judged_claims};
-use shakedown_engine::plan::{FaultKind, Plan, PlanError};
+use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::faults::{Kind, Runner};
+use shakedown_engine::judge::{judge_hashed, judged_claims};
+use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_engine::runner::Execution;
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::shell::quoted;
+use shakedown_engine::spec::RunSpec;
+use shakedown_results::real::RealRun;
 use shakedown_results::traffic::Traffic;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
@@ -20,7 +23,7 @@ use shakedown_workloads::{Check, Counter, Kv, ListAppend, Registers, RwRegister,
 use crate::Origin;
 use crate::cluster;
 use crate::definition::{Definition, position};
-use crate::plans::{self, GRACEFUL_STOP};
+use crate::plans;
 use crate::repeat::Sampling;
 use crate::session::{Clients, Served};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
@@ -28,6 +31,7 @@ use crate::workloads::{MaelstromWorkload, WorkloadKind};
 /// The recording of a real run.
 pub struct Ran {
     pub execution: Execution,
+    pub facts: RealRun,
     pub traffic: Traffic,
     /// The reason why the run can't count as a pass.
     pub doubt: Option<String>,
@@ -43,7 +47,7 @@ pub fn pairings_of(plan: &Plan, locate: &dyn Fn(String) -> String) -> Result<Vec
         return Ok(vec![Box::new(test?)]);
     }
 
-    match Origin::of(plan) {
+    match RunSpec::decode(plan).map_err(|error| error.to_string())?.origin {
         Some(origin) => Definition::load(Origin { system: locate(origin.system), ..origin })?.pairings(),
         None => Ok(Vec::new()),
     }
@@ -90,14 +94,13 @@ impl Definition {
     }
 
     fn info(&self, checks: &[Check]) -> SystemInfo {
-        let (supported, kinds) = (plans::all_kinds(), FaultKind::ALL.iter().map(|(kind, _)| *kind));
         let usual = ModeInfo {
             roles: if self.node.leader.is_some() { &["leader"] } else { &[] },
             least_nodes: self.least_nodes,
             most_nodes: self.most_nodes,
             client_waits: Some(Duration::from_millis(self.client.timeout_ms)),
-            endures: vec!["wipe", GRACEFUL_STOP],
-            never_meets: kinds.filter(|kind| !supported.contains(kind)).collect(),
+            endures: Kind::names(&[Kind::Wipe, Kind::GracefulStop]),
+            never_meets: Kind::missing_in(Runner::Processes),
             ..ModeInfo::new(Properties::default(), "", "", &[])
         };
         let modes = self.modes().map(|(name, mode)| {
@@ -160,39 +163,41 @@ impl<W: Served> Pairing for RealPair<W> {
         let calm = Scenario { nodes, faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
         let plan =
             Plan { name: self.run_name(scenario, &seed.to_string()), ..calm.plan(&self.workload, seed, &self.info) };
-        let mode = mode_of(&plan, &self.info, self.workload())?;
-        let kinds = plans::kinds(definition, &plan, scenario.faults.as_deref())
-            .map_err(|problem| definition.invalid(problem))?;
-        cluster::check(definition, &plan, &kinds).map_err(|problem| definition.invalid(problem))?;
+
+        let spec = RunSpec::of(&plan)?;
+        let mode = spec.mode_in(&self.info, self.workload())?;
+        let kinds =
+            plans::kinds(definition, &spec, scenario.fault_kinds()).map_err(|problem| definition.invalid(problem))?;
+        cluster::check(definition, &spec, &kinds).map_err(|problem| definition.invalid(problem))?;
         Ok(plans::adapt(plan, definition, mode, kinds))
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         let definition = &*self.definition;
-        let mode = mode_of(&plan, &self.info, self.workload())?;
-        let workload = self
-            .workload
-            .with_parameters(&plan.workload_parameters())
-            .map_err(|problem| definition.invalid(problem))?;
+        let spec = RunSpec::of(&plan)?;
+        let mode = spec.mode_in(&self.info, self.workload())?;
+        let workload =
+            self.workload.with_parameters(&spec.workload_parameters).map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
         let clients: Arc<dyn Clients> = Arc::new(workload.clone());
-        clients.steps(&plan)?;
+        clients.steps(&spec)?;
 
-        let ran = cluster::execute(definition, &plan, &clients);
-        let record = judge(&plan, mode, &workload, &ran.execution);
+        let ran = cluster::execute(definition, &spec, &clients);
+        let record = judge_hashed(&spec, spec.content_hash(), mode, &workload, &ran.execution);
         Ok(conclude(plan, record, ran))
     }
 }
 
 /// A violation counts in any case, but a doubt rules out a pass.
-pub fn conclude(plan: Plan, mut record: RunRecord, Ran { execution, mut traffic, doubt }: Ran) -> JudgedRun {
+pub fn conclude(plan: Plan, mut record: RunRecord, Ran { execution, facts, mut traffic, doubt }: Ran) -> JudgedRun {
     if doubt.is_some() {
         let verdicts = record.claims.iter_mut().map(|claim| &mut claim.verdict).chain([&mut record.verdict]);
         verdicts.for_each(|verdict| *verdict = VerdictWord::Unknown.max(*verdict));
         record.fingerprint.clear();
         record.undecided = doubt;
     }
-    record.name_allowed_anomalies(&execution.history);
+    facts.record_in(&mut record, &execution.history);
+
     // The plan is not reduced, so the requests of other operations would crowd the servers' logs out of the diagram.
     let proof = record.anomalies.first().map_or(&[][..], |anomaly| &anomaly.operations);
     traffic.messages.retain(|message| message.operation.is_none_or(|operation| proof.contains(&operation)));

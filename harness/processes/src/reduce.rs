@@ -31,7 +31,7 @@ pub fn reduce(
     let mut search = Search {
         pairing,
         repetitions,
-        name: format!("{}-shrunk", original.name_and_hash().0),
+        name: shakedown_results::record::reduced_name(&original.name_and_hash().0),
         width: sampling.width.unwrap_or(effort.threads).max(1),
         breaks: None,
         plans_left: effort.runs,

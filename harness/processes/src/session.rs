@@ -5,7 +5,8 @@ use std::rc::Rc;
 
 use serde_json::Value as Json;
 use shakedown_engine::clients::{ClientRun, Step, steps_of};
-use shakedown_engine::plan::{Plan, PlanError};
+use shakedown_engine::plan::PlanError;
+use shakedown_engine::spec::RunSpec;
 use shakedown_engine::untyped::{AnyClient, any_client};
 use shakedown_system::Local;
 use shakedown_workloads::{Invoke, Outcome, Workload};
@@ -88,7 +89,7 @@ impl<W: Workload<Operation: Body<Result = W::Value>>> Served for W {
 
 /// A [`Served`] workload without its types, so that the driver is compiled once.
 pub trait Clients: Send + Sync {
-    fn steps(&self, plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError>;
+    fn steps(&self, spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError>;
 
     fn open(&self, session: Session) -> Box<dyn AnyClient>;
 
@@ -97,8 +98,8 @@ pub trait Clients: Send + Sync {
 }
 
 impl<W: Served> Clients for W {
-    fn steps(&self, plan: &Plan) -> Result<Vec<Vec<Step>>, PlanError> {
-        steps_of::<W>(plan)
+    fn steps(&self, spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError> {
+        steps_of::<W>(spec)
     }
 
     fn open(&self, session: Session) -> Box<dyn AnyClient> {

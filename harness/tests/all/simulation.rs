@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::{Value as Json, json};
 use shakedown::catalogue::{JudgedRun, Pairing, pairings};
 use shakedown::faults::{FaultKind, Kill};
 use shakedown::plan::{Network, Plan, Simulation};
 use shakedown::scenario::Scenario;
+use shakedown::{Check, Invocation, Kv, Workload};
 use shakedown_results::VerdictWord;
 
 use crate::defect_search::{names, on, serving};
@@ -72,4 +74,71 @@ fn seven_nodes_tolerate_two_liars() {
         forgeries += record.reach["forgery-refused"];
     }
     assert!(forgeries > 0);
+}
+
+/// `Kv` with parameters that admit no other keys.
+#[derive(Clone)]
+struct Strict(Json);
+
+impl Workload for Strict {
+    type Planned = <Kv as Workload>::Planned;
+    type Operation = <Kv as Workload>::Operation;
+    type Value = <Kv as Workload>::Value;
+    type Memory = <Kv as Workload>::Memory;
+
+    fn name(&self) -> &'static str {
+        "strict"
+    }
+
+    fn parameters(&self) -> Json {
+        self.0.clone()
+    }
+
+    fn with_parameters(&self, parameters: &Json) -> Result<Strict, String> {
+        if *parameters == self.0 { Ok(self.clone()) } else { Err(format!("unknown parameters {parameters}")) }
+    }
+
+    fn plan(&self, _: u32, _: u32, _: usize, _: &mut impl rand::Rng) -> Vec<Self::Planned> {
+        Vec::new()
+    }
+
+    fn probe(&self, _: u32, _: u32) -> Vec<Self::Planned> {
+        Vec::new()
+    }
+
+    fn resolve(planned: &Self::Planned, memory: &Self::Memory) -> Self::Operation {
+        Kv::resolve(planned, memory)
+    }
+
+    fn invocation(operation: &Self::Operation) -> Invocation {
+        Kv::invocation(operation)
+    }
+
+    fn completion(operation: &Self::Operation, value: &Self::Value) -> shakedown::checkers::Value {
+        Kv::completion(operation, value)
+    }
+
+    fn checks(&self) -> Vec<Check> {
+        Kv::default().checks()
+    }
+}
+
+#[test]
+fn strict_parameters_do_not_weaken_the_simulation() {
+    let pairing = serving("raft-kv", "kv");
+    let scenario =
+        Scenario { faults: Some(vec!["power-loss"]), operations: Some(1), ..Scenario::new("raft-kv", "log") };
+    let usual: Vec<Simulation> = (0..8).map(|seed| pairing.draw(&scenario, seed).unwrap().simulation()).collect();
+    assert!(
+        usual.iter().any(|details| details.splits_broadcasts)
+            && usual.iter().any(|details| details.keeps_unsynced_names)
+    );
+
+    for strict in [json!({"size": 3}), json!(3), json!([1, 2])].map(Strict) {
+        for (seed, details) in (0..).zip(&usual) {
+            let plan = scenario.plan(&strict, seed, pairing.system());
+            assert_eq!(plan.simulation(), *details);
+            assert!(strict.with_parameters(&plan.workload_parameters()).is_ok());
+        }
+    }
 }

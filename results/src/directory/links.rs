@@ -57,7 +57,7 @@ pub fn reduction_of(original: &RunRecord) -> Option<RunRecord> {
     let is_of_original = |run: &RunRecord| run.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == original.run);
     let Some(links) = read(folder) else {
         // Earlier releases recorded no links. If only the reduction has links, its original has since been replaced.
-        let reduced = find(root, &format!("{}-shrunk", original.run), is_of_original)?;
+        let reduced = find(root, &crate::record::reduced_name(&original.run), is_of_original)?;
         return read(Path::new(reduced.directory.as_ref()?)).is_none().then_some(reduced);
     };
     let reduced = root.join(sibling(&links.reduced?)?);

@@ -13,8 +13,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Claim, Rule};
 use shakedown_engine::catalogue::Pairing;
-use shakedown_engine::faults::Group;
-use shakedown_engine::plan::FaultKind;
+use shakedown_engine::faults::{Group, Kind, Need, Tag};
 use shakedown_results::terminal::listed;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
@@ -197,7 +196,7 @@ fn items(what: What) -> Vec<Item> {
             .iter()
             .map(|p| item("workloads", &format!("{} {}", p.system().name, p.workload()), p.workload_summary()))
             .collect(),
-        What::Faults => FaultKind::ALL.iter().map(|(name, summary)| fault_item(name, summary)).collect(),
+        What::Faults => Kind::ALL.iter().copied().map(fault_item).collect(),
         What::Models => models(),
         What::Consistency => {
             Level::ALL.iter().map(|level| item("consistency", level.name(), level.summary())).collect()
@@ -231,11 +230,12 @@ pub(super) fn excluded_faults(mode: &ModeInfo) -> Option<String> {
     (!kinds.is_empty()).then(|| kinds.join(", "))
 }
 
-fn fault_item(name: &str, summary: &str) -> Item {
-    let group = Group::ALL.iter().find(|(_, group)| FaultKind::group(name) == Some(*group));
-    let group = group.map_or("", |(group, _)| group);
-    let beyond = if FaultKind::is_beyond_most(name) { "; only for systems that support it" } else { "" };
-    item("faults", name, &format!("{summary} ({group}{beyond})"))
+fn fault_item(kind: Kind) -> Item {
+    let group = Group::ALL.iter().find(|(_, group)| kind.group() == *group).map_or("", |(name, _)| name);
+    let is_restricted = kind.has(Tag::BeyondMost) || kind.needs(Need::Signals);
+    let restriction = if is_restricted { "; only for systems that support it" } else { "" };
+
+    item("faults", kind.name(), &format!("{} ({group}{restriction})", kind.summary()))
 }
 
 /// Everything that `check --model` accepts.

@@ -97,7 +97,8 @@ fn copy_runs(parts: &[Journal], runs: &[RunRecord], out: &Path) -> Result<Vec<Ru
         };
         match directory::reduction_of(&kept) {
             Some(reduced) => {
-                let (original, here) = (copy(&kept, &run.run)?, copy(&reduced, &format!("{}-shrunk", run.run))?);
+                let (original, here) =
+                    (copy(&kept, &run.run)?, copy(&reduced, &shakedown_results::record::reduced_name(&run.run))?);
                 warn_if_unlinked(directory::link_reduction(&original, &here));
                 let (directory, replay) = (Some(here.display().to_string()), campaign::replay(&here));
                 smaller.push(RunRecord { directory, replay, ..reduced });

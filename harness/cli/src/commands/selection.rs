@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use shakedown_engine::catalogue::{Deployed, Pairing};
-use shakedown_engine::faults::Group;
-use shakedown_engine::plan::{FaultKind, MOST_NODES, Network, refusal};
+use shakedown_engine::faults::{Group, Kind};
+use shakedown_engine::plan::{MOST_NODES, Network};
 use shakedown_engine::scenario::{Rollout, Scenario, is_damaging};
-use shakedown_processes::{Definition, GRACEFUL_STOP, INCLUDED, Origin};
+use shakedown_processes::{Definition, INCLUDED, Origin};
 use shakedown_results::plural;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
@@ -433,20 +433,19 @@ pub(super) fn faults(
         "none" => return Ok(Some(Vec::new())),
         _ => {}
     }
-    let graceful = mode.endures.iter().copied().find(|kind| *kind == GRACEFUL_STOP);
-    let known: Vec<&'static str> = FaultKind::ALL.iter().map(|(name, _)| *name).chain(graceful).collect();
-    let mut kinds: Vec<&'static str> = Vec::new();
+
+    let mut kinds: Vec<Kind> = Vec::new();
     for name in list.split(',').map(str::trim) {
         if let Some((_, group)) = Group::ALL.iter().find(|(known, _)| *known == name) {
-            let of_group = FaultKind::GROUPS.iter().filter(|(_, of)| of == group).map(|(kind, _)| *kind);
+            let supported =
+                Kind::ALL.iter().filter(|kind| kind.group() == *group && kind.refusal(system, mode).is_none());
             // A group includes `twin` only for Byzantine systems. Other systems need `--faults twin`.
-            let is_meant = |kind: &&str| *kind != "twin" || mode.endures.contains(kind);
-            kinds.extend(of_group.filter(|kind| refusal(kind, system, mode).is_none() && is_meant(kind)));
-            kinds.extend(graceful.filter(|_| *group == Group::Process));
+            kinds.extend(supported.filter(|kind| **kind != Kind::Twin || kind.is_in(&mode.endures)));
             continue;
         }
-        let kind = known.iter().copied().find(|known| *known == name).ok_or_else(|| unknown("fault", name, &known))?;
-        match refusal(kind, system, mode) {
+
+        let kind = Kind::named(name).ok_or_else(|| unknown("fault", name, &Kind::names(Kind::ALL)))?;
+        match kind.refusal(system, mode) {
             None => kinds.push(kind),
             Some(problem) if refused == Refused::Error => {
                 return Err(CliError(format!("--faults {name}: {problem}")));
@@ -454,8 +453,9 @@ pub(super) fn faults(
             Some(_) => {}
         }
     }
+
     // Removes duplicates, and sorts as `shakedown list` does.
-    Ok(Some(known.into_iter().filter(|kind| kinds.contains(kind)).collect()))
+    Ok(Some(Kind::ALL.iter().filter(|kind| kinds.contains(kind)).map(|kind| kind.name()).collect()))
 }
 
 #[cfg(test)]

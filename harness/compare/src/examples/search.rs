@@ -2,6 +2,7 @@
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::shrink::{self, shrink};
@@ -30,23 +31,23 @@ pub const SHORT: Effort = Effort { faults: 4, plans: 4, reductions: 300 };
 /// The kinds of faults to draw from, the plainest first.
 pub const FAULTS: &[&[&str]] = &[
     &[],
-    &["partition"],
-    &["kill"],
-    &["clock-jump"],
-    &["delay"],
-    &["pause"],
-    &["empty-cache"],
-    &["burst"],
-    &["loss"],
-    &["power-loss"],
-    &["slow-link", "one-way"],
-    &["partition", "kill", "pause"],
-    &["clock-drift"],
-    &["partition", "loss", "delay", "clock-jump"],
+    &[Kind::Partition.name()],
+    &[Kind::Kill.name()],
+    &[Kind::ClockJump.name()],
+    &[Kind::Delay.name()],
+    &[Kind::Pause.name()],
+    &[Kind::EmptyCache.name()],
+    &[Kind::Burst.name()],
+    &[Kind::Loss.name()],
+    &[Kind::PowerLoss.name()],
+    &[Kind::SlowLink.name(), Kind::OneWay.name()],
+    &[Kind::Partition.name(), Kind::Kill.name(), Kind::Pause.name()],
+    &[Kind::ClockDrift.name()],
+    &[Kind::Partition.name(), Kind::Loss.name(), Kind::Delay.name(), Kind::ClockJump.name()],
 ];
 
 /// Faults under which some modes give up a promise of the matrix. Other faults that a mode excludes prove nothing.
-const CONDITIONS: [&str; 2] = ["partition", "power-loss"];
+const CONDITIONS: [&str; 2] = [Kind::Partition.name(), Kind::PowerLoss.name()];
 
 /// The largest number of operations that a kept plan lists.
 const MOST_OPERATIONS: usize = 60;

@@ -14,6 +14,7 @@ use crate::plan::{Deployment, FaultKind, LASTING_MS, Network, Plan, PlanError, R
 use crate::reproduce::Reproducer;
 use crate::runner::Execution;
 use crate::scenario::Scenario;
+use crate::spec::RunSpec;
 
 /// A pairing whose plans place the nodes in regions, or name a network. Otherwise, it draws the plans of its base.
 #[doc(hidden)]
@@ -81,8 +82,7 @@ impl<'a> Deployed<'a> {
         cut_off_regions(&mut plan, &deployment.regions, regions.nodes());
         plan.name = self.run_name(scenario, &seed.to_string());
         let plan = plan.with_deployment(&deployment)?.sealed();
-        plan.validate()?;
-        plan.check_system(self.system())?;
+        RunSpec::of(&plan)?.check_system(self.system())?;
         Ok(plan)
     }
 }
@@ -134,7 +134,7 @@ impl Pairing for Deployed<'_> {
         if self.network == Network::Direct {
             return Ok(plan);
         }
-        plan.set_simulation(Simulation { network: self.network, ..plan.simulation() })?;
+        plan.store_simulation(Simulation { network: self.network, ..plan.simulation() });
         Ok(Plan { name: self.run_name(scenario, &seed.to_string()), ..plan }.sealed())
     }
 

@@ -1,55 +1,56 @@
 //! Checks that a scenario or a plan fits a system and a workload. Nothing here is generic, so it is compiled only once.
 
 use shakedown_results::PlantedBug;
-use shakedown_system::{ModeInfo, SystemInfo};
+use shakedown_system::SystemInfo;
 
 use super::Pairing;
-use crate::plan::{Plan, PlanError, invalid_at};
+use crate::faults::{Kind, Need};
+use crate::plan::{PlanError, invalid_at};
 use crate::scenario::Scenario;
+use crate::spec::RunSpec;
 
-/// Refuses a scenario whose only fault would have no effect.
+/// Refuses a scenario whose only fault would have no effect. Among other faults, such a fault is left out.
 pub fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), PlanError> {
-    // A burst has no effect without an open load. It is left out if there are other faults; alone, it would leave
-    // the run without any fault.
-    if !pairing.has_open_load() && matches!(scenario.kinds().as_deref(), Some(["burst"])) {
-        return Err(invalid_at("faults", needs_open_load(pairing.workload())));
+    let Some(&[only]) = scenario.fault_kinds().as_deref() else { return Ok(()) };
+
+    if only.needs(Need::OpenLoad) && !pairing.has_open_load() {
+        return Err(invalid_at("faults", needs_open_load(only, pairing.workload())));
     }
+
     let is_of_rollouts = pairing.has_open_load() && pairing.system().modes.iter().any(|mode| mode.versions > 1);
-    if is_of_rollouts && matches!(scenario.kinds().as_deref(), Some(["reconfigure"])) && scenario.rollout().is_none() {
+    if is_of_rollouts && only == Kind::Reconfigure && scenario.rollout().is_none() {
         let problem = format!("{} changes its members only with --rollout blue-green", pairing.system().name);
         return Err(invalid_at("faults", problem));
     }
     Ok(())
 }
 
-/// Finds the mode of a valid plan for this system and workload.
-pub fn mode_of<'a>(plan: &Plan, system: &'a SystemInfo, workload: &str) -> Result<&'a ModeInfo, PlanError> {
-    plan.validate()?;
-    for (place, found, expected) in [("system", &plan.system, &*system.name), ("workload", &plan.workload, workload)] {
-        if found != expected {
-            return Err(invalid_at(place, format!("found {found:?}, expected {expected:?}")));
-        }
+/// Checks that the faults and arrivals of a plan suit the kind of its load.
+pub fn check_load(spec: &RunSpec, is_open: bool) -> Result<(), PlanError> {
+    if is_open {
+        return spec.check_open_load();
     }
-    plan.check_system(system)
+
+    match spec.faults.iter().position(|fault| fault.kind().needs(Need::OpenLoad)) {
+        Some(at) => Err(invalid_at(format!("faults[{at}]"), needs_open_load(spec.faults[at].kind(), spec.workload))),
+        None => Ok(()),
+    }
 }
 
-/// Checks that the faults and arrivals of a plan suit the kind of its load.
-pub fn check_load(plan: &Plan, workload: &str, is_open: bool) -> Result<(), PlanError> {
-    if is_open {
-        plan.check_trigger()?;
-        plan.check_arrivals()?;
-    } else if let Some(at) = plan.faults.iter().position(|fault| fault.fault.name() == "burst") {
-        return Err(invalid_at(format!("faults[{at}]"), needs_open_load(workload)));
+/// Rules out signals for a built-in system. It has no handlers, so a signal would interrupt Shakedown itself.
+pub fn without_signals(mut system: SystemInfo) -> SystemInfo {
+    for mode in &mut system.modes {
+        mode.never_meets.extend(Kind::ALL.iter().filter(|kind| kind.needs(Need::Signals)).map(|kind| kind.name()));
     }
-    Ok(())
+    system
 }
 
 /// Describes the defect of a plan.
-pub fn planted_bug(plan: &Plan, system: &SystemInfo) -> Option<PlantedBug> {
-    let defect = system.defects.iter().find(|known| Some(known.name) == plan.defect.as_deref())?;
+pub fn planted_bug(spec: &RunSpec, system: &SystemInfo) -> Option<PlantedBug> {
+    let defect = system.defects.iter().find(|known| Some(known.name) == spec.defect)?;
     Some(PlantedBug { wrong: defect.wrong.to_owned(), source: defect.source.to_owned() })
 }
 
-fn needs_open_load(workload: &str) -> String {
-    format!("burst has no effect on {workload}, whose clients wait for each answer; use the workload requests")
+fn needs_open_load(kind: Kind, workload: &str) -> String {
+    format!("{kind} has no effect on {workload}, whose clients wait for each answer; use the workload requests")
 }

@@ -6,6 +6,7 @@ use super::{JudgedRun, Pairing};
 use crate::plan::{Plan, PlanError};
 use crate::reproduce::Reproducer;
 use crate::scenario::Scenario;
+use crate::spec::RunSpec;
 
 /// A pairing that differs from another one only in its plans.
 #[doc(hidden)]
@@ -51,8 +52,7 @@ impl<R: Replanned> Pairing for R {
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let plan = self.plan(scenario, seed)?.sealed();
-        plan.validate()?;
-        plan.check_system(self.system())?;
+        RunSpec::of(&plan)?.check_system(self.system())?;
         Ok(plan)
     }
 

@@ -14,8 +14,10 @@ pub fn apply(failing: &JudgedRun, change: &Change) -> Option<Plan> {
     match change {
         Change::Without { fault } => drop(plan.faults.remove(place(fault)?)),
         Change::Milder { fault, kind } => {
-            let fault = &mut plan.faults[place(fault)?];
-            *fault = fault.milder().filter(|milder| milder.fault.name() == kind)?;
+            let mut faults = failing.spec().faults;
+            let fault = &mut faults[place(fault)?];
+            *fault = fault.milder().filter(|milder| milder.kind().name() == kind)?;
+            plan = plan.with_faults(&faults);
         }
         Change::Shorter { fault, lasts_ms } => plan.faults[place(fault)?].lasts_ms = *lasts_ms,
         Change::Retimed { seed } => plan.branch = Some(Branch { at_ms: 0, seed: *seed }),

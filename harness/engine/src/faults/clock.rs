@@ -25,6 +25,9 @@ impl FaultFamily for ClockJump {
     const NAME: &'static str = "clock-jump";
     const SUMMARY: &'static str = "clocks are ahead or behind by a fixed time, and correct again afterwards";
     const GROUP: Group = Group::Clock;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> ClockJump {
         ClockJump { by_ms: skew(draw), nodes: draw.victims() }
@@ -38,12 +41,8 @@ impl FaultFamily for ClockJump {
         between("by_ms", self.by_ms.unsigned_abs(), 0, 3_600_000)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Jump(self.by_ms) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Jump(self.by_ms) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -65,6 +64,9 @@ impl FaultFamily for ClockDrift {
     const NAME: &'static str = "clock-drift";
     const SUMMARY: &'static str = "clocks run fast or slow; the resulting offset remains afterwards";
     const GROUP: Group = Group::Clock;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> ClockDrift {
         ClockDrift {
@@ -88,12 +90,8 @@ impl FaultFamily for ClockDrift {
         }
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Drift(self.rate) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Drift(self.rate) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -117,6 +115,9 @@ impl FaultFamily for ClockStrobe {
     const NAME: &'static str = "clock-strobe";
     const SUMMARY: &'static str = "clocks repeatedly jump forward and back";
     const GROUP: Group = Group::Clock;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> ClockStrobe {
         ClockStrobe { by_ms: skew(draw), nodes: draw.victims(), each_ms: draw.one_of_ms(&[5, 20, 100]) }
@@ -131,12 +132,8 @@ impl FaultFamily for ClockStrobe {
             .and_then(|()| between("by_ms", self.by_ms.unsigned_abs(), 0, 3_600_000))
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Strobe(self.by_ms, self.each_ms) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Strobe(self.by_ms, self.each_ms) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -144,8 +141,12 @@ impl FaultFamily for ClockStrobe {
     }
 
     /// Only the first jump.
-    fn milder(&self) -> Option<FaultKind> {
-        Some(FaultKind::ClockJump(ClockJump { nodes: self.nodes.clone(), by_ms: self.by_ms }))
+    fn milder(&self) -> Option<AnyFault> {
+        Some(AnyFault::ClockJump(ClockJump { nodes: self.nodes.clone(), by_ms: self.by_ms }))
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.each_ms)
     }
 }
 
@@ -161,6 +162,9 @@ impl FaultFamily for ClockFreeze {
     const NAME: &'static str = "clock-freeze";
     const SUMMARY: &'static str = "clocks stop, and are correct again afterwards";
     const GROUP: Group = Group::Clock;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> ClockFreeze {
         ClockFreeze { nodes: draw.victims() }
@@ -170,19 +174,7 @@ impl FaultFamily for ClockFreeze {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Freeze }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Clock { nodes: cluster.hosts(&self.nodes), fault: ClockFault::Freeze }
     }
 }

@@ -14,6 +14,9 @@ impl FaultFamily for Delay {
     const NAME: &'static str = "delay";
     const SUMMARY: &'static str = "messages are delayed by random times and overtake each other";
     const GROUP: Group = Group::Network;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Delay {
         Delay { at_most_ms: draw.one_of_ms(&[10, 25, 40, 120, 300]) }
@@ -30,15 +33,15 @@ impl FaultFamily for Delay {
         }
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        (0..cluster.nodes.len()).collect()
-    }
-
-    fn begin(&self, _: &Cluster) -> Effect {
-        Effect::Network(LinkRule::Delay(self.at_most_ms))
+    fn begin(&self, _: &Cluster) -> Impact {
+        Impact::Network(LinkRule::Delay(self.at_most_ms))
     }
 
     fn describe(&self, _: &Cluster) -> String {
         format!("up to {} ms more", self.at_most_ms)
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.at_most_ms)
     }
 }

@@ -16,6 +16,9 @@ impl FaultFamily for SlowSync {
     const NAME: &'static str = "slow-sync";
     const SUMMARY: &'static str = "fsync takes longer";
     const GROUP: Group = Group::Disk;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> SlowSync {
         SlowSync { nodes: draw.victims(), by_ms: draw.one_of_ms(&[5, 20, 100, 400]) }
@@ -29,16 +32,16 @@ impl FaultFamily for SlowSync {
         between("by_ms", self.by_ms, 1, 60_000)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::SlowSync(self.by_ms) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::SlowSync(self.by_ms) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
         format!("{}, {} ms more", cluster.list(&self.nodes), self.by_ms)
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.by_ms)
     }
 }
 
@@ -56,6 +59,9 @@ impl FaultFamily for FailingSync {
     const NAME: &'static str = "failing-sync";
     const SUMMARY: &'static str = "fsync fails and persists nothing; a process may exit because of it";
     const GROUP: Group = Group::Disk;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> FailingSync {
         FailingSync { nodes: draw.minority(), probability: draw.percent(5, 100) }
@@ -69,12 +75,8 @@ impl FaultFamily for FailingSync {
         probability(self.probability)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::FailingSync(self.probability) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::FailingSync(self.probability) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -94,7 +96,9 @@ impl FaultFamily for LyingSync {
     const NAME: &'static str = "lying-sync";
     const SUMMARY: &'static str = "fsync succeeds without persisting anything; only a power loss reveals it";
     const GROUP: Group = Group::Disk;
-    const IS_BEYOND_MOST: bool = true;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
+    const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Damages];
 
     fn draw(draw: &mut Draw<'_>) -> LyingSync {
         LyingSync { nodes: draw.victims() }
@@ -104,20 +108,8 @@ impl FaultFamily for LyingSync {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LyingSync }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LyingSync }
     }
 }
 
@@ -133,6 +125,9 @@ impl FaultFamily for DiskFull {
     const NAME: &'static str = "full";
     const SUMMARY: &'static str = "the disk is full and writes fail; a process may exit because of it";
     const GROUP: Group = Group::Disk;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> DiskFull {
         DiskFull { nodes: draw.minority() }
@@ -142,20 +137,8 @@ impl FaultFamily for DiskFull {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Full }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Full }
     }
 }
 
@@ -173,7 +156,9 @@ impl FaultFamily for Misread {
     const NAME: &'static str = "misread";
     const SUMMARY: &'static str = "reads return a flipped bit; the next read may be correct";
     const GROUP: Group = Group::Disk;
-    const IS_BEYOND_MOST: bool = true;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
+    const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Damages];
 
     fn draw(draw: &mut Draw<'_>) -> Misread {
         Misread { nodes: draw.damageable_node(), probability: draw.percent(10, 100) }
@@ -187,12 +172,8 @@ impl FaultFamily for Misread {
         probability(self.probability)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Misread(self.probability) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Misread(self.probability) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -214,8 +195,9 @@ impl FaultFamily for Rot {
     const NAME: &'static str = "rot";
     const SUMMARY: &'static str = "a few stored bits flip permanently";
     const GROUP: Group = Group::Disk;
-    const IS_BEYOND_MOST: bool = true;
-    const IS_INSTANT: bool = true;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
+    const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant, Tag::Damages];
 
     fn draw(draw: &mut Draw<'_>) -> Rot {
         Rot { nodes: draw.damageable_node(), bits: draw.chance.random_range(1..=3) }
@@ -229,12 +211,8 @@ impl FaultFamily for Rot {
         between("bits", u64::from(self.bits), 1, 1_000)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Rot(self.bits) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::Rot(self.bits) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -254,8 +232,9 @@ impl FaultFamily for LostEntry {
     const NAME: &'static str = "lost-entry";
     const SUMMARY: &'static str = "the newest file disappears, although its name was synced";
     const GROUP: Group = Group::Disk;
-    const IS_BEYOND_MOST: bool = true;
-    const IS_INSTANT: bool = true;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
+    const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant, Tag::Damages];
 
     fn draw(draw: &mut Draw<'_>) -> LostEntry {
         LostEntry { nodes: draw.damageable_node() }
@@ -265,19 +244,7 @@ impl FaultFamily for LostEntry {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LostEntry }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Disk { nodes: cluster.hosts(&self.nodes), fault: DiskFault::LostEntry }
     }
 }

@@ -40,6 +40,9 @@ impl FaultFamily for LateMessage {
     const SUMMARY: &'static str =
         "datagrams of one kind, all or a few, arrive up to seconds late, or a late copy does; others are on time";
     const GROUP: Group = Group::Network;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     /// Leaves the kind of message open, because only the scenario knows the system's kinds. Usually all messages are
     /// delayed by about a timeout, so that later messages overtake them. Otherwise a few are delayed until they are
@@ -83,9 +86,9 @@ impl FaultFamily for LateMessage {
         }
     }
 
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let set = |names: &[String]| if names.is_empty() { HostSet::ALL } else { cluster.set(names) };
-        Effect::Network(LinkRule::Late {
+        Impact::Network(LinkRule::Late {
             message: self.message.clone(),
             from: set(&self.from),
             to: set(&self.to),
@@ -111,5 +114,9 @@ impl FaultFamily for LateMessage {
         };
         let (from, to, copy) = (of("from", &self.from), of("to", &self.to), if self.copy { "a copy " } else { "" });
         format!("{which}{from}{to}, {copy}{} ms late", self.by_ms)
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.by_ms)
     }
 }

@@ -14,6 +14,9 @@ impl FaultFamily for Loss {
     const NAME: &'static str = "loss";
     const SUMMARY: &'static str = "messages are lost";
     const GROUP: Group = Group::Network;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Loss {
         Loss { probability: f64::from(draw.chance.random_range(2..=30)) / 100.0 }
@@ -24,19 +27,11 @@ impl FaultFamily for Loss {
     }
 
     fn check(&self, _: &[String]) -> Result<(), String> {
-        let Loss { probability } = self;
-        match (0.0..=1.0).contains(probability) {
-            true => Ok(()),
-            false => Err(format!("found probability {probability}, expected 0 to 1")),
-        }
+        probability(self.probability)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        (0..cluster.nodes.len()).collect()
-    }
-
-    fn begin(&self, _: &Cluster) -> Effect {
-        Effect::Network(LinkRule::Loss(self.probability))
+    fn begin(&self, _: &Cluster) -> Impact {
+        Impact::Network(LinkRule::Loss(self.probability))
     }
 
     fn describe(&self, _: &Cluster) -> String {

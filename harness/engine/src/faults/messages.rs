@@ -39,6 +39,9 @@ impl FaultFamily for SlowLink {
     const NAME: &'static str = "slow-link";
     const SUMMARY: &'static str = "messages from and to some nodes take longer, or only those in one direction";
     const GROUP: Group = Group::Network;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> SlowLink {
         let nodes = if draw.way(1, 4) == 0 { vec![draw.role()] } else { draw.minority() };
@@ -57,13 +60,9 @@ impl FaultFamily for SlowLink {
         between("by_ms", self.by_ms, 0, 60_000)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let of = |way| if self.way == way { HostSet::default() } else { cluster.set(&self.nodes) };
-        Effect::Network(LinkRule::Slow { from: of(Way::To), to: of(Way::From), by_ms: self.by_ms })
+        Impact::Network(LinkRule::Slow { from: of(Way::To), to: of(Way::From), by_ms: self.by_ms })
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -73,6 +72,10 @@ impl FaultFamily for SlowLink {
             Way::To => "to ",
         };
         format!("{way}{}, {} ms more", cluster.list(&self.nodes), self.by_ms)
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.by_ms)
     }
 }
 
@@ -90,6 +93,9 @@ impl FaultFamily for Reorder {
     const NAME: &'static str = "reorder";
     const SUMMARY: &'static str = "some messages are so late that later ones overtake them";
     const GROUP: Group = Group::Network;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Reorder {
         Reorder { probability: draw.percent(5, 50), at_most_ms: draw.one_of_ms(&[10, 25, 40, 200]) }
@@ -103,18 +109,16 @@ impl FaultFamily for Reorder {
         probability(self.probability).and_then(|()| between("at_most_ms", self.at_most_ms, 1, 60_000))
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        (0..cluster.nodes.len()).collect()
+    fn begin(&self, _: &Cluster) -> Impact {
+        Impact::Network(LinkRule::Reorder { probability: self.probability, at_most_ms: self.at_most_ms })
     }
 
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        let _ = cluster;
-        Effect::Network(LinkRule::Reorder { probability: self.probability, at_most_ms: self.at_most_ms })
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        let _ = cluster;
+    fn describe(&self, _: &Cluster) -> String {
         format!("{:.0} % of all messages, up to {} ms late", self.probability * 100.0, self.at_most_ms)
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.at_most_ms)
     }
 }
 
@@ -130,6 +134,9 @@ impl FaultFamily for Duplicate {
     const NAME: &'static str = "duplicate";
     const SUMMARY: &'static str = "datagrams arrive twice, the second time later; TCP data does not";
     const GROUP: Group = Group::Network;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Duplicate {
         Duplicate { probability: draw.percent(2, 50) }
@@ -143,17 +150,11 @@ impl FaultFamily for Duplicate {
         probability(self.probability)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        (0..cluster.nodes.len()).collect()
+    fn begin(&self, _: &Cluster) -> Impact {
+        Impact::Network(LinkRule::Duplicate(self.probability))
     }
 
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        let _ = cluster;
-        Effect::Network(LinkRule::Duplicate(self.probability))
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        let _ = cluster;
+    fn describe(&self, _: &Cluster) -> String {
         format!("{:.0} % of all datagrams", self.probability * 100.0)
     }
 }
@@ -170,7 +171,9 @@ impl FaultFamily for Corrupt {
     const NAME: &'static str = "corrupt";
     const SUMMARY: &'static str = "datagrams arrive with a flipped bit that no lower checksum detects";
     const GROUP: Group = Group::Network;
-    const IS_BEYOND_MOST: bool = true;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::Tolerance];
+    const TAGS: &[Tag] = &[Tag::BeyondMost];
 
     fn draw(draw: &mut Draw<'_>) -> Corrupt {
         Corrupt { probability: draw.percent(1, 20) }
@@ -184,17 +187,11 @@ impl FaultFamily for Corrupt {
         probability(self.probability)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        (0..cluster.nodes.len()).collect()
+    fn begin(&self, _: &Cluster) -> Impact {
+        Impact::Network(LinkRule::Corrupt(self.probability))
     }
 
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        let _ = cluster;
-        Effect::Network(LinkRule::Corrupt(self.probability))
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        let _ = cluster;
+    fn describe(&self, _: &Cluster) -> String {
         format!("{:.0} % of all datagrams", self.probability * 100.0)
     }
 }
@@ -212,6 +209,9 @@ impl FaultFamily for Stall {
     const SUMMARY: &'static str =
         "TCP connections of some nodes transfer nothing for a while; no data is lost, no connection is reset";
     const GROUP: Group = Group::Network;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Stall {
         Stall { nodes: draw.minority() }
@@ -221,22 +221,8 @@ impl FaultFamily for Stall {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        let _ = cluster;
-        Effect::Network(LinkRule::Stall(cluster.set(&self.nodes)))
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        let _ = cluster;
-        cluster.list(&self.nodes)
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Network(LinkRule::Stall(cluster.set(&self.nodes)))
     }
 }
 
@@ -253,7 +239,9 @@ impl FaultFamily for Reset {
     const SUMMARY: &'static str =
         "all connections from and to some nodes are reset at both ends; new ones can be opened at once";
     const GROUP: Group = Group::Network;
-    const IS_INSTANT: bool = true;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[Tag::Instant];
 
     fn draw(draw: &mut Draw<'_>) -> Reset {
         Reset { nodes: draw.minority() }
@@ -263,15 +251,7 @@ impl FaultFamily for Reset {
         vec![&self.nodes]
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Reset { hosts: cluster.hosts(&self.nodes) }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Reset { hosts: cluster.hosts(&self.nodes) }
     }
 }

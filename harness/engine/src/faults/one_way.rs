@@ -16,7 +16,9 @@ impl FaultFamily for OneWay {
     const NAME: &'static str = "one-way";
     const SUMMARY: &'static str = "messages from some nodes do not reach others; the opposite direction works";
     const GROUP: Group = Group::Network;
-    const LEAST_NODES: usize = 2;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> OneWay {
         let mut from = draw.shuffled();
@@ -36,17 +38,13 @@ impl FaultFamily for OneWay {
         vec![&self.from, &self.to]
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.from)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let mut rows = cluster.rows();
         let to = cluster.hosts(&self.to);
         for from in cluster.hosts(&self.from) {
             to.iter().filter(|to| **to != from).for_each(|to| rows[from].insert(*to));
         }
-        Effect::Network(LinkRule::Cut(rows))
+        Impact::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

@@ -17,8 +17,9 @@ macro_rules! commands {
             const NAME: &'static str = $name;
             const SUMMARY: &'static str = $doc;
             const GROUP: Group = Group::Cluster;
-            const IS_INSTANT: bool = true;
-            const LEAST_NODES: usize = $least;
+            const RUNNERS: &[Runner] = &[Runner::Simulation];
+            const NEEDS: &[Need] = &[Need::Nodes($least), Need::Operator];
+            const TAGS: &[Tag] = &[Tag::Instant];
 
             /// Ignores the common target of other faults: asking the leader to become leader has no effect.
             fn draw(draw: &mut Draw<'_>) -> $family {
@@ -29,12 +30,8 @@ macro_rules! commands {
                 vec![std::slice::from_ref(&self.node)]
             }
 
-            fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-                cluster.hosts(std::slice::from_ref(&self.node))
-            }
-
-            fn begin(&self, _: &Cluster) -> Effect {
-                Effect::Operate { command: $name, nodes: vec![self.node.clone()], undo: None }
+            fn begin(&self, _: &Cluster) -> Impact {
+                Impact::Operate { command: $name, nodes: vec![self.node.clone()], undo: None }
             }
 
             fn describe(&self, _: &Cluster) -> String {
@@ -62,7 +59,9 @@ impl FaultFamily for Remove {
     const NAME: &'static str = "remove";
     const SUMMARY: &'static str = "an operator removes a node from the cluster, and adds it again when the fault ends";
     const GROUP: Group = Group::Cluster;
-    const LEAST_NODES: usize = 2;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::Nodes(2), Need::Operator];
+    const TAGS: &[Tag] = &[Tag::ChangesMembers];
 
     fn draw(draw: &mut Draw<'_>) -> Remove {
         Remove { nodes: if draw.way(1, 4) == 0 { vec![draw.role()] } else { draw.one_node() } }
@@ -72,17 +71,9 @@ impl FaultFamily for Remove {
         vec![&self.nodes]
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let nodes: Vec<String> = cluster.hosts(&self.nodes).into_iter().map(|host| cluster.name(host)).collect();
-        Effect::Operate { command: "remove", nodes: nodes.clone(), undo: Some(("add", nodes)) }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+        Impact::Operate { command: "remove", nodes: nodes.clone(), undo: Some(("add", nodes)) }
     }
 }
 
@@ -99,7 +90,9 @@ impl FaultFamily for Reconfigure {
     const SUMMARY: &'static str =
         "an operator changes several members in one step; all nodes are members again when the fault ends";
     const GROUP: Group = Group::Cluster;
-    const LEAST_NODES: usize = 3;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::Nodes(3), Need::Operator];
+    const TAGS: &[Tag] = &[Tag::ChangesMembers];
 
     fn draw(draw: &mut Draw<'_>) -> Reconfigure {
         let mut others = draw.shuffled();
@@ -115,17 +108,9 @@ impl FaultFamily for Reconfigure {
         if self.members.is_empty() { Err("expected at least one member".to_owned()) } else { Ok(()) }
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.members)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let undo = Some(("reconfigure", cluster.nodes.clone()));
-        Effect::Operate { command: "reconfigure", nodes: self.members.clone(), undo }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.members)
+        Impact::Operate { command: "reconfigure", nodes: self.members.clone(), undo }
     }
 }
 
@@ -141,6 +126,9 @@ impl FaultFamily for EmptyCache {
     const NAME: &'static str = "empty-cache";
     const SUMMARY: &'static str = "an operator empties the caches of nodes, and restores them when the fault ends";
     const GROUP: Group = Group::Cluster;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::Operator];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> EmptyCache {
         EmptyCache { nodes: draw.victims() }
@@ -150,16 +138,8 @@ impl FaultFamily for EmptyCache {
         vec![&self.nodes]
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let nodes: Vec<String> = cluster.hosts(&self.nodes).into_iter().map(|host| cluster.name(host)).collect();
-        Effect::Operate { command: "empty-cache", nodes: nodes.clone(), undo: Some(("restore-cache", nodes)) }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+        Impact::Operate { command: "empty-cache", nodes: nodes.clone(), undo: Some(("restore-cache", nodes)) }
     }
 }

@@ -15,7 +15,9 @@ impl FaultFamily for Partition {
     const NAME: &'static str = "partition";
     const SUMMARY: &'static str = "nodes on different sides cannot reach each other: halves, one node, the leader, nodes without clients, or clients on both sides";
     const GROUP: Group = Group::Network;
-    const LEAST_NODES: usize = 2;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[Need::Nodes(2), Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     /// Draws halves, a single node, the holder of a role, nodes without clients, or two sides with clients on each.
     fn draw(draw: &mut Draw<'_>) -> Partition {
@@ -53,7 +55,7 @@ impl FaultFamily for Partition {
         cluster.hosts(self.sides.first().map_or(&[], Vec::as_slice))
     }
 
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let mut sides: Vec<Vec<Host>> = self.sides.iter().map(|side| cluster.hosts(side)).collect();
         if sides.len() == 1 {
             let rest = (0..cluster.nodes.len()).filter(|host| !sides[0].contains(host)).collect();
@@ -67,7 +69,7 @@ impl FaultFamily for Partition {
                 }
             }
         }
-        Effect::Network(LinkRule::Cut(rows))
+        Impact::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

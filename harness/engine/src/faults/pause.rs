@@ -14,6 +14,9 @@ impl FaultFamily for Pause {
     const NAME: &'static str = "pause";
     const SUMMARY: &'static str = "processes are suspended, and messages arrive when they resume; tasks of `tokio::spawn` keep running, but receive nothing";
     const GROUP: Group = Group::Process;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Pause {
         Pause { nodes: draw.victims() }
@@ -23,16 +26,8 @@ impl FaultFamily for Pause {
         vec![&self.nodes]
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: None }
-    }
-
-    fn describe(&self, cluster: &Cluster) -> String {
-        cluster.list(&self.nodes)
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: None }
     }
 }
 
@@ -50,6 +45,9 @@ impl FaultFamily for SlowNode {
     const NAME: &'static str = "slow-node";
     const SUMMARY: &'static str = "processes alternately run for a millisecond and are suspended for several";
     const GROUP: Group = Group::Process;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> SlowNode {
         SlowNode { nodes: draw.victims(), still_ms: draw.one_of_ms(&[2, 5, 10, 25]) }
@@ -63,15 +61,15 @@ impl FaultFamily for SlowNode {
         between("still_ms", self.still_ms, 1, 60_000)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: Some((self.still_ms, 1)) }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Pause { nodes: cluster.hosts(&self.nodes), rhythm_ms: Some((self.still_ms, 1)) }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
         format!("{}, {} ms of {}", cluster.list(&self.nodes), self.still_ms, self.still_ms + 1)
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.still_ms)
     }
 }

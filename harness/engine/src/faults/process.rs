@@ -10,12 +10,54 @@ pub struct Crash {
     pub nodes: Vec<String>,
 }
 
+impl FaultFamily for Crash {
+    const NAME: &'static str = "crash";
+    const SUMMARY: &'static str = "processes crash and restart at once";
+    const GROUP: Group = Group::Process;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[Tag::Instant, Tag::Kills];
+
+    fn draw(draw: &mut Draw<'_>) -> Crash {
+        Crash { nodes: draw.victims() }
+    }
+
+    fn groups(&self) -> Vec<&[String]> {
+        vec![&self.nodes]
+    }
+
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Nothing }
+    }
+}
+
 /// Processes are killed, and restart when the fault ends. Their files stay intact.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Kill {
     /// The affected nodes.
     pub nodes: Vec<String>,
+}
+
+impl FaultFamily for Kill {
+    const NAME: &'static str = "kill";
+    const SUMMARY: &'static str = "processes are killed and stay down for a while";
+    const GROUP: Group = Group::Process;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[Tag::Kills];
+
+    fn draw(draw: &mut Draw<'_>) -> Kill {
+        Kill { nodes: draw.victims() }
+    }
+
+    fn groups(&self) -> Vec<&[String]> {
+        vec![&self.nodes]
+    }
+
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Nothing }
+    }
 }
 
 /// Machines lose power until the fault ends. Writes that were not synced are lost, and the last write may be torn.
@@ -26,6 +68,31 @@ pub struct PowerLoss {
     pub nodes: Vec<String>,
 }
 
+impl FaultFamily for PowerLoss {
+    const NAME: &'static str = "power-loss";
+    const SUMMARY: &'static str = "machines lose power: unsynced writes are lost, and the last write may be torn";
+    const GROUP: Group = Group::Disk;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk];
+    const TAGS: &[Tag] = &[Tag::Kills];
+
+    fn draw(draw: &mut Draw<'_>) -> PowerLoss {
+        PowerLoss { nodes: draw.victims() }
+    }
+
+    fn groups(&self) -> Vec<&[String]> {
+        vec![&self.nodes]
+    }
+
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Unsynced }
+    }
+
+    fn milder(&self) -> Option<AnyFault> {
+        Some(AnyFault::Kill(Kill { nodes: self.nodes.clone() }))
+    }
+}
+
 /// Machines are lost. When the fault ends, machines with empty disks replace them under the same names.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -34,58 +101,29 @@ pub struct Wipe {
     pub nodes: Vec<String>,
 }
 
-/// These families differ in the downtime and in the data that the disk loses.
-macro_rules! stops {
-    ($family:ident, $group:ident, $name:literal, $summary:literal, instant: $instant:literal, loss: $loss:ident, beyond: $beyond:literal, of: $victims:ident $(, milder: $milder:ident)?) => {
-        impl FaultFamily for $family {
-            const NAME: &'static str = $name;
-            const SUMMARY: &'static str = $summary;
-            const GROUP: Group = Group::$group;
-            const IS_INSTANT: bool = $instant;
-            const IS_BEYOND_MOST: bool = $beyond;
+impl FaultFamily for Wipe {
+    const NAME: &'static str = "wipe";
+    const SUMMARY: &'static str = "machines are replaced by empty ones with the same names";
+    const GROUP: Group = Group::Disk;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
+    const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Kills, Tag::Damages];
 
-            fn draw(draw: &mut Draw<'_>) -> $family {
-                $family { nodes: draw.$victims() }
-            }
+    fn draw(draw: &mut Draw<'_>) -> Wipe {
+        Wipe { nodes: draw.damageable_node() }
+    }
 
-            fn groups(&self) -> Vec<&[String]> {
-                vec![&self.nodes]
-            }
+    fn groups(&self) -> Vec<&[String]> {
+        vec![&self.nodes]
+    }
 
-            fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-                cluster.hosts(&self.nodes)
-            }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::Everything }
+    }
 
-            fn begin(&self, cluster: &Cluster) -> Effect {
-                Effect::Stop { nodes: cluster.hosts(&self.nodes), loss: DiskLoss::$loss }
-            }
-
-            fn describe(&self, cluster: &Cluster) -> String {
-                cluster.list(&self.nodes)
-            }
-
-            $(fn milder(&self) -> Option<FaultKind> {
-                Some(FaultKind::$milder($milder { nodes: self.nodes.clone() }))
-            })?
-        }
-    };
-}
-
-stops! {
-    Crash, Process, "crash", "processes crash and restart at once",
-    instant: true, loss: Nothing, beyond: false, of: victims
-}
-stops! {
-    Kill, Process, "kill", "processes are killed and stay down for a while",
-    instant: false, loss: Nothing, beyond: false, of: victims
-}
-stops! {
-    PowerLoss, Disk, "power-loss", "machines lose power: unsynced writes are lost, and the last write may be torn",
-    instant: false, loss: Unsynced, beyond: false, of: victims, milder: Kill
-}
-stops! {
-    Wipe, Disk, "wipe", "machines are replaced by empty ones with the same names",
-    instant: false, loss: Everything, beyond: true, of: damageable_node, milder: PowerLoss
+    fn milder(&self) -> Option<AnyFault> {
+        Some(AnyFault::PowerLoss(PowerLoss { nodes: self.nodes.clone() }))
+    }
 }
 
 /// Processes restart one after the other.
@@ -102,6 +140,9 @@ impl FaultFamily for RollingRestart {
     const NAME: &'static str = "rolling-restart";
     const SUMMARY: &'static str = "processes restart one after the other, each with some downtime, as in a deployment";
     const GROUP: Group = Group::Process;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[Tag::Kills];
 
     fn draw(draw: &mut Draw<'_>) -> RollingRestart {
         RollingRestart { nodes: draw.shuffled(), each_ms: draw.one_of_ms(&[5, 40, 120, 300]) }
@@ -115,17 +156,17 @@ impl FaultFamily for RollingRestart {
         between("each_ms", self.each_ms, 1, 60_000)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let one = |name: &String| cluster.hosts(std::slice::from_ref(name));
-        Effect::Rolling { nodes: self.nodes.iter().flat_map(one).collect(), each_ms: self.each_ms }
+        Impact::Rolling { nodes: self.nodes.iter().flat_map(one).collect(), each_ms: self.each_ms }
     }
 
     fn describe(&self, _: &Cluster) -> String {
         format!("{}, {} ms each", self.nodes.join(", then "), self.each_ms)
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.each_ms)
     }
 }
 
@@ -143,6 +184,9 @@ impl FaultFamily for CrashLoop {
     const NAME: &'static str = "crash-loop";
     const SUMMARY: &'static str = "processes crash repeatedly, soon after each start";
     const GROUP: Group = Group::Process;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[];
+    const TAGS: &[Tag] = &[Tag::Kills];
 
     fn draw(draw: &mut Draw<'_>) -> CrashLoop {
         CrashLoop { nodes: draw.victims(), every_ms: draw.one_of_ms(&[1, 2, 5, 20, 80]) }
@@ -156,12 +200,8 @@ impl FaultFamily for CrashLoop {
         between("every_ms", self.every_ms, 1, 60_000)
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
-        Effect::Repeat { nodes: cluster.hosts(&self.nodes), every_ms: self.every_ms }
+    fn begin(&self, cluster: &Cluster) -> Impact {
+        Impact::Repeat { nodes: cluster.hosts(&self.nodes), every_ms: self.every_ms }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
@@ -169,7 +209,11 @@ impl FaultFamily for CrashLoop {
     }
 
     /// Only the first crash.
-    fn milder(&self) -> Option<FaultKind> {
-        Some(FaultKind::Crash(Crash { nodes: self.nodes.clone() }))
+    fn milder(&self) -> Option<AnyFault> {
+        Some(AnyFault::Crash(Crash { nodes: self.nodes.clone() }))
+    }
+
+    fn delay_or_period(&mut self) -> Option<&mut u64> {
+        Some(&mut self.every_ms)
     }
 }

@@ -14,7 +14,9 @@ impl FaultFamily for Ring {
     const NAME: &'static str = "ring";
     const SUMMARY: &'static str = "every node reaches a majority, but no two nodes reach the same one";
     const GROUP: Group = Group::Network;
-    const LEAST_NODES: usize = 3;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::Nodes(3), Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Ring {
         Ring { order: draw.shuffled() }
@@ -29,13 +31,9 @@ impl FaultFamily for Ring {
         if is_whole { Ok(()) } else { Err("expected every node once on the ring".to_owned()) }
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.order)
-    }
-
     /// Each node reaches as many neighbours on either side as needed for a majority. Three nodes cannot form such a
     /// ring: there, two of them reach each other only through the third.
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let host = |name: &String| cluster.nodes.iter().position(|node| node == name);
         let order: Vec<Host> = self.order.iter().filter_map(host).collect();
         let count = order.len();
@@ -49,7 +47,7 @@ impl FaultFamily for Ring {
                 }
             }
         }
-        Effect::Network(LinkRule::Cut(rows))
+        Impact::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, _: &Cluster) -> String {
@@ -71,7 +69,9 @@ impl FaultFamily for Bridge {
     const NAME: &'static str = "bridge";
     const SUMMARY: &'static str = "two halves cannot reach each other; one node reaches both";
     const GROUP: Group = Group::Network;
-    const LEAST_NODES: usize = 3;
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::Nodes(3), Need::Namespaces];
+    const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> Bridge {
         let mut bridge = draw.shuffled();
@@ -84,18 +84,14 @@ impl FaultFamily for Bridge {
         vec![&self.bridge, &self.sides[0], &self.sides[1]]
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.bridge)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let mut rows = cluster.rows();
         let [one, other] = [0, 1].map(|side| cluster.hosts(&self.sides[side]));
         for (&from, &to) in one.iter().flat_map(|from| other.iter().map(move |to| (from, to))) {
             rows[from].insert(to);
             rows[to].insert(from);
         }
-        Effect::Network(LinkRule::Cut(rows))
+        Impact::Network(LinkRule::Cut(rows))
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

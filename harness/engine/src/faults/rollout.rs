@@ -25,7 +25,9 @@ macro_rules! installs {
             const NAME: &'static str = $name;
             const SUMMARY: &'static str = $summary;
             const GROUP: Group = Group::Rollout;
-            const IS_BEYOND_MOST: bool = true;
+            const RUNNERS: &[Runner] = &[Runner::Simulation];
+            const NEEDS: &[Need] = &[Need::Versions];
+            const TAGS: &[Tag] = &[Tag::BeyondMost];
 
             fn draw(draw: &mut Draw<'_>) -> $family {
                 $family { nodes: draw.victims() }
@@ -35,21 +37,13 @@ macro_rules! installs {
                 vec![&self.nodes]
             }
 
-            fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-                cluster.hosts(&self.nodes)
-            }
-
-            fn begin(&self, cluster: &Cluster) -> Effect {
-                Effect::Install { nodes: cluster.hosts(&self.nodes), release: Release::$release }
-            }
-
-            fn describe(&self, cluster: &Cluster) -> String {
-                cluster.list(&self.nodes)
+            fn begin(&self, cluster: &Cluster) -> Impact {
+                Impact::Install { nodes: cluster.hosts(&self.nodes), release: Release::$release }
             }
 
             /// The same restart, with the same version.
-            fn milder(&self) -> Option<FaultKind> {
-                Some(FaultKind::Kill(Kill { nodes: self.nodes.clone() }))
+            fn milder(&self) -> Option<AnyFault> {
+                Some(AnyFault::Kill(Kill { nodes: self.nodes.clone() }))
             }
         }
     )*};
@@ -72,8 +66,9 @@ impl FaultFamily for Flag {
     const NAME: &'static str = "flag";
     const SUMMARY: &'static str = "an operator turns the features of the newest version on or off";
     const GROUP: Group = Group::Rollout;
-    const IS_BEYOND_MOST: bool = true;
-    const IS_INSTANT: bool = true;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::Flag, Need::Versions];
+    const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant];
 
     fn draw(draw: &mut Draw<'_>) -> Flag {
         Flag { on: draw.chance.random_bool(0.7) }
@@ -83,13 +78,9 @@ impl FaultFamily for Flag {
         Vec::new()
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        (0..cluster.nodes.len()).collect()
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let command = if self.on { "flag-on" } else { "flag-off" };
-        Effect::Operate { command, nodes: cluster.nodes.clone(), undo: None }
+        Impact::Operate { command, nodes: cluster.nodes.clone(), undo: None }
     }
 
     fn describe(&self, _: &Cluster) -> String {

@@ -25,8 +25,9 @@ impl FaultFamily for Twin {
     const NAME: &'static str = "twin";
     const SUMMARY: &'static str = "a copy of a machine runs under the same name, so that the node contradicts itself";
     const GROUP: Group = Group::Process;
-    const IS_BEYOND_MOST: bool = true;
-    const LEAST_NODES: usize = 2;
+    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const NEEDS: &[Need] = &[Need::Nodes(2), Need::NoStreams, Need::SimulatedDisk];
+    const TAGS: &[Tag] = &[Tag::BeyondMost];
 
     fn draw(draw: &mut Draw<'_>) -> Twin {
         let nodes = draw.damageable_node();
@@ -46,20 +47,12 @@ impl FaultFamily for Twin {
     }
 
     fn check(&self, _: &[String]) -> Result<(), String> {
-        let all = [&self.nodes[..], &self.first, &self.second].concat();
-        match (1..all.len()).find(|at| all[..*at].contains(&all[*at])) {
-            Some(at) => Err(format!("{} is listed twice", all[at])),
-            None => Ok(()),
-        }
+        family::distinct(&self.groups().concat())
     }
 
-    fn targets(&self, cluster: &Cluster) -> Vec<Host> {
-        cluster.hosts(&self.nodes)
-    }
-
-    fn begin(&self, cluster: &Cluster) -> Effect {
+    fn begin(&self, cluster: &Cluster) -> Impact {
         let apart = [cluster.set(&self.second), cluster.set(&self.first)];
-        Effect::Twin { nodes: cluster.hosts(&self.nodes), apart }
+        Impact::Twin { nodes: cluster.hosts(&self.nodes), apart }
     }
 
     fn describe(&self, cluster: &Cluster) -> String {

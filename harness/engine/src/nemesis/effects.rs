@@ -2,9 +2,9 @@
 
 use shakedown_system::Command;
 
-use crate::faults::{ClockFault, DiskLoss, Effect};
-use crate::plan::Fault;
+use crate::faults::{ClockFault, DiskLoss, Impact};
 use crate::simulation::host::Host;
+use crate::spec::FaultSpec;
 
 use super::links::ActiveRule;
 use super::{Action, ActiveFault, Nemesis};
@@ -16,51 +16,59 @@ const FROZEN: f64 = 1e-6;
 
 impl Nemesis {
     pub(super) fn begin(&mut self, at: usize, actions: &mut Vec<Action>) {
-        let Fault { id, seed, fault: kind, .. } = self.faults[at].plan.clone();
+        let FaultSpec { id, seed, fault, .. } = self.faults[at].spec.clone();
         self.cluster.there = self.faults[at].there;
-        let description = kind.describe(&self.cluster) + if self.sigterm == Some(id) { " after SIGTERM" } else { "" };
-        let targets = kind.targets(&self.cluster).into_iter().map(|host| self.cluster.name(host)).collect();
-        let effect = kind.begin(&self.cluster);
+
+        let effect = fault.begin(&self.cluster);
         self.apply(&effect, id, seed, actions);
-        actions.push(Action::Note { function: format!("start-{}", kind.name()), value: description.clone() });
-        let fault = &mut self.faults[at];
-        (fault.began, fault.held, fault.effect) = (Some(self.now), affected_nodes(&effect), Some(effect));
-        (fault.description, fault.targets) = (description, targets);
+
+        let description = fault.describe(&self.cluster);
+        actions
+            .push(Action::Note { function: format!("start-{}", fault.kind().noted_as()), value: description.clone() });
+
+        let active = &mut self.faults[at];
+        active.began = Some(self.now);
+        active.held = affected_nodes(&effect);
+        active.effect = Some(effect);
+        active.description = description;
+        active.targets = fault.targets(&self.cluster).into_iter().map(|host| self.cluster.name(host)).collect();
+
         self.update_periodic(at, 0, actions);
     }
 
     /// Begins an effect. Its periodic parts follow in [`Nemesis::update_periodic`].
-    fn apply(&mut self, effect: &Effect, id: u32, seed: u64, actions: &mut Vec<Action>) {
+    fn apply(&mut self, effect: &Impact, id: u32, seed: u64, actions: &mut Vec<Action>) {
         match effect {
-            Effect::Network(rule) => {
+            Impact::Network(rule) => {
                 self.rules.push(ActiveRule { fault: id, seed, began: self.now, rule: rule.clone() });
             }
-            Effect::Stop { nodes, loss } => nodes.iter().for_each(|&node| self.take_down(node, *loss, id, actions)),
-            Effect::Install { nodes, release } => {
+            Impact::Stop { nodes, loss } => nodes.iter().for_each(|&node| self.take_down(node, *loss, id, actions)),
+            Impact::Terminate { nodes } => nodes.iter().for_each(|&node| self.terminate(node, id, actions)),
+            Impact::Install { nodes, release } => {
                 for &node in nodes {
                     self.take_down(node, DiskLoss::Nothing, id, actions);
                     self.install(node, *release, id);
                 }
             }
-            Effect::Twin { nodes, apart } => {
+            Impact::Twin { nodes, apart } => {
                 nodes.iter().for_each(|&node| self.begin_twin(node, id, *apart, actions));
             }
-            Effect::Pause { nodes, .. } => nodes.iter().for_each(|&node| self.suspend(node, actions)),
-            Effect::Disk { nodes, fault } => {
+            Impact::Pause { nodes, .. } => nodes.iter().for_each(|&node| self.suspend(node, actions)),
+            Impact::Disk { nodes, fault } => {
                 actions.extend(nodes.iter().map(|&node| Action::Disk { node, fault: (id, seed), what: Some(*fault) }));
             }
-            Effect::Clock { nodes, fault } => self.disturb_clocks(nodes, fault, id, actions),
-            Effect::Reset { hosts } => actions.push(Action::Reset { hosts: hosts.clone(), fault: id }),
-            Effect::Churn => {
+            Impact::Clock { nodes, fault } => self.disturb_clocks(nodes, fault, id, actions),
+            Impact::Reset { hosts } => actions.push(Action::Reset { hosts: hosts.clone(), fault: id }),
+            Impact::Churn => {
                 actions.push(Action::Churn);
                 self.count_effect(id, "sessions begun anew", 1);
             }
-            Effect::Burst { more } => actions.push(Action::Burst { by: i64::from(*more) }),
-            Effect::Operate { command, nodes, .. } => {
+            Impact::Burst { more } => actions.push(Action::Burst { by: i64::from(*more) }),
+            Impact::Operate { command, nodes, .. } => {
                 let command = Command { name: command, nodes: nodes.clone() };
                 actions.push(Action::Operate { fault: id, command, ends_fault: false });
             }
-            Effect::Repeat { .. } | Effect::Rolling { .. } => {}
+            Impact::Repeat { .. } | Impact::Rolling { .. } => {}
         }
     }
 
@@ -81,17 +89,17 @@ impl Nemesis {
 
     /// Updates the periodic parts of a fault, `since` milliseconds after its start.
     pub(super) fn update_periodic(&mut self, at: usize, since: u64, actions: &mut Vec<Action>) {
-        let id = self.faults[at].plan.id;
+        let id = self.faults[at].spec.id;
         let Some(effect) = self.faults[at].effect.as_ref().filter(|effect| is_periodic(effect)) else { return };
         // An effect that is added here must be added to `is_periodic`, too.
         match effect.clone() {
-            Effect::Repeat { nodes, every_ms } if since.is_multiple_of(every_ms) => {
+            Impact::Repeat { nodes, every_ms } if since.is_multiple_of(every_ms) => {
                 for node in nodes {
                     self.take_down(node, DiskLoss::Nothing, id, actions);
                     self.bring_up(node, actions);
                 }
             }
-            Effect::Rolling { nodes, each_ms } if since.is_multiple_of(each_ms) => {
+            Impact::Rolling { nodes, each_ms } if since.is_multiple_of(each_ms) => {
                 for node in std::mem::take(&mut self.faults[at].held) {
                     self.bring_up(node, actions);
                 }
@@ -100,7 +108,7 @@ impl Nemesis {
                     self.faults[at].held.push(node);
                 }
             }
-            Effect::Pause { nodes, rhythm_ms } => {
+            Impact::Pause { nodes, rhythm_ms } => {
                 if let Some((still, running)) = rhythm_ms {
                     match since % (still + running) {
                         0 if since > 0 => nodes.iter().for_each(|&node| self.suspend(node, actions)),
@@ -111,14 +119,14 @@ impl Nemesis {
                 let is_still = rhythm_ms.is_none_or(|(still, running)| since % (still + running) < still);
                 self.count_effect(id, "milliseconds of standing still", u64::from(is_still && !nodes.is_empty()));
             }
-            Effect::Clock { nodes, fault: ClockFault::Strobe(by, each_ms) }
+            Impact::Clock { nodes, fault: ClockFault::Strobe(by, each_ms) }
                 if since > 0 && since.is_multiple_of(each_ms) =>
             {
                 let by = if (since / each_ms).is_multiple_of(2) { by } else { -by };
                 actions.extend(nodes.iter().map(|&node| Action::MoveClock { node, by: by * MILLISECOND }));
                 self.record_skew(id, by.unsigned_abs());
             }
-            Effect::Burst { .. } => self.count_effect(id, "milliseconds of additional load", 1),
+            Impact::Burst { .. } => self.count_effect(id, "milliseconds of additional load", 1),
             _ => {}
         }
     }
@@ -126,41 +134,48 @@ impl Nemesis {
     pub(super) fn end(&mut self, at: usize, actions: &mut Vec<Action>) {
         let fault = &mut self.faults[at];
         fault.ended = Some(self.now);
-        let (id, held, gave_up) = (fault.plan.id, std::mem::take(&mut fault.held), std::mem::take(&mut fault.gave_up));
-        let (name, description) = (fault.plan.fault.name(), fault.description.clone());
+        let id = fault.spec.id;
+        let held = std::mem::take(&mut fault.held);
+        let gave_up = std::mem::take(&mut fault.gave_up);
+        let note = Action::Note {
+            function: format!("stop-{}", fault.spec.kind().noted_as()),
+            value: fault.description.clone(),
+        };
+
         self.rules.retain(|active| active.fault != id);
         self.end_on(at, held, actions);
         for node in gave_up {
             self.bring_up(node, actions);
         }
+
         match self.faults[at].effect.take() {
-            Some(Effect::Operate { undo: Some((name, nodes)), .. }) => {
+            Some(Impact::Operate { undo: Some((name, nodes)), .. }) => {
                 actions.push(Action::Operate { fault: id, command: Command { name, nodes }, ends_fault: true });
             }
-            Some(Effect::Burst { more }) => actions.push(Action::Burst { by: -i64::from(more) }),
+            Some(Impact::Burst { more }) => actions.push(Action::Burst { by: -i64::from(more) }),
             _ => {}
         }
-        actions.push(Action::Note { function: format!("stop-{name}"), value: description });
+        actions.push(note);
     }
 
     /// Ends the fault on these nodes.
     pub(super) fn end_on(&mut self, at: usize, nodes: Vec<Host>, actions: &mut Vec<Action>) {
-        let ActiveFault { plan, effect, began, .. } = &self.faults[at];
-        let (id, seed, effect) = (plan.id, plan.seed, effect.clone());
+        let ActiveFault { spec, effect, began, .. } = &self.faults[at];
+        let (id, seed, effect) = (spec.id, spec.seed, effect.clone());
         let since = self.now - began.unwrap_or(self.now);
         for node in nodes {
             match &effect {
-                Some(Effect::Stop { .. } | Effect::Install { .. } | Effect::Rolling { .. }) => {
-                    self.bring_up(node, actions)
-                }
-                Some(Effect::Twin { .. }) => self.end_twin(node, id, actions),
-                Some(Effect::Pause { rhythm_ms, .. }) => {
+                Some(
+                    Impact::Stop { .. } | Impact::Terminate { .. } | Impact::Install { .. } | Impact::Rolling { .. },
+                ) => self.bring_up(node, actions),
+                Some(Impact::Twin { .. }) => self.end_twin(node, id, actions),
+                Some(Impact::Pause { rhythm_ms, .. }) => {
                     if rhythm_ms.is_none_or(|(still, running)| since == 0 || (since - 1) % (still + running) < still) {
                         self.resume(node, actions);
                     }
                 }
-                Some(Effect::Disk { .. }) => actions.push(Action::Disk { node, fault: (id, seed), what: None }),
-                Some(Effect::Clock { fault, .. }) => match *fault {
+                Some(Impact::Disk { .. }) => actions.push(Action::Disk { node, fault: (id, seed), what: None }),
+                Some(Impact::Clock { fault, .. }) => match *fault {
                     ClockFault::Jump(by) => actions.push(Action::MoveClock { node, by: -by * MILLISECOND }),
                     ClockFault::Strobe(by, each_ms) => {
                         if (since.saturating_sub(1) / each_ms).is_multiple_of(2) {
@@ -176,8 +191,8 @@ impl Nemesis {
                         self.record_skew(id, since / self.timeout_factor);
                     }
                 },
-                Some(Effect::Network(_) | Effect::Repeat { .. } | Effect::Reset { .. }) => {}
-                Some(Effect::Churn | Effect::Burst { .. } | Effect::Operate { .. }) | None => {}
+                Some(Impact::Network(_) | Impact::Repeat { .. } | Impact::Reset { .. }) => {}
+                Some(Impact::Churn | Impact::Burst { .. } | Impact::Operate { .. }) | None => {}
             }
         }
     }
@@ -185,18 +200,14 @@ impl Nemesis {
     /// Records the largest error of any single clock, not the sum over all nodes.
     fn record_skew(&mut self, id: u32, milliseconds: u64) {
         const SKEW: &str = "milliseconds of skew";
-        let fault = self.faults.iter().find(|fault| fault.plan.id == id);
+        let fault = self.faults.iter().find(|fault| fault.spec.id == id);
         let known = fault.and_then(|fault| fault.effects.get(SKEW)).copied().unwrap_or(0);
         self.count_effect(id, SKEW, milliseconds.saturating_sub(known));
     }
 
     fn take_down(&mut self, node: Host, loss: DiskLoss, fault: u32, actions: &mut Vec<Action>) {
-        let runs = self.end_grace(node) || self.down[node] == 0;
-        if runs && self.sigterm == Some(fault) {
-            self.in_grace.insert(node);
-            self.count_effect(fault, "processes that got SIGTERM", 1);
-            actions.push(Action::Terminate { node });
-        } else if runs || loss != DiskLoss::Nothing {
+        let runs = self.in_grace.remove(&node).is_some() || self.down[node] == 0;
+        if runs || loss != DiskLoss::Nothing {
             self.count_effect(fault, "processes stopped", u64::from(runs));
             actions.push(Action::Stop { node, loss, fault });
         }
@@ -247,22 +258,23 @@ impl Nemesis {
 }
 
 /// Returns the nodes to restore when the effect ends.
-fn affected_nodes(effect: &Effect) -> Vec<Host> {
+fn affected_nodes(effect: &Impact) -> Vec<Host> {
     match effect {
-        Effect::Stop { nodes, .. }
-        | Effect::Install { nodes, .. }
-        | Effect::Twin { nodes, .. }
-        | Effect::Pause { nodes, .. }
-        | Effect::Disk { nodes, .. }
-        | Effect::Clock { nodes, .. } => nodes.clone(),
-        Effect::Network(_) | Effect::Repeat { .. } | Effect::Rolling { .. } => Vec::new(),
-        Effect::Reset { .. } | Effect::Churn | Effect::Burst { .. } | Effect::Operate { .. } => Vec::new(),
+        Impact::Stop { nodes, .. }
+        | Impact::Terminate { nodes }
+        | Impact::Install { nodes, .. }
+        | Impact::Twin { nodes, .. }
+        | Impact::Pause { nodes, .. }
+        | Impact::Disk { nodes, .. }
+        | Impact::Clock { nodes, .. } => nodes.clone(),
+        Impact::Network(_) | Impact::Repeat { .. } | Impact::Rolling { .. } => Vec::new(),
+        Impact::Reset { .. } | Impact::Churn | Impact::Burst { .. } | Impact::Operate { .. } => Vec::new(),
     }
 }
 
 /// True if [`Nemesis::update_periodic`] may act on an effect between its beginning and its end.
-pub(super) fn is_periodic(effect: &Effect) -> bool {
-    use Effect::{Burst, Clock, Pause, Repeat, Rolling};
+pub(super) fn is_periodic(effect: &Impact) -> bool {
+    use Impact::{Burst, Clock, Pause, Repeat, Rolling};
     matches!(
         effect,
         Repeat { .. } | Rolling { .. } | Pause { .. } | Burst { .. } | Clock { fault: ClockFault::Strobe(..), .. }

@@ -124,7 +124,7 @@ impl LinkRules for Nemesis {
     }
 
     fn is_down(&self, host: Host) -> bool {
-        self.down.get(host).is_some_and(|down| *down > 0 && !self.in_grace.contains(&host))
+        self.down.get(host).is_some_and(|down| *down > 0 && !self.in_grace.contains_key(&host))
     }
 }
 

@@ -4,26 +4,27 @@ use super::{Action, Nemesis};
 use crate::simulation::host::Host;
 
 impl Nemesis {
-    /// Names the fault that sends SIGTERM to its processes, and kills them only at its end.
-    pub(crate) fn with_sigterm(self, sigterm: Option<u32>) -> Nemesis {
-        Nemesis { sigterm, ..self }
-    }
-
-    /// Records that a process has stopped. Returns true if it was in its grace period.
-    pub(super) fn end_grace(&mut self, node: Host) -> bool {
-        self.in_grace.remove(&node)
+    /// Sends SIGTERM to a process, unless it is down or has got the signal already.
+    pub(super) fn terminate(&mut self, node: Host, fault: u32, actions: &mut Vec<Action>) {
+        if self.down[node] == 0 {
+            self.in_grace.insert(node, fault);
+            self.count_effect(fault, "processes that got SIGTERM", 1);
+            actions.push(Action::Terminate { node });
+        }
+        self.down[node] += 1;
     }
 
     /// Records that a process has exited. If it was in its grace period, returns true and starts it after this time.
     pub fn leave_grace(&mut self, node: Host, restart_ms: u64) -> bool {
-        let was_in_grace = self.end_grace(node);
-        if was_in_grace && let Some(fault) = self.faults.iter_mut().find(|fault| Some(fault.plan.id) == self.sigterm) {
-            // After its end, the fault no longer holds the node.
-            if fault.held.extract_if(.., |held| *held == node).count() > 0 {
-                self.restart_after(node, restart_ms);
-            }
+        let Some(sender) = self.in_grace.remove(&node) else { return false };
+
+        // After its end, the fault no longer holds the node.
+        if let Some(fault) = self.faults.iter_mut().find(|fault| fault.spec.id == sender)
+            && fault.held.extract_if(.., |held| *held == node).count() > 0
+        {
+            self.restart_after(node, restart_ms);
         }
-        was_in_grace
+        true
     }
 
     /// Starts a process that has [died](Nemesis::died) after this time, unless a fault keeps it down.
@@ -43,7 +44,7 @@ impl Nemesis {
 
     /// Kills a process that still runs at the end of its grace period.
     pub(super) fn kill_in_grace(&mut self, node: Host, actions: &mut Vec<Action>) {
-        if let (true, Some(fault)) = (self.end_grace(node), self.sigterm) {
+        if let Some(fault) = self.in_grace.remove(&node) {
             self.count_effect(fault, "processes killed after the grace period", 1);
             actions.push(Action::Stop { node, loss: crate::faults::DiskLoss::Nothing, fault });
         }

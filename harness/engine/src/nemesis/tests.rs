@@ -1,8 +1,8 @@
 use super::effects::MILLISECOND;
 use super::*;
 use crate::faults::{
-    ClockFreeze, ClockJump, DiskLoss, FailingSync, Kill, LateMessage, Loss, OneWay, Partition, Ring, Rollback,
-    SlowLink, SlowSync, THERE, Twin, Upgrade, Way,
+    AnyFault, ClockFreeze, ClockJump, DiskLoss, FailingSync, FaultKind, GracefulStop, Kill, LateMessage, Loss, OneWay,
+    Partition, Ring, Rollback, SlowLink, SlowSync, THERE, Twin, Upgrade, Way,
 };
 use crate::simulation::host::{Delivery, Extra, Instance, LinkRules};
 
@@ -279,4 +279,22 @@ fn the_skew_of_a_fault_is_that_of_one_clock() {
     nemesis.advance(10);
     nemesis.advance(30);
     assert_eq!(nemesis.records()[0].effects["milliseconds of skew"], 300);
+}
+
+#[test]
+fn overlapping_graceful_stops_each_keep_their_own_grace_period() {
+    let stop = |id, node, lasts_ms| {
+        let fault = AnyFault::GracefulStop(GracefulStop { nodes: names(&[node]) });
+        FaultSpec::new(id, 0, Moment::At { at_ms: 0 }, lasts_ms, fault)
+    };
+    let mut nemesis = Nemesis::with_faults(&nodes(), false, &[stop(0, "n1", 50), stop(1, "n2", 20)]);
+    let begun = nemesis.advance(0);
+    assert!(begun.contains(&Action::Terminate { node: 0 }) && begun.contains(&Action::Terminate { node: 1 }));
+
+    assert!(nemesis.leave_grace(0, 5));
+    assert_eq!(nemesis.advance(5), [Action::Start { node: 0 }]);
+
+    let killed = Action::Stop { node: 1, loss: DiskLoss::Nothing, fault: 1 };
+    assert_eq!(nemesis.advance(20)[..2], [killed, Action::Start { node: 1 }]);
+    assert!(nemesis.advance(50).iter().all(|action| matches!(action, Action::Note { .. })));
 }

@@ -3,11 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Plan, PlanError, RegionsError, invalid_at, offered};
+use super::{Plan, PlanError, RegionsError, Setting, invalid_at, offered};
 use crate::faults::CLIENTS;
-
-/// The key in [`Plan::parameters`].
-const KEY: &str = "shakedown:deployment";
 
 /// The largest number of regions.
 pub(crate) const MOST_REGIONS: usize = 12;
@@ -84,6 +81,35 @@ impl Deployment {
         Some(route)
     }
 
+    /// Checks the deployment of these nodes. A region may list further ones, since reduction removes nodes.
+    pub(crate) fn validate(&self, nodes: &[String]) -> Result<(), PlanError> {
+        self.check_regions().map_err(|error| match error {
+            RegionsError::Regions(problem) => Setting::Deployment.invalid("regions", problem),
+            RegionsError::RoundTrips(problem) => Setting::Deployment.invalid("rtt_ms", problem),
+        })?;
+
+        if !(1..=MOST_TIMEOUT_FACTOR).contains(&self.timeout_factor) {
+            let problem = format!("found {}, expected 1 to {MOST_TIMEOUT_FACTOR}", self.timeout_factor);
+            return Err(Setting::Deployment.invalid("timeout_factor", problem));
+        }
+
+        if self.regions.is_empty() {
+            return Ok(());
+        }
+        for node in nodes {
+            if self.regions.iter().any(|region| region.clients() == *node) {
+                return Err(invalid_at("nodes", format!("{node} is the name of a region's clients")));
+            }
+            let places = self.regions.iter().filter(|region| region.nodes.contains(node)).count();
+            if places != 1 {
+                return Err(
+                    Setting::Deployment.invalid("regions", format!("{node} is in {places} regions, expected one"))
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that names are usable, and that each pair of regions has one round-trip time.
     pub(super) fn check_regions(&self) -> Result<(), RegionsError> {
         let names: Vec<&str> = self.regions.iter().map(|region| &*region.name).collect();
@@ -135,47 +161,15 @@ impl Deployment {
 impl Plan {
     /// The deployment. An invalid one counts as the default; [`Plan::validate`] reports it.
     pub fn deployment(&self) -> Deployment {
-        self.read_deployment().unwrap_or_default()
+        self.setting(Setting::Deployment).ok().flatten().unwrap_or_default()
     }
 
     /// Replaces the deployment.
     ///
     /// # Errors
-    /// If the workload has parameters that are not a JSON object.
+    /// None at present.
     pub fn with_deployment(mut self, deployment: &Deployment) -> Result<Plan, PlanError> {
-        if !self.parameters.is_null() && !self.parameters.is_object() {
-            return Err(invalid_at("parameters", "regions need a workload whose parameters are an object".to_owned()));
-        }
-        self.parameters[KEY] = serde_json::to_value(deployment).expect("a deployment serializes to JSON");
+        self.store(Setting::Deployment, serde_json::json!(deployment));
         Ok(self)
-    }
-
-    fn read_deployment(&self) -> Result<Deployment, serde_json::Error> {
-        self.parameters.get(KEY).map_or_else(|| Ok(Deployment::default()), Deployment::deserialize)
-    }
-
-    /// Checks the deployment. A region may list a node that the plan lacks, since reduction removes nodes.
-    pub(super) fn validate_deployment(&self) -> Result<(), PlanError> {
-        let invalid = |field: &str, problem| invalid_at(format!("parameters.{KEY}.{field}"), problem);
-        let deployment =
-            self.read_deployment().map_err(|error| invalid_at(format!("parameters.{KEY}"), error.to_string()))?;
-        deployment.check_regions().map_err(|error| match error {
-            RegionsError::Regions(problem) => invalid("regions", problem),
-            RegionsError::RoundTrips(problem) => invalid("rtt_ms", problem),
-        })?;
-        if !(1..=MOST_TIMEOUT_FACTOR).contains(&deployment.timeout_factor) {
-            let problem = format!("found {}, expected 1 to {MOST_TIMEOUT_FACTOR}", deployment.timeout_factor);
-            return Err(invalid("timeout_factor", problem));
-        }
-        for node in self.nodes.iter().filter(|_| !deployment.regions.is_empty()) {
-            let places = deployment.regions.iter().filter(|region| region.nodes.contains(node)).count();
-            if deployment.regions.iter().any(|region| region.clients() == *node) {
-                return Err(invalid_at("nodes", format!("{node} is the name of a region's clients")));
-            }
-            if places != 1 {
-                return Err(invalid("regions", format!("{node} is in {places} regions, expected one")));
-            }
-        }
-        Ok(())
     }
 }

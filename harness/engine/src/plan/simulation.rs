@@ -2,12 +2,8 @@
 //! `shakedown:simulation`, and a plan without them runs as it did before they existed.
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
 
-use super::{Plan, PlanError, invalid_at};
-
-/// The key in [`Plan::parameters`].
-const KEY: &str = "shakedown:simulation";
+use super::{Plan, PlanError, Setting};
 
 /// The optional details of the simulation. By default, all are off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +23,7 @@ pub struct Simulation {
     #[serde(skip_serializing_if = "is_default")]
     pub twins_lie: bool,
     /// The number of a `kill` of all nodes that is a graceful stop: it begins with SIGTERM, and kills only at its end.
+    /// Drawn plans mark such faults under `shakedown:faults` instead, which has room for several.
     #[serde(skip_serializing_if = "is_default")]
     pub sigterm: Option<u32>,
 }
@@ -59,7 +56,6 @@ impl Simulation {
             Simulation { splits_broadcasts: false, ..self },
             Simulation { keeps_unsynced_names: false, ..self },
             Simulation { twins_lie: false, ..self },
-            Simulation { sigterm: None, ..self },
         ];
         without.into_iter().filter(move |milder| *milder != self)
     }
@@ -68,43 +64,19 @@ impl Simulation {
 impl Plan {
     /// The details of the simulation. Invalid ones count as the default; [`Plan::validate`] reports them.
     pub fn simulation(&self) -> Simulation {
-        self.read_simulation().unwrap_or_default()
+        self.setting(Setting::Simulation).ok().flatten().unwrap_or_default()
     }
 
     /// Replaces the details of the simulation.
     ///
     /// # Errors
-    /// If the workload has parameters that are not a JSON object.
+    /// None at present.
     pub fn set_simulation(&mut self, simulation: Simulation) -> Result<(), PlanError> {
-        if !self.parameters.is_null() && !self.parameters.is_object() {
-            let problem = "details of the simulation need a workload whose parameters are an object";
-            return Err(invalid_at("parameters", problem.to_owned()));
-        }
-        if !is_default(&simulation) {
-            self.parameters[KEY] = serde_json::to_value(simulation).expect("a simulation serializes to JSON");
-        } else if let Some(all) = self.parameters.as_object_mut()
-            && all.shift_remove(KEY).is_some()
-            && all.is_empty()
-        {
-            self.parameters = Json::Null;
-        }
+        self.store_simulation(simulation);
         Ok(())
     }
 
-    /// Also refuses unknown keys with Shakedown's prefix, which a workload would ignore.
-    pub(super) fn validate_simulation(&self) -> Result<(), PlanError> {
-        let own = self.workload_parameters();
-        match own.as_object().and_then(|own| own.keys().find(|key| key.starts_with("shakedown:"))) {
-            Some(key) => Err(invalid_at(
-                "parameters",
-                format!("unknown key {key:?}, expected {KEY:?} or \"shakedown:deployment\""),
-            )),
-            None => self.read_simulation().map(drop),
-        }
-    }
-
-    fn read_simulation(&self) -> Result<Simulation, PlanError> {
-        let read = self.parameters.get(KEY).map_or_else(|| Ok(Simulation::default()), Simulation::deserialize);
-        read.map_err(|error| invalid_at(format!("parameters.{KEY}"), error.to_string()))
+    pub(crate) fn store_simulation(&mut self, simulation: Simulation) {
+        self.store(Setting::Simulation, serde_json::json!(simulation));
     }
 }

@@ -1,6 +1,6 @@
 //! Lengthens all times of a plan, for a system whose timeouts are longer by the same factor.
 
-use super::{FaultKind, LASTING_MS, Moment, Plan, PlanError, invalid_at};
+use super::{LASTING_MS, Moment, Plan, PlanError, invalid_at};
 
 /// The limit of a phase, and of the start of a fault.
 const HOUR_MS: u64 = 3_600_000;
@@ -24,38 +24,24 @@ impl Plan {
             );
             return Err(invalid_at("time", problem));
         }
+
         let stretch = |time: &mut u64, most: u64| *time = time.saturating_mul(factor).min(most);
         let pauses = self.clients.iter_mut().flat_map(|client| &mut client.operations).map(|step| &mut step.after_ms);
         for time in pauses.chain([&mut self.stop_ms, &mut self.recovery_ms, &mut self.quiet_ms]) {
             stretch(time, HOUR_MS);
         }
-        for fault in &mut self.faults {
+
+        let mut faults = self.fault_specs()?;
+        for fault in &mut faults {
             let (Moment::At { at_ms: start } | Moment::On { plus_ms: start, .. }) = &mut fault.begins;
             stretch(start, HOUR_MS);
             if fault.lasts_ms < LASTING_MS {
                 stretch(&mut fault.lasts_ms, LASTING_MS - 1);
             }
-            if let Some(time) = delay_or_period(&mut fault.fault) {
+            if let Some(time) = fault.fault.delay_or_period() {
                 stretch(time, MINUTE_MS);
             }
         }
-        Ok(self)
-    }
-}
-
-/// The parameter of a fault that is in true time. The offset of a clock is in the clock's own time, which is slower already.
-fn delay_or_period(fault: &mut FaultKind) -> Option<&mut u64> {
-    match fault {
-        FaultKind::Flapping(fault) => Some(&mut fault.each_ms),
-        FaultKind::SlowLink(fault) => Some(&mut fault.by_ms),
-        FaultKind::Delay(fault) => Some(&mut fault.at_most_ms),
-        FaultKind::Reorder(fault) => Some(&mut fault.at_most_ms),
-        FaultKind::LateMessage(fault) => Some(&mut fault.by_ms),
-        FaultKind::SlowNode(fault) => Some(&mut fault.still_ms),
-        FaultKind::RollingRestart(fault) => Some(&mut fault.each_ms),
-        FaultKind::CrashLoop(fault) => Some(&mut fault.every_ms),
-        FaultKind::SlowSync(fault) => Some(&mut fault.by_ms),
-        FaultKind::ClockStrobe(fault) => Some(&mut fault.each_ms),
-        _ => None,
+        Ok(self.with_faults(&faults))
     }
 }

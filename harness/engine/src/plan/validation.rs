@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
-use crate::faults::{Group, LateMessage, THERE, is_of_clients};
-
-use super::{Fault, FaultKind, Moment, PLAN_SCHEMA, Plan, PlanError, Region};
+use super::{Moment, PLAN_SCHEMA, Plan, PlanError};
+use crate::faults::{Kind, THERE, is_of_clients};
+use crate::spec::{FaultSpec, RunSpec};
 
 /// The largest number of nodes in a plan.
 pub const MOST_NODES: usize = 500;
@@ -18,28 +18,38 @@ impl Plan {
     /// # Errors
     /// The first invalid value, with its position.
     pub fn validate(&self) -> Result<(), PlanError> {
+        RunSpec::of(self).map(drop)
+    }
+
+    /// Checks everything but the faults and the parameters.
+    pub(crate) fn validate_fields(&self) -> Result<(), PlanError> {
         if self.schema != PLAN_SCHEMA {
             return Err(invalid_at("schema", format!("found {:?}, expected {PLAN_SCHEMA:?}", self.schema)));
         }
+
         self.validate_nodes()?;
         if self.clients.is_empty() {
             return Err(invalid_at("clients", "expected at least one client".to_owned()));
         }
         self.validate_times()?;
-        self.validate_deployment()?;
-        self.validate_simulation()?;
+
         // The name becomes a directory name.
         if !self.name.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.+".contains(&b)) || self.name.starts_with('.') {
             let expected = "expected letters, digits, hyphens, underscores, dots and plus signs";
             return Err(invalid_at("name", format!("found {:?}, {expected}", self.name)));
         }
+
         self.names("healed", &self.healed)?;
         self.validate_operations()?;
         if self.healed.is_empty() {
             return Err(invalid_at("healed", "expected at least one node".to_owned()));
         }
+        Ok(())
+    }
+
+    pub(crate) fn validate_faults(&self, faults: &[FaultSpec]) -> Result<(), PlanError> {
         let mut ids = BTreeSet::new();
-        for (at, fault) in self.faults.iter().enumerate() {
+        for (at, fault) in faults.iter().enumerate() {
             self.validate_fault(&format!("faults[{at}]"), fault)?;
             if !ids.insert(fault.id) {
                 return Err(invalid_at(
@@ -101,56 +111,7 @@ impl Plan {
     /// # Errors
     /// The first thing that the system does not support, with the alternatives.
     pub fn check_system<'s>(&self, system: &'s SystemInfo) -> Result<&'s ModeInfo, PlanError> {
-        let missing = |what: &str, name: &str, known: Vec<&str>| {
-            invalid_at(what, format!("{} has no {what} {name:?}; {}", system.name, offered(name, &known)))
-        };
-        let mode = system
-            .mode(&self.mode)
-            .ok_or_else(|| missing("mode", &self.mode, system.modes.iter().map(|mode| mode.name.as_str()).collect()))?;
-        if let Some(defect) = &self.defect
-            && system.defects.iter().all(|known| known.name != defect)
-        {
-            return Err(missing("defect", defect, system.defects.iter().map(|defect| defect.name).collect()));
-        }
-        let (found, least, most) = (self.nodes.len(), mode.least_nodes, mode.most_nodes);
-        if !(least..=most).contains(&found) {
-            let expected = if found < least { format!("at least {least}") } else { format!("at most {most}") };
-            let problem = format!("found {found}, expected {expected} for {} {}", system.name, mode.name);
-            return Err(invalid_at("nodes", problem));
-        }
-        let healed: Vec<usize> = (0..self.nodes.len()).filter(|at| self.healed.contains(&self.nodes[*at])).collect();
-        if !mode.recovery.admits(self.nodes.len(), &healed) {
-            let problem =
-                format!("{} does not guarantee recovery if only {} are healed", system.name, self.healed.join(", "));
-            return Err(invalid_at("healed", problem));
-        }
-        let regional: Vec<String> = self.deployment().regions.iter().map(Region::clients).collect();
-        for (at, fault) in self.faults.iter().enumerate() {
-            if let Some(problem) = refusal(fault.fault.name(), system, mode) {
-                return Err(invalid_at(format!("faults[{at}].fault"), problem));
-            }
-            if let FaultKind::LateMessage(LateMessage { message: Some(message), .. }) = &fault.fault
-                && !mode.message_kinds.contains(&message.as_str())
-            {
-                let problem =
-                    format!("{} sends no message {message:?}; {}", system.name, offered(message, &mode.message_kinds));
-                return Err(invalid_at(format!("faults[{at}].fault"), problem));
-            }
-            for target in fault.fault.groups().into_iter().flatten() {
-                // Clients have no process, disk or clock that a fault could target.
-                let is_of_network = FaultKind::group(fault.fault.name()) == Some(Group::Network);
-                let is_known = (is_of_clients(target) || regional.contains(target)) && is_of_network
-                    || mode.roles.contains(&target.as_str())
-                    || target == THERE && matches!(fault.begins, Moment::On { .. });
-                if !self.nodes.contains(target) && !is_known {
-                    let known: Vec<&str> =
-                        self.nodes.iter().map(String::as_str).chain(mode.roles.iter().copied()).collect();
-                    let problem = format!("there is no node {target:?}; the nodes are {}", known.join(", "));
-                    return Err(invalid_at(format!("faults[{at}].fault"), problem));
-                }
-            }
-        }
-        Ok(mode)
+        RunSpec::decode(self)?.check_system(system)
     }
 
     /// Checks a plan with an open load. All faults must end while the load continues, because only then can the run
@@ -205,7 +166,7 @@ impl Plan {
         })
     }
 
-    fn validate_fault(&self, place: &str, fault: &Fault) -> Result<(), PlanError> {
+    fn validate_fault(&self, place: &str, fault: &FaultSpec) -> Result<(), PlanError> {
         if fault.lasts_ms > 3_600_000 {
             let found = fault.lasts_ms;
             return Err(invalid_at(format!("{place}.lasts_ms"), format!("found {found}, expected at most 3600000")));
@@ -246,30 +207,7 @@ impl Plan {
 
 /// Explains why a system does not support a fault in a mode. Returns `None` if the fault is supported.
 pub fn refusal(fault: &str, system: &SystemInfo, mode: &ModeInfo) -> Option<String> {
-    if FaultKind::group(fault) == Some(Group::Cluster) && !mode.operator.contains(&fault) {
-        return Some(format!("{} has no operator interface for {fault}", system.name));
-    }
-    if FaultKind::group(fault) == Some(Group::Rollout) {
-        return match fault {
-            "flag" if !mode.operator.contains(&"flag-on") => Some(format!("{} has no flag", system.name)),
-            _ if mode.versions < 2 => Some(format!("{} has only one version", system.name)),
-            _ => None,
-        };
-    }
-    if mode.never_meets.contains(&fault) {
-        let about = FaultKind::ALL.iter().find(|(name, _)| *name == fault).map_or("", |(_, summary)| summary);
-        return Some(format!("{} does not support {fault} ({about})", system.name));
-    }
-    if fault == "twin" {
-        // `twin` is also allowed for systems that are not Byzantine. But the two processes need separate ports and
-        // files, which only `system::Node` provides.
-        let has_streams = !mode.never_meets.contains(&"stall");
-        return has_streams.then(|| format!("{} does not support twin, because it can use streams", system.name));
-    }
-    if FaultKind::is_beyond_most(fault) && !mode.endures.contains(&fault) {
-        return Some(format!("{} claims nothing under {fault} in mode {}", system.name, mode.name));
-    }
-    None
+    Kind::named(fault)?.refusal(system, mode)
 }
 
 /// Lists the known names for an error message, the most similar one first.
@@ -292,6 +230,7 @@ pub(crate) fn invalid_at(place: impl Into<String>, problem: String) -> PlanError
 mod tests {
     use super::super::tests::{info, plan};
     use super::*;
+    use crate::plan::{Fault, FaultKind};
 
     fn refused(change: impl FnOnce(&mut Plan)) -> String {
         let mut plan = plan();

@@ -19,6 +19,7 @@ use crate::clients::InvokedStep;
 use crate::plan::Plan;
 use crate::simulation::spans::Span;
 use crate::simulation::tap::Tap;
+use crate::spec::RunSpec;
 
 /// The recording of a run.
 #[derive(Clone, Debug)]
@@ -130,26 +131,33 @@ impl Execution {
     /// Applies invariants again to the recorded trace, for callers that changed the trace.
     ///
     /// # Panics
-    /// If a part of the trace is in a file.
+    /// If a part of the trace is in a file, or the plan is malformed.
     pub fn observe_again(&mut self, plan: &Plan, invariants: Vec<Box<dyn Invariant>>) {
+        self.observe(&RunSpec::decode(plan).expect("the plan has been run"), invariants);
+    }
+
+    pub(crate) fn observe(&mut self, spec: &RunSpec, invariants: Vec<Box<dyn Invariant>>) {
         assert!(self.trace_file.is_none(), "the invariants need the whole trace");
-        let mut observers = Observers::new(invariants, plan);
+        let mut observers = Observers::new(invariants, spec);
         self.findings.retain(|finding| !observers.know(finding.name));
+
         for event in &self.trace {
             observers.observe(event, &mut self.findings);
         }
-        if self.is_finished(plan) {
+        if self.is_finished(spec) {
             observers.finish(self.phases.ended, &mut self.findings);
         }
         observers.check_history(&self.history, self.phases.ended, &mut self.findings);
+
         self.unexercised = observers.unexercised();
-        (self.judged_inside, self.figures) = (observers.judged(), observers.figures());
+        self.judged_inside = observers.judged();
+        self.figures = observers.figures();
         self.evidence = observers.evidence;
     }
 
     /// True if all nodes were healed and the run reached its end.
-    fn is_finished(&self, plan: &Plan) -> bool {
-        self.phases.recovered.is_some() && self.quiet.is_some() && plan.healed.len() == plan.nodes.len()
+    fn is_finished(&self, spec: &RunSpec) -> bool {
+        self.phases.recovered.is_some() && self.quiet.is_some() && spec.healed.len() == spec.nodes.len()
     }
 }
 

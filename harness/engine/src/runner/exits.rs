@@ -2,7 +2,6 @@
 
 use super::{ExitFacts, Finding, MILLISECOND, Run, host_name};
 use crate::clients::Phase;
-use crate::plan::{FaultKind, Plan, PlanError, invalid_at};
 use crate::simulation::disk;
 use crate::simulation::host::{Exit, Host, ProcessExit};
 use crate::simulation::host_context::FieldValue;
@@ -15,19 +14,6 @@ const RESTART_MS: u64 = 100;
 const START_MS: u64 = 50;
 /// The conventional status after SIGTERM: 128 and the number of the signal.
 const TERMINATED: i32 = 143;
-
-/// All nodes share the handlers of signals, so SIGTERM can't spare one of them.
-pub(super) fn check_sigterm(plan: &Plan, stand_ins: &[String]) -> Result<(), PlanError> {
-    let sigterm = plan.simulation().sigterm;
-    let own = || plan.nodes.iter().filter(|node| !stand_ins.contains(node));
-    match plan.faults.iter().find(|fault| Some(fault.id) == sigterm).map(|fault| &fault.fault) {
-        None => Ok(()),
-        Some(FaultKind::Kill(kill)) if kill.nodes.iter().eq(own()) => Ok(()),
-        Some(_) => {
-            Err(invalid_at("parameters", "`sigterm` must name a `kill` of all nodes, in their order".to_owned()))
-        }
-    }
-}
 
 impl Run {
     /// Handles what the processes reported in this step, and those that exited in it.

@@ -5,8 +5,8 @@ use shakedown_checkers::{Claim, History};
 use shakedown_system::{Invariant, Observation, Violation};
 
 use super::{Finding, host_name};
-use crate::plan::Plan;
 use crate::simulation::host_context::TraceEvent;
+use crate::spec::RunSpec;
 
 pub(super) struct Observers {
     /// Each invariant, with a flag that is set once it is broken. Only its first violation is reported.
@@ -21,12 +21,12 @@ pub(super) struct Observers {
 }
 
 impl Observers {
-    pub fn new(invariants: Vec<Box<dyn Invariant>>, plan: &Plan) -> Observers {
+    pub fn new(invariants: Vec<Box<dyn Invariant>>, spec: &RunSpec) -> Observers {
         let invariants = invariants.into_iter().map(|invariant| (invariant, false)).collect();
         Observers {
             invariants,
-            nodes: plan.nodes.clone(),
-            timeout_factor: plan.deployment().timeout_factor.into(),
+            nodes: spec.nodes.to_vec(),
+            timeout_factor: spec.deployment.timeout_factor.into(),
             position: 0,
             evidence: Vec::new(),
         }

@@ -6,8 +6,8 @@ use shakedown_results::plural;
 
 use super::{Run, landmarks, unanswered};
 use crate::clients::Phase;
-use crate::plan::Plan;
 use crate::simulation::host::LinkRules;
+use crate::spec::RunSpec;
 
 /// The final reads end when no client has completed one for this time, in milliseconds.
 const FINAL_READS_MS: u64 = 10_000;
@@ -23,10 +23,10 @@ pub(super) struct Timetable {
 }
 
 impl Timetable {
-    pub fn of(plan: &Plan, has_setup: bool) -> Timetable {
-        let Plan { stop_ms, recovery_ms, quiet_ms, .. } = *plan;
-        let final_reads_ms = FINAL_READS_MS * u64::from(plan.deployment().timeout_factor);
-        Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, final_reads_ms, healed: plan.healed.clone() }
+    pub fn of(spec: &RunSpec, has_setup: bool) -> Timetable {
+        let RunSpec { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
+        let final_reads_ms = FINAL_READS_MS * u64::from(spec.deployment.timeout_factor);
+        Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, final_reads_ms, healed: spec.healed.to_vec() }
     }
 }
 

@@ -18,10 +18,12 @@ use self::list::{FAILOVERS, INCIDENTS};
 use super::kinds::choose_mostly_first;
 use crate::chance::Seed;
 use crate::faults::{
-    ClockDrift, ClockFreeze, ClockJump, Crash, Delay, Duplicate, FailingSync, Kill, LateMessage, OneWay, Partition,
-    Pause, PowerLoss, Remove, Rot, SlowLink, SlowSync, Snapshot, THERE, Transfer, Way, Wipe, largest_minority, one_of,
+    AnyFault, ClockDrift, ClockFreeze, ClockJump, Crash, Delay, Duplicate, FailingSync, Kill, Kind, LateMessage,
+    OneWay, Partition, Pause, PowerLoss, Remove, Rot, SlowLink, SlowSync, Snapshot, THERE, Transfer, Way, Wipe,
+    largest_minority, one_of,
 };
-use crate::plan::{Fault, FaultKind, Moment};
+use crate::plan::Moment;
+use crate::spec::FaultSpec;
 
 /// The share of plans that consist of incidents.
 pub(super) const SHARE: f64 = 0.7;
@@ -41,7 +43,7 @@ const REPEATED: f64 = 0.2;
 /// The faults, nodes and times available to the incidents of a plan.
 pub(super) struct Incidents<'a> {
     /// The kinds of faults that may occur.
-    pub kinds: &'a [&'static str],
+    pub kinds: &'a [Kind],
     pub nodes: &'a [String],
     /// The nodes that may lose their disks.
     pub frail: &'a [String],
@@ -54,7 +56,7 @@ pub(super) struct Incidents<'a> {
 
 impl Incidents<'_> {
     /// The faults of a plan.
-    pub fn faults(&self, seed: Seed) -> Vec<Fault> {
+    pub fn faults(&self, seed: Seed) -> Vec<FaultSpec> {
         let mut drawing = Drawing {
             from: self,
             chance: seed.stream("incidents"),
@@ -64,7 +66,7 @@ impl Incidents<'_> {
             faults: Vec::new(),
         };
         drawing.add_all();
-        let fault = |(id, (begins, lasts_ms, fault)): (u32, (Moment, u64, FaultKind))| Fault {
+        let fault = |(id, (begins, lasts_ms, fault)): (u32, (Moment, u64, AnyFault))| FaultSpec {
             id,
             seed: seed.below(&format!("fault/{id}")).0,
             begins,
@@ -85,7 +87,7 @@ struct Drawing<'a> {
     /// The event that triggers the next faults, and the number of its occurrence.
     follows: Option<(String, u32)>,
     /// The beginning, the duration and the kind of each fault.
-    faults: Vec<(Moment, u64, FaultKind)>,
+    faults: Vec<(Moment, u64, AnyFault)>,
 }
 
 impl Drawing<'_> {
@@ -103,7 +105,7 @@ impl Drawing<'_> {
                 Suits::Leaderless => !has_roles && !relies_on_clocks,
             };
             let has_kinds =
-                self.from.kinds.contains(&"remove") || incident.acts.iter().all(|act| act.what != What::Remove);
+                self.from.kinds.contains(&Kind::Remove) || incident.acts.iter().all(|act| act.what != What::Remove);
             suits && !(incident.follows_event && self.from.mode.moments.is_empty()) && has_kinds
         };
         let fitting = INCIDENTS.iter().chain(FAILOVERS).filter(fits);
@@ -130,7 +132,7 @@ impl Drawing<'_> {
         }
         if is_mixed && self.chance.random_bool(REPEATED) {
             let copies = self.draw_number((30, 100)) as f64 / 100.0;
-            self.add(first / 2, stop - first / 2, FaultKind::Duplicate(Duplicate { probability: copies }));
+            self.add(first / 2, stop - first / 2, AnyFault::Duplicate(Duplicate { probability: copies }));
         }
         let mut begins = first + self.draw_number((1, 200));
         while begins <= stop * 9 / 10 {
@@ -235,47 +237,47 @@ impl Drawing<'_> {
             What::Restart => self.restart(&nodes, at),
             What::Rot if !self.may_lose_disk(&nodes) => return,
             What::Rot => {
-                self.add(at, 0, FaultKind::Rot(Rot { nodes: nodes.clone(), bits: 1 }));
-                FaultKind::Crash(Crash { nodes })
+                self.add(at, 0, AnyFault::Rot(Rot { nodes: nodes.clone(), bits: 1 }));
+                AnyFault::Crash(Crash { nodes })
             }
-            What::Wipe if self.may_lose_disk(&nodes) => FaultKind::Wipe(Wipe { nodes }),
+            What::Wipe if self.may_lose_disk(&nodes) => AnyFault::Wipe(Wipe { nodes }),
             What::Wipe => {
                 let Some(frail) = self.from.frail.choose(&mut self.chance) else { return };
-                FaultKind::Wipe(Wipe { nodes: vec![frail.clone()] })
+                AnyFault::Wipe(Wipe { nodes: vec![frail.clone()] })
             }
-            What::PowerLoss => FaultKind::PowerLoss(PowerLoss { nodes }),
-            What::Pause => FaultKind::Pause(Pause { nodes }),
-            What::SlowSync => FaultKind::SlowSync(SlowSync { nodes, by_ms: size }),
-            What::Kill => FaultKind::Kill(Kill { nodes }),
-            What::Away if self.chance.random_bool(0.5) => FaultKind::Kill(Kill { nodes }),
-            What::Away | What::Isolate => FaultKind::Partition(Partition { sides: vec![nodes] }),
+            What::PowerLoss => AnyFault::PowerLoss(PowerLoss { nodes }),
+            What::Pause => AnyFault::Pause(Pause { nodes }),
+            What::SlowSync => AnyFault::SlowSync(SlowSync { nodes, by_ms: size }),
+            What::Kill => AnyFault::Kill(Kill { nodes }),
+            What::Away if self.chance.random_bool(0.5) => AnyFault::Kill(Kill { nodes }),
+            What::Away | What::Isolate => AnyFault::Partition(Partition { sides: vec![nodes] }),
             What::OneWay => {
                 let Some(from) = self.unheard(&nodes) else { return };
-                FaultKind::OneWay(OneWay { from, to: nodes })
+                AnyFault::OneWay(OneWay { from, to: nodes })
             }
             What::ReachesOne | What::LateKind | What::LateMainKind | What::ReachesFrail => {
                 return self.delay_messages(act, &nodes, at, lasts);
             }
             What::OldMessages | What::OldMainMessages => self.old_messages(act.what, nodes, size),
-            What::SlowTo => FaultKind::SlowLink(SlowLink { nodes, by_ms: size, way: Way::To }),
-            What::SlowFrom => FaultKind::SlowLink(SlowLink { nodes, by_ms: size, way: Way::From }),
-            What::Delay => FaultKind::Delay(Delay { at_most_ms: size }),
-            What::Duplicate => FaultKind::Duplicate(Duplicate { probability: size as f64 / 100.0 }),
-            What::ClockRate => FaultKind::ClockDrift(ClockDrift { nodes, rate: size as f64 / 100.0 }),
-            What::ClockJump => FaultKind::ClockJump(ClockJump { nodes, by_ms: size as i64 }),
-            What::ClockBack => FaultKind::ClockJump(ClockJump { nodes, by_ms: -(size as i64) }),
-            What::ClockFreeze => FaultKind::ClockFreeze(ClockFreeze { nodes }),
+            What::SlowTo => AnyFault::SlowLink(SlowLink { nodes, by_ms: size, way: Way::To }),
+            What::SlowFrom => AnyFault::SlowLink(SlowLink { nodes, by_ms: size, way: Way::From }),
+            What::Delay => AnyFault::Delay(Delay { at_most_ms: size }),
+            What::Duplicate => AnyFault::Duplicate(Duplicate { probability: size as f64 / 100.0 }),
+            What::ClockRate => AnyFault::ClockDrift(ClockDrift { nodes, rate: size as f64 / 100.0 }),
+            What::ClockJump => AnyFault::ClockJump(ClockJump { nodes, by_ms: size as i64 }),
+            What::ClockBack => AnyFault::ClockJump(ClockJump { nodes, by_ms: -(size as i64) }),
+            What::ClockFreeze => AnyFault::ClockFreeze(ClockFreeze { nodes }),
             What::ClocksApart => {
                 let Some(bound) = self.from.mode.drift_bound.filter(|_| !self.others.is_empty()) else { return };
-                self.add(at, lasts, FaultKind::ClockDrift(ClockDrift { nodes, rate: 1.0 - bound }));
-                FaultKind::ClockDrift(ClockDrift { nodes: self.others.clone(), rate: 1.0 + bound })
+                self.add(at, lasts, AnyFault::ClockDrift(ClockDrift { nodes, rate: 1.0 - bound }));
+                AnyFault::ClockDrift(ClockDrift { nodes: self.others.clone(), rate: 1.0 + bound })
             }
-            What::Remove => FaultKind::Remove(Remove { nodes }),
-            What::FailingSync => FaultKind::FailingSync(FailingSync { nodes, probability: size as f64 / 100.0 }),
-            What::Transfer => FaultKind::Transfer(Transfer { node: nodes[0].clone() }),
+            What::Remove => AnyFault::Remove(Remove { nodes }),
+            What::FailingSync => AnyFault::FailingSync(FailingSync { nodes, probability: size as f64 / 100.0 }),
+            What::Transfer => AnyFault::Transfer(Transfer { node: nodes[0].clone() }),
             What::Snapshot => {
                 for node in nodes {
-                    self.add(at, 0, FaultKind::Snapshot(Snapshot { node }));
+                    self.add(at, 0, AnyFault::Snapshot(Snapshot { node }));
                 }
                 return;
             }
@@ -292,7 +294,7 @@ impl Drawing<'_> {
     }
 
     /// Delays several messages from `nodes`, to them, or between any nodes.
-    fn old_messages(&mut self, what: What, nodes: Vec<String>, by_ms: u64) -> FaultKind {
+    fn old_messages(&mut self, what: What, nodes: Vec<String>, by_ms: u64) -> AnyFault {
         let (message, count) = (self.message_kind(what), Some(self.draw_number((1, 8)) as u32));
         let (from, to) = match self.chance.random_range(0..3) {
             0 => (nodes, Vec::new()),
@@ -300,13 +302,13 @@ impl Drawing<'_> {
             _ => (Vec::new(), Vec::new()),
         };
         let copy = self.chance.random_bool(0.5);
-        FaultKind::LateMessage(LateMessage { message, from, to, nth: 1, count, by_ms, copy })
+        AnyFault::LateMessage(LateMessage { message, from, to, nth: 1, count, by_ms, copy })
     }
 
     /// Adds a fault if its kind may occur.
-    fn add(&mut self, at_ms: u64, lasts_ms: u64, fault: FaultKind) {
-        if self.from.kinds.contains(&fault.name()) {
-            let lasts_ms = if FaultKind::is_instant(fault.name()) { 0 } else { lasts_ms };
+    fn add(&mut self, at_ms: u64, lasts_ms: u64, fault: AnyFault) {
+        if self.from.kinds.contains(&fault.kind()) {
+            let lasts_ms = fault.kind().duration(lasts_ms);
             let begins = match self.follows.clone() {
                 None => Moment::At { at_ms },
                 Some((on, nth)) => Moment::On { on, node: None, nth, plus_ms: at_ms },
@@ -319,19 +321,19 @@ impl Drawing<'_> {
         nodes.iter().all(|node| self.from.frail.contains(node))
     }
 
-    fn restart(&mut self, nodes: &[String], at: u64) -> FaultKind {
+    fn restart(&mut self, nodes: &[String], at: u64) -> AnyFault {
         let nodes = nodes.to_vec();
         let may_lose_disk = self.may_lose_disk(&nodes);
         let can = |kind| may_lose_disk && self.from.kinds.contains(&kind);
         match self.chance.random_range(0..6) {
-            0 => FaultKind::Crash(Crash { nodes }),
-            1 => FaultKind::Kill(Kill { nodes }),
-            2 | 3 if can("wipe") => FaultKind::Wipe(Wipe { nodes }),
-            4 if can("rot") => {
-                self.add(at, 0, FaultKind::Rot(Rot { nodes: nodes.clone(), bits: 1 }));
-                FaultKind::Crash(Crash { nodes })
+            0 => AnyFault::Crash(Crash { nodes }),
+            1 => AnyFault::Kill(Kill { nodes }),
+            2 | 3 if can(Kind::Wipe) => AnyFault::Wipe(Wipe { nodes }),
+            4 if can(Kind::Rot) => {
+                self.add(at, 0, AnyFault::Rot(Rot { nodes: nodes.clone(), bits: 1 }));
+                AnyFault::Crash(Crash { nodes })
             }
-            _ => FaultKind::PowerLoss(PowerLoss { nodes }),
+            _ => AnyFault::PowerLoss(PowerLoss { nodes }),
         }
     }
 
@@ -362,10 +364,10 @@ impl Drawing<'_> {
         for other in self.others.clone().into_iter().filter(late) {
             let (from, to, by_ms) = (from.clone(), vec![other], self.draw_number(act.size));
             if act.what == What::ReachesOne || message.is_none() {
-                self.add(at, by_ms, FaultKind::OneWay(OneWay { from, to }));
+                self.add(at, by_ms, AnyFault::OneWay(OneWay { from, to }));
             } else {
                 let (message, nth, count, copy) = (message.clone(), 1, None, false);
-                self.add(at, lasts, FaultKind::LateMessage(LateMessage { message, from, to, nth, count, by_ms, copy }));
+                self.add(at, lasts, AnyFault::LateMessage(LateMessage { message, from, to, nth, count, by_ms, copy }));
             }
         }
     }

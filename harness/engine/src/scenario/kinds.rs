@@ -5,8 +5,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::ModeInfo;
 
 use super::Scenario;
-use crate::faults::Group;
-use crate::plan::FaultKind;
+use crate::faults::{Group, Kind, Need, Runner, Tag};
 
 /// The additional weight of clock faults in modes that rely on clocks.
 const CLOCK_WEIGHT: usize = 3;
@@ -22,38 +21,67 @@ const WEIGHTS: [(Group, usize); 7] = [
     (Group::Rollout, 3),
 ];
 
+impl Scenario {
+    /// The requested kinds of faults. `None` stands for all that the mode supports.
+    #[doc(hidden)]
+    pub fn fault_kinds(&self) -> Option<Vec<Kind>> {
+        Some(self.kinds()?.into_iter().filter_map(Kind::named).collect())
+    }
+}
+
 /// The requested kinds of faults that the mode supports.
-pub(super) fn possible(
-    scenario: &Scenario,
-    nodes: &[String],
-    mode: &ModeInfo,
-    has_open_load: bool,
-) -> Vec<&'static str> {
-    // The fault `twin` is added by `twins.rs`.
-    let endured = |kind: &&str| !FaultKind::is_beyond_most(kind) || mode.endures.contains(kind) && *kind != "twin";
-    let all = || FaultKind::ALL.iter().map(|(name, _)| *name).filter(endured).collect();
-    let wanted: Vec<&'static str> = scenario.kinds().unwrap_or_else(all);
-    let can_meet = |kind: &str| {
-        let is_offered = FaultKind::group(kind) != Some(Group::Cluster) || mode.operator.contains(&kind);
-        // Under an open load, a service with several versions gets `reconfigure` only as part of a rollout.
-        let suits_load = if has_open_load { kind != "reconfigure" || mode.versions < 2 } else { kind != "burst" };
-        FaultKind::is_felt_by(kind, nodes.len()) && !mode.never_meets.contains(&kind) && is_offered && suits_load
-    };
+pub(super) fn possible(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, has_open_load: bool) -> Vec<Kind> {
+    let mut kinds = scenario.fault_kinds().unwrap_or_else(|| tolerated(mode));
+
+    // Asking only for excluded faults shows what the mode gives up.
+    if !kinds.iter().all(|kind| is_excluded(*kind, mode)) {
+        kinds.retain(|kind| !is_excluded(*kind, mode));
+    }
+
+    kinds
+        .retain(|kind| kind.is_felt_by(nodes.len()) && can_meet(*kind, mode) && suits_load(*kind, mode, has_open_load));
+    kinds
+}
+
+/// The default kinds, except for `twin`, which `twins.rs` adds.
+fn tolerated(mode: &ModeInfo) -> Vec<Kind> {
+    let mut kinds = Kind::ALL.to_vec();
+    kinds.retain(|kind| *kind != Kind::Twin && (!kind.has(Tag::BeyondMost) || kind.is_in(&mode.endures)));
+    kinds
+}
+
+fn is_excluded(kind: Kind, mode: &ModeInfo) -> bool {
     // A stopped clock exceeds any bound on drift.
-    let is_excluded =
-        |kind: &str| mode.excludes.contains(&kind) || kind == "clock-freeze" && mode.drift_bound.is_some();
-    let wants_only_excluded = wanted.iter().all(|kind| is_excluded(kind));
-    wanted.into_iter().filter(|kind| can_meet(kind) && (wants_only_excluded || !is_excluded(kind))).collect()
+    kind.is_in(&mode.excludes) || kind == Kind::ClockFreeze && mode.drift_bound.is_some()
+}
+
+fn can_meet(kind: Kind, mode: &ModeInfo) -> bool {
+    let is_offered = !kind.needs(Need::Operator) || kind.is_in(mode.operator);
+    is_offered && kind.runs_in(Runner::Simulation) && !kind.needs(Need::Signals) && !kind.is_in(&mode.never_meets)
+}
+
+fn suits_load(kind: Kind, mode: &ModeInfo, has_open_load: bool) -> bool {
+    if has_open_load {
+        // A service with several versions changes its members only as part of a rollout.
+        kind != Kind::Reconfigure || mode.versions < 2
+    } else {
+        !kind.needs(Need::OpenLoad)
+    }
 }
 
 /// A random kind of fault. Draws its group first, so that large groups do not dominate.
-pub(super) fn any(kinds: &[&'static str], mode: &ModeInfo, chance: &mut Xoshiro256PlusPlus) -> Option<&'static str> {
-    let of = |group: Group| kinds.iter().copied().filter(move |kind| FaultKind::group(kind) == Some(group));
-    let reliance = |group| if group == Group::Clock && mode.drift_bound.is_some() { CLOCK_WEIGHT } else { 1 };
-    let weighed = WEIGHTS.into_iter().map(|(group, weight)| (group, weight * reliance(group)));
-    let known = weighed.filter(|(group, _)| of(*group).next().is_some());
-    let groups: Vec<Group> = known.flat_map(|(group, weight)| std::iter::repeat_n(group, weight)).collect();
-    of(*groups.choose(chance)?).collect::<Vec<_>>().choose(chance).copied()
+pub(super) fn any(kinds: &[Kind], mode: &ModeInfo, chance: &mut Xoshiro256PlusPlus) -> Option<Kind> {
+    let mut groups = Vec::new();
+    for (group, weight) in WEIGHTS {
+        if kinds.iter().any(|kind| kind.group() == group) {
+            let reliance = if group == Group::Clock && mode.drift_bound.is_some() { CLOCK_WEIGHT } else { 1 };
+            groups.extend(std::iter::repeat_n(group, weight * reliance));
+        }
+    }
+
+    let group = *groups.choose(chance)?;
+    let of_group: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.group() == group).collect();
+    of_group.choose(chance).copied()
 }
 
 /// A random name. Systems list their most important messages and events first, and these are drawn more often.
@@ -64,10 +92,5 @@ pub(super) fn choose_mostly_first(kinds: &[&str], chance: &mut Xoshiro256PlusPlu
 
 /// True if the fault destroys durable data.
 pub fn is_damaging(kind: &str) -> bool {
-    FaultKind::is_beyond_most(kind) && FaultKind::group(kind) == Some(Group::Disk)
-}
-
-/// True if the fault removes nodes from the cluster.
-pub(super) fn changes_members(kind: &str) -> bool {
-    matches!(kind, "remove" | "reconfigure")
+    Kind::named(kind).is_some_and(|kind| kind.has(Tag::Damages))
 }

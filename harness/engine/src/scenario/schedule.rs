@@ -26,20 +26,30 @@ use shakedown_workloads::OpenLoad;
 
 use super::Scenario;
 use super::incidents::{self, Incidents};
-use super::kinds::{any, changes_members, choose_mostly_first, is_damaging, possible};
+use super::kinds::{any, choose_mostly_first, possible};
 use crate::chance::Seed;
-use crate::faults::{Draw, Focus, Kill, OneWay, Partition, THERE, largest_minority, one_of};
-use crate::plan::{Fault, FaultKind, LASTING_MS, Moment};
+use crate::faults::{AnyFault, Draw, Focus, Kill, Kind, OneWay, Partition, THERE, Tag, largest_minority, one_of};
+use crate::plan::{LASTING_MS, Moment};
+use crate::spec::FaultSpec;
 
 /// Faults that separate nodes for a while, or depose the leader.
-const SEPARATING: [&str; 9] =
-    ["partition", "partition", "one-way", "kill", "crash", "power-loss", "power-loss", "pause", "transfer"];
+const SEPARATING: [Kind; 9] = [
+    Kind::Partition,
+    Kind::Partition,
+    Kind::OneWay,
+    Kind::Kill,
+    Kind::Crash,
+    Kind::PowerLoss,
+    Kind::PowerLoss,
+    Kind::Pause,
+    Kind::Transfer,
+];
 
 /// The most frequent triggers of metastable failures (Huang et al., OSDI 2022).
-const TRIGGERS: [&str; 5] = ["slow-node", "kill", "partition", "burst", "empty-cache"];
+const TRIGGERS: [Kind; 5] = [Kind::SlowNode, Kind::Kill, Kind::Partition, Kind::Burst, Kind::EmptyCache];
 
 /// This fault gets dedicated plans, because it would seldom show an effect among many other faults.
-const LATE: &str = "late-message";
+const LATE: Kind = Kind::LateMessage;
 /// The share of plans that delay messages of one kind.
 const LATE_PLANS: f64 = 0.25;
 /// The range of durations of such a fault, in milliseconds.
@@ -71,7 +81,7 @@ const ON_MS: u64 = 500;
 
 /// A fault whose targets are not chosen yet.
 struct UnaimedFault {
-    kind: &'static str,
+    kind: Kind,
     begins: Moment,
     lasts_ms: u64,
     /// The target, unless it is random.
@@ -79,17 +89,12 @@ struct UnaimedFault {
 }
 
 impl UnaimedFault {
-    fn at(kind: &'static str, at_ms: u64, lasts_ms: u64) -> UnaimedFault {
+    fn at(kind: Kind, at_ms: u64, lasts_ms: u64) -> UnaimedFault {
         UnaimedFault::new(kind, Moment::At { at_ms }, lasts_ms)
     }
 
-    fn new(kind: &'static str, begins: Moment, lasts_ms: u64) -> UnaimedFault {
-        UnaimedFault {
-            kind,
-            begins,
-            lasts_ms: if FaultKind::is_instant(kind) { 0 } else { lasts_ms },
-            focus: Focus::Nobody,
-        }
+    fn new(kind: Kind, begins: Moment, lasts_ms: u64) -> UnaimedFault {
+        UnaimedFault { kind, begins, lasts_ms, focus: Focus::Nobody }
     }
 
     fn aimed(self, focus: &Focus) -> UnaimedFault {
@@ -106,98 +111,105 @@ pub(super) fn faults(
     mode: &ModeInfo,
     has_open_load: bool,
     seed: Seed,
-) -> Vec<Fault> {
+) -> Vec<FaultSpec> {
     let possible = possible(scenario, nodes, mode, has_open_load);
     let frail = frail(nodes, mode.recovery, &mut seed.stream("frail"));
     let first = (scenario.stop_ms / 4).min(300);
-    // An incident combines several kinds of faults, so it needs all of them.
-    let may_have_incidents = scenario.kinds().is_none() && scenario.weather == FaultSchedule::Bursts && !has_open_load;
-    let mut chance = seed.stream("faults");
+    let stop = scenario.stop_ms;
+
     // A damaged disk and a membership change at the same time could leave too few healthy nodes. Each plan has at most
     // one of the two.
-    let spares = if chance.random_bool(0.5) { is_damaging } else { changes_members };
+    let mut chance = seed.stream("faults");
+    let left_out = if chance.random_bool(0.5) { Tag::Damages } else { Tag::ChangesMembers };
+    let mut kinds: Vec<Kind> = possible.iter().copied().filter(|kind| !kind.has(left_out)).collect();
+
+    // An incident combines several kinds of faults, so it needs all of them.
+    let mut faults = Vec::new();
+    let may_have_incidents = scenario.kinds().is_none() && scenario.weather == FaultSchedule::Bursts && !has_open_load;
     if may_have_incidents && seed.stream("incidents/share").random_bool(incidents::SHARE) {
-        let kinds: Vec<&'static str> = possible.iter().copied().filter(|kind| !spares(kind)).collect();
-        let stop = scenario.stop_ms;
-        let mut drawn = Incidents { kinds: &kinds, nodes, frail: &frail, mode, first, stop }.faults(seed);
-        // Some modes exclude every fault of an incident.
-        if !drawn.is_empty() {
-            drawn.extend(lasting(&drawn, nodes, healed, &possible, mode, stop, seed));
-            return drawn;
-        }
+        faults = Incidents { kinds: &kinds, nodes, frail: &frail, mode, first, stop }.faults(seed);
     }
-    let is_apart = |kind: &str| kind == LATE && scenario.weather == FaultSchedule::Bursts;
-    let gentle: Vec<&'static str> = possible.iter().copied().filter(|kind| !spares(kind) && !is_apart(kind)).collect();
-    let kinds = if gentle.is_empty() { &possible } else { &gentle };
-    let builder = ScheduleBuilder { kinds, nodes, mode, first, stop: scenario.stop_ms };
-    let has_late_plans = possible.contains(&LATE) && possible.len() > 1 && !mode.message_kinds.is_empty();
-    let mut late = seed.stream("faults/late-message");
-    let planned = match scenario.weather {
-        _ if has_open_load => builder.trigger(&mut chance),
-        FaultSchedule::Bursts if has_late_plans && late.random_bool(LATE_PLANS) => builder.late_messages(&mut late),
-        FaultSchedule::Bursts if chance.random_ratio(7, 8) => builder.bursts(&mut chance),
-        FaultSchedule::Bursts => builder.calm(&mut chance),
-        FaultSchedule::Uniform => builder.uniform(&mut chance),
-        FaultSchedule::OnAndOff => builder.on_and_off(&mut chance),
-    };
-    let mut faults = aim(planned, nodes, &frail, mode, seed);
+
+    // This includes the modes that exclude every fault of an incident.
+    if faults.is_empty() {
+        if scenario.weather == FaultSchedule::Bursts {
+            kinds.retain(|kind| *kind != LATE);
+        }
+        let kinds = if kinds.is_empty() { &possible } else { &kinds };
+        let builder = ScheduleBuilder { kinds, nodes, mode, first, stop };
+
+        let has_late_plans = possible.contains(&LATE) && possible.len() > 1 && !mode.message_kinds.is_empty();
+        let mut late = seed.stream("faults/late-message");
+        let planned = match scenario.weather {
+            _ if has_open_load => builder.trigger(&mut chance),
+            FaultSchedule::Bursts if has_late_plans && late.random_bool(LATE_PLANS) => builder.late_messages(&mut late),
+            FaultSchedule::Bursts if chance.random_ratio(7, 8) => builder.bursts(&mut chance),
+            FaultSchedule::Bursts => builder.calm(&mut chance),
+            FaultSchedule::Uniform => builder.uniform(&mut chance),
+            FaultSchedule::OnAndOff => builder.on_and_off(&mut chance),
+        };
+        faults = aim(planned, nodes, &frail, mode, seed);
+    }
+
     if !has_open_load {
-        faults.extend(lasting(&faults, nodes, healed, &possible, mode, scenario.stop_ms, seed));
+        faults.extend(lasting(&faults, nodes, healed, &possible, mode, stop, seed));
     }
     faults
 }
 
 /// Draws the targets and sizes of the faults.
-fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &ModeInfo, seed: Seed) -> Vec<Fault> {
+fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &ModeInfo, seed: Seed) -> Vec<FaultSpec> {
     // A fault that follows an event mostly targets the node of that event.
     let with_there = [mode.roles, &[THERE, THERE]].concat();
-    let aimed = (0..).zip(planned).filter_map(|(id, UnaimedFault { kind, begins, lasts_ms, focus })| {
-        let own = seed.below(&format!("fault/{id}"));
-        let roles = if matches!(begins, Moment::On { .. }) { &with_there } else { mode.roles };
-        let (drift_bound, chance) = (mode.drift_bound, &mut own.stream("what"));
-        let draw = Draw { nodes, frail, roles, drift_bound, focus, chance };
-        let mut fault = FaultKind::draw(kind, draw)?;
-        if let FaultKind::LateMessage(late) = &mut fault {
-            late.message = choose_mostly_first(&mode.message_kinds, &mut own.stream("message"));
-        }
-        let lasts_ms = lasts_ms.max(least_ms(kind, mode));
-        Some(Fault { id, seed: own.0, begins, lasts_ms, fault })
-    });
-    let mut faults: Vec<Fault> = aimed.collect();
-    if mode.drift_bound.is_some() {
+
+    let mut faults: Vec<FaultSpec> = Vec::new();
+    for (id, UnaimedFault { kind, begins, lasts_ms, focus }) in (0..).zip(planned) {
         // Two drifts of the same clock could exceed the bound.
-        let mut first = true;
-        faults.retain(|fault| fault.fault.name() != "clock-drift" || std::mem::take(&mut first));
+        if kind == Kind::ClockDrift && mode.drift_bound.is_some() && faults.iter().any(|fault| fault.kind() == kind) {
+            continue;
+        }
+
+        let fault_seed = seed.below(&format!("fault/{id}"));
+        let roles = if matches!(begins, Moment::On { .. }) { &with_there } else { mode.roles };
+        let chance = &mut fault_seed.stream("what");
+        let mut fault = kind.draw(Draw { nodes, frail, roles, drift_bound: mode.drift_bound, focus, chance });
+        if let AnyFault::LateMessage(late) = &mut fault {
+            late.message = choose_mostly_first(&mode.message_kinds, &mut fault_seed.stream("message"));
+        }
+
+        faults.push(FaultSpec::new(id, fault_seed.0, begins, lasts_ms.max(least_ms(kind, mode)), fault));
     }
     faults
 }
 
 /// The shortest useful duration of a fault. In a mode without clock jumps, only a long freeze sets clocks further apart
 /// than the mode's timeouts.
-fn least_ms(kind: &str, mode: &ModeInfo) -> u64 {
-    let longest =
-        mode.timeouts.iter().max().filter(|_| kind == "clock-freeze" && mode.excludes.contains(&"clock-jump"));
-    longest.map_or(0, |timeout| 2 * timeout.as_millis() as u64)
+fn least_ms(kind: Kind, mode: &ModeInfo) -> u64 {
+    if kind != Kind::ClockFreeze || !Kind::ClockJump.is_in(&mode.excludes) {
+        return 0;
+    }
+    mode.timeouts.iter().max().map_or(0, |longest| 2 * longest.as_millis() as u64)
 }
 
 /// A fault for the nodes that are not healed, which lasts until the end of the run. Half of these faults follow an
 /// event, because a system may recover from the same loss a moment earlier or later.
 fn lasting(
-    faults: &[Fault],
+    faults: &[FaultSpec],
     nodes: &[String],
     healed: &[String],
-    possible: &[&str],
+    possible: &[Kind],
     mode: &ModeInfo,
     stop_ms: u64,
     seed: Seed,
-) -> Option<Fault> {
+) -> Option<FaultSpec> {
     let others: Vec<String> = nodes.iter().filter(|node| !healed.contains(node)).cloned().collect();
     // Nodes that are faulty already, or outside the cluster, may be needed for the remaining majority.
-    let is_faulty = |kind: &str| is_damaging(kind) || changes_members(kind) || kind == "twin";
-    let must_heal_all = |fault: &Fault| is_faulty(fault.fault.name());
-    if others.is_empty() || faults.iter().any(must_heal_all) {
+    let mut kinds = faults.iter().map(FaultSpec::kind);
+    let must_heal_all = kinds.any(|kind| kind.has(Tag::Damages) || kind.has(Tag::ChangesMembers) || kind == Kind::Twin);
+    if others.is_empty() || must_heal_all {
         return None;
     }
+
     let own = seed.below("fault/lasting");
     let mut chance = own.stream("what");
     let begins = if mode.moments.is_empty() || chance.random_bool(0.5) {
@@ -206,19 +218,20 @@ fn lasting(
         let (on, nth) = (one_of(mode.moments, &mut chance), chance.random_range(2..=5));
         Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
     };
-    let id = faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
+
+    let id = super::next_id(faults);
     let fault = match chance.random_range(0..4) {
-        0 => FaultKind::Partition(Partition { sides: vec![others, healed.to_vec()] }),
-        1 => FaultKind::OneWay(OneWay { from: others, to: healed.to_vec() }),
-        2 => FaultKind::OneWay(OneWay { from: healed.to_vec(), to: others }),
-        _ => FaultKind::Kill(Kill { nodes: others }),
+        0 => AnyFault::Partition(Partition { sides: vec![others, healed.to_vec()] }),
+        1 => AnyFault::OneWay(OneWay { from: others, to: healed.to_vec() }),
+        2 => AnyFault::OneWay(OneWay { from: healed.to_vec(), to: others }),
+        _ => AnyFault::Kill(Kill { nodes: others }),
     };
-    possible.contains(&fault.name()).then_some(Fault { id, seed: own.0, begins, lasts_ms: LASTING_MS, fault })
+    possible.contains(&fault.kind()).then_some(FaultSpec { id, seed: own.0, begins, lasts_ms: LASTING_MS, fault })
 }
 
 /// The possible faults and their times.
 struct ScheduleBuilder<'a> {
-    kinds: &'a [&'static str],
+    kinds: &'a [Kind],
     nodes: &'a [String],
     mode: &'a ModeInfo,
     /// The earliest start of a fault, in milliseconds.
@@ -234,12 +247,7 @@ impl ScheduleBuilder<'_> {
     }
 
     /// With probability `share` a fault that separates nodes, otherwise any of `kinds`.
-    fn mostly_separating(
-        &self,
-        share: f64,
-        kinds: &[&'static str],
-        chance: &mut Xoshiro256PlusPlus,
-    ) -> Option<&'static str> {
+    fn mostly_separating(&self, share: f64, kinds: &[Kind], chance: &mut Xoshiro256PlusPlus) -> Option<Kind> {
         let separating = self.possible_of(&SEPARATING);
         let is_separating = !separating.is_empty() && chance.random_bool(share);
         if is_separating { separating.choose(chance).copied() } else { any(kinds, self.mode, chance) }
@@ -254,9 +262,9 @@ impl ScheduleBuilder<'_> {
         }
     }
 
-    /// The possible kinds among `names`, with repetitions.
-    fn possible_of(&self, names: &[&str]) -> Vec<&'static str> {
-        names.iter().filter_map(|name| self.kinds.iter().find(|kind| *kind == name)).copied().collect()
+    /// The possible kinds among `wanted`, with repetitions.
+    fn possible_of(&self, wanted: &[Kind]) -> Vec<Kind> {
+        wanted.iter().filter(|kind| self.kinds.contains(kind)).copied().collect()
     }
 
     /// Delays one or two kinds of messages for a while, then others. Half of these periods include another fault.
@@ -285,11 +293,11 @@ impl ScheduleBuilder<'_> {
         let [begins, ends] = OpenLoad::TRIGGER.map(|part| (self.stop as f64 * part) as u64);
         let target = self.nodes.choose(chance).cloned().map_or(Focus::Nobody, Focus::Node);
         let count = if chance.random_ratio(1, 4) { 2 } else { 1 };
-        let frequent: Vec<&'static str> = self.kinds.iter().copied().filter(|kind| TRIGGERS.contains(kind)).collect();
+        let frequent: Vec<Kind> = self.kinds.iter().copied().filter(|kind| TRIGGERS.contains(kind)).collect();
         let mut fault = |_| {
             let is_frequent = !frequent.is_empty() && chance.random_bool(0.5);
             let kind = if is_frequent { frequent.choose(chance)? } else { self.kinds.choose(chance)? };
-            Some(UnaimedFault::at(kind, begins, ends - begins).aimed(&target))
+            Some(UnaimedFault::at(*kind, begins, ends - begins).aimed(&target))
         };
         (0..count).filter_map(&mut fault).collect()
     }
@@ -297,7 +305,7 @@ impl ScheduleBuilder<'_> {
     fn uniform(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
         let count = chance.random_range(1..=8);
         let one = |_| {
-            let kind = self.kinds.choose(chance)?;
+            let kind = *self.kinds.choose(chance)?;
             Some(UnaimedFault::at(kind, chance.random_range(self.first..=self.last()), duration(&[], chance)))
         };
         (0..count).filter_map(one).collect()
@@ -305,13 +313,13 @@ impl ScheduleBuilder<'_> {
 
     fn on_and_off(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
         let begins = (self.first..=self.last()).step_by(2 * ON_MS as usize);
-        begins.filter_map(|at_ms| Some(UnaimedFault::at(self.kinds.choose(chance)?, at_ms, ON_MS))).collect()
+        begins.filter_map(|at_ms| Some(UnaimedFault::at(*self.kinds.choose(chance)?, at_ms, ON_MS))).collect()
     }
 
     /// Draws a few independent faults, usually one to four. Their kinds are a random subset, because faults can
     /// suppress each other (swarm testing, Groce et al. 2012).
     fn calm(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
-        let some: Vec<&'static str> = self.kinds.iter().copied().filter(|_| chance.random_bool(0.5)).collect();
+        let some: Vec<Kind> = self.kinds.iter().copied().filter(|_| chance.random_bool(0.5)).collect();
         let kinds = if some.is_empty() { self.kinds } else { &some };
         // Times at which several faults occur together. A system may survive each one alone, but not their combination.
         let incidents: Vec<u64> =
@@ -340,10 +348,10 @@ impl ScheduleBuilder<'_> {
             let plus_ms = if chance.random_bool(0.25) { 0 } else { chance.random_range(0..=60) };
             return Moment::On { on, node: None, nth, plus_ms };
         }
-        let incident = incidents.choose(chance).filter(|_| chance.random_bool(0.5));
-        let at_ms = match incident {
-            Some(incident) => (incident + chance.random_range(0..=200)).min(self.last()),
-            None => chance.random_range(self.first..=self.last()),
+
+        let at_ms = match incidents.choose(chance) {
+            Some(incident) if chance.random_bool(0.5) => (incident + chance.random_range(0..=200)).min(self.last()),
+            _ => chance.random_range(self.first..=self.last()),
         };
         Moment::At { at_ms }
     }

@@ -9,30 +9,14 @@ use shakedown_workloads::OpenLoad;
 
 use super::{Scenario, kinds, next_id};
 use crate::chance::Seed;
-use crate::faults::{Draw, Focus};
-use crate::plan::{Fault, FaultKind, Moment, Plan};
+use crate::faults::{Draw, Focus, Kind, Runner};
+use crate::plan::Moment;
+use crate::spec::{FaultSpec, RunSpec};
 
 /// The outages that the real services have too. None of them destroys acknowledged data.
-const KINDS: [&str; 5] = ["partition", "kill", "power-loss", "pause", "slow-node"];
-/// The faults that target a real server. Those of the whole network, such as `delay`, reach it too.
-const OF_SERVERS: [&str; 14] = [
-    "partition",
-    "one-way",
-    "flapping",
-    "slow-link",
-    "stall",
-    "reset",
-    "crash",
-    "kill",
-    "pause",
-    "slow-node",
-    "clock-jump",
-    "clock-drift",
-    "clock-strobe",
-    "clock-freeze",
-];
+const KINDS: [Kind; 5] = [Kind::Partition, Kind::Kill, Kind::PowerLoss, Kind::Pause, Kind::SlowNode];
 /// The faults that lose the answer to a commit.
-const AFTER_COMMITS: [&str; 3] = ["reset", "crash", "kill"];
+const AFTER_COMMITS: [Kind; 3] = [Kind::Reset, Kind::Crash, Kind::Kill];
 /// The largest number of faults of one stand-in.
 const MOST: u32 = 4;
 
@@ -45,38 +29,42 @@ pub(super) fn faults(
     first_id: u32,
     has_open_load: bool,
     seed: Seed,
-) -> Vec<Fault> {
-    let wanted = scenario.kinds();
-    let is_wanted = |kind: &&str| wanted.as_ref().is_none_or(|wanted| wanted.contains(kind));
-    let is_possible = |kind: &&str| !mode.excludes.contains(kind) && !mode.never_meets.contains(kind);
-    let kinds: Vec<&'static str> = KINDS.into_iter().filter(|kind| is_wanted(kind) && is_possible(kind)).collect();
+) -> Vec<FaultSpec> {
+    let mut kinds = KINDS.to_vec();
+    kinds.retain(|kind| !kind.is_in(&mode.excludes) && !kind.is_in(&mode.never_meets));
+    if let Some(wanted) = scenario.fault_kinds() {
+        kinds.retain(|kind| wanted.contains(kind));
+    }
+
     let mut faults = Vec::new();
     for name in &mode.stand_ins {
         let target = Target { name, nodes, mode, stop_ms: scenario.stop_ms, has_open_load, seed };
         faults.extend(target.outages("stand-in", |chance| kinds.choose(chance).copied()));
     }
-    (first_id..).zip(faults).map(|(id, fault)| Fault { id, ..fault }).collect()
+    (first_id..).zip(faults).map(|(id, fault)| FaultSpec { id, ..fault }).collect()
 }
 
 /// Replaces the faults that a node has got as a stand-in with those of a real server.
-pub fn redraw_for_server(plan: &mut Plan, name: &String, scenario: &Scenario, mode: &ModeInfo, has_open_load: bool) {
-    let seed = Seed(plan.seed);
-    let target = Target { name, nodes: &plan.nodes, mode, stop_ms: plan.stop_ms, has_open_load, seed };
-    plan.faults.retain(|fault| (0..MOST).all(|nth| fault.seed != target.seed_of("stand-in", nth).0));
-    let mut kinds = kinds::possible(scenario, &plan.nodes, mode, has_open_load);
-    kinds.retain(|kind| OF_SERVERS.contains(kind));
+pub fn redraw_for_server(spec: &mut RunSpec, name: &String, scenario: &Scenario, mode: &ModeInfo, has_open_load: bool) {
+    let seed = Seed(spec.seed);
+    let target = Target { name, nodes: spec.nodes, mode, stop_ms: spec.stop_ms, has_open_load, seed };
+    spec.faults.retain(|fault| (0..MOST).all(|nth| fault.seed != target.seed_of("stand-in", nth).0));
+
+    let mut kinds = kinds::possible(scenario, spec.nodes, mode, has_open_load);
+    kinds.retain(|kind| kind.runs_in(Runner::ServerInStep));
     let mut faults = target.outages("server", |chance| kinds::any(&kinds, mode, chance));
+
     // Under an open load, all faults must end at the same time.
     if let Some(kind) = AFTER_COMMITS.into_iter().find(|kind| kinds.contains(kind) && !has_open_load) {
         let mut chance = seed.stream(&format!("commits/{name}"));
         for fault in target.outages("after-commit", |_| Some(kind)) {
             // Services commit at very different rates. The bound assumes one commit in 10 ms.
-            let nth = chance.random_range(0.0..(plan.stop_ms.max(20) as f64 / 10.0).ln()).exp() as u32;
+            let nth = chance.random_range(0.0..(spec.stop_ms.max(20) as f64 / 10.0).ln()).exp() as u32;
             let begins = Moment::On { on: COMMITTED.to_owned(), node: Some(name.clone()), nth, plus_ms: 0 };
-            faults.push(Fault { begins, lasts_ms: fault.lasts_ms.min(50), ..fault });
+            faults.push(FaultSpec { begins, lasts_ms: fault.lasts_ms.min(50), ..fault });
         }
     }
-    plan.faults.extend((next_id(&plan.faults)..).zip(faults).map(|(id, fault)| Fault { id, ..fault }));
+    spec.faults.extend((next_id(&spec.faults)..).zip(faults).map(|(id, fault)| FaultSpec { id, ..fault }));
 }
 
 /// A node whose faults are drawn.
@@ -95,7 +83,7 @@ impl Target<'_> {
     }
 
     /// Draws faults at fixed times, without their numbers.
-    fn outages(&self, stream: &str, kind: impl Fn(&mut Xoshiro256PlusPlus) -> Option<&'static str>) -> Vec<Fault> {
+    fn outages(&self, stream: &str, kind: impl Fn(&mut Xoshiro256PlusPlus) -> Option<Kind>) -> Vec<FaultSpec> {
         let Target { name, stop_ms, .. } = *self;
         let mut chance = self.seed.stream(&format!("{stream}/{name}"));
         let count = if self.has_open_load { 1 } else { chance.random_range(0..=MOST) };
@@ -109,14 +97,14 @@ impl Target<'_> {
                 let exponent = chance.random_range(50f64.ln()..1_500f64.ln());
                 (chance.random_range(stop_ms / 10..=stop_ms * 3 / 4), exponent.exp() as u64)
             };
-            let lasts_ms = if FaultKind::is_instant(kind) { 0 } else { lasts_ms };
+
             // These two kinds choose among the nodes without regard to the focus.
-            let nodes = if matches!(kind, "stall" | "reset") { std::slice::from_ref(name) } else { self.nodes };
-            let own = self.seed_of(stream, nth);
-            let (focus, chance) = (Focus::Alone(name.clone()), &mut own.stream("what"));
+            let nodes = if matches!(kind, Kind::Stall | Kind::Reset) { std::slice::from_ref(name) } else { self.nodes };
+            let fault_seed = self.seed_of(stream, nth);
+            let focus = Focus::Alone(name.clone());
+            let chance = &mut fault_seed.stream("what");
             let draw = Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.drift_bound, focus, chance };
-            let fault = |fault| Fault { id: 0, seed: own.0, begins: Moment::At { at_ms }, lasts_ms, fault };
-            faults.extend(FaultKind::draw(kind, draw).map(fault));
+            faults.push(FaultSpec::new(0, fault_seed.0, Moment::At { at_ms }, lasts_ms, kind.draw(draw)));
         }
         faults
     }

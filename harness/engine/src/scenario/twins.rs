@@ -6,8 +6,9 @@ use shakedown_system::{ModeInfo, Recovery};
 
 use super::{Scenario, schedule};
 use crate::chance::Seed;
-use crate::faults::{Draw, Focus, LateMessage, Twin};
-use crate::plan::{Fault, FaultKind, LASTING_MS, Moment};
+use crate::faults::{AnyFault, Draw, Focus, Kind, LateMessage, Twin};
+use crate::plan::{LASTING_MS, Moment};
+use crate::spec::FaultSpec;
 
 /// The share of plans with this fault.
 const SHARE: f64 = 0.5;
@@ -18,20 +19,20 @@ const UNEVEN: f64 = 0.4;
 const DECIDING: usize = 3;
 
 /// Adds the fault to a plan, or replaces the faults of the plan.
-pub(super) fn add(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, faults: &mut Vec<Fault>, seed: Seed) {
+pub(super) fn add(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, faults: &mut Vec<FaultSpec>, seed: Seed) {
     match fault(scenario, nodes, mode, faults, seed) {
         Some(twin) if seed.stream("twin/uneven").random_bool(UNEVEN) => {
             *faults = uneven(scenario, nodes, mode, &twin, seed);
         }
         twin => faults.extend(twin),
     }
-    if mode.endures.contains(&"twin") {
+    if Kind::Twin.is_in(&mode.endures) {
         add_accomplices(nodes, faults, seed);
     }
 }
 
 /// Twins further nodes, up to the f that 3f + 1 nodes tolerate. The first of the `frail` nodes is twinned already.
-fn add_accomplices(nodes: &[String], faults: &mut [Fault], seed: Seed) {
+fn add_accomplices(nodes: &[String], faults: &mut [FaultSpec], seed: Seed) {
     let mut faulty = schedule::frail(nodes, Recovery::Majority, &mut seed.stream("frail"));
     faulty.truncate(nodes.len().saturating_sub(1) / 3);
     // A node that never returns is one of the f.
@@ -39,7 +40,7 @@ fn add_accomplices(nodes: &[String], faults: &mut [Fault], seed: Seed) {
         return;
     }
     for fault in faults {
-        let FaultKind::Twin(Twin { nodes: twinned, first, second }) = &mut fault.fault else { continue };
+        let AnyFault::Twin(Twin { nodes: twinned, first, second }) = &mut fault.fault else { continue };
         if faulty.len() > 1 && twinned.iter().all(|node| faulty.contains(node)) {
             twinned.clone_from(&faulty);
             first.retain(|node| !faulty.contains(node));
@@ -51,17 +52,17 @@ fn add_accomplices(nodes: &[String], faults: &mut [Fault], seed: Seed) {
 /// One node reaches only the first process of the twinned node; the other nodes reach both processes. Messages to those
 /// other nodes are late, one kind at a time. The first process therefore answers clients in step with the single node,
 /// and the second process in step with the other nodes.
-fn uneven(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, twin: &Fault, seed: Seed) -> Vec<Fault> {
+fn uneven(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, twin: &FaultSpec, seed: Seed) -> Vec<FaultSpec> {
     let twinned = match &twin.fault {
-        FaultKind::Twin(Twin { nodes: twinned, .. }) if twinned.len() < nodes.len() => twinned,
+        AnyFault::Twin(Twin { nodes: twinned, .. }) if twinned.len() < nodes.len() => twinned,
         _ => return vec![twin.clone()],
     };
     let mut chance = seed.stream("twin/late");
     let mut rest: Vec<String> = nodes.iter().filter(|node| !twinned.contains(node)).cloned().collect();
     let first = vec![rest.remove(chance.random_range(0..rest.len()))];
-    let fault = FaultKind::Twin(Twin { nodes: twinned.clone(), first, second: Vec::new() });
+    let fault = AnyFault::Twin(Twin { nodes: twinned.clone(), first, second: Vec::new() });
     let begins = |at_ms| Moment::At { at_ms };
-    let mut faults = vec![Fault { id: 0, begins: begins(100), lasts_ms: scenario.stop_ms, fault, ..twin.clone() }];
+    let mut faults = vec![FaultSpec { id: 0, begins: begins(100), lasts_ms: scenario.stop_ms, fault, ..twin.clone() }];
     let mut at = chance.random_range(150..400);
     for id in 1.. {
         if at >= scenario.stop_ms {
@@ -73,7 +74,7 @@ fn uneven(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, twin: &Fault, 
         let (from, to) = (Vec::new(), rest.clone());
         let late = LateMessage { message, from, to, nth: 1, count: None, by_ms, copy: false };
         let own = seed.below(&format!("fault/late/{id}")).0;
-        faults.push(Fault { id, seed: own, begins: begins(at), lasts_ms, fault: FaultKind::LateMessage(late) });
+        faults.push(FaultSpec { id, seed: own, begins: begins(at), lasts_ms, fault: AnyFault::LateMessage(late) });
         at += lasts_ms;
     }
     faults
@@ -81,9 +82,15 @@ fn uneven(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, twin: &Fault, 
 
 /// Draws the fault. It lasts for a large part of the run, because the two processes need time to disagree. It targets
 /// the node whose disk may be damaged, so that no second node counts as faulty.
-fn fault(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, faults: &[Fault], seed: Seed) -> Option<Fault> {
+fn fault(
+    scenario: &Scenario,
+    nodes: &[String],
+    mode: &ModeInfo,
+    faults: &[FaultSpec],
+    seed: Seed,
+) -> Option<FaultSpec> {
     let mut chance = seed.stream("twin");
-    let is_drawn = scenario.kinds().is_none() && mode.endures.contains(&"twin") && chance.random_bool(SHARE);
+    let is_drawn = scenario.kinds().is_none() && Kind::Twin.is_in(&mode.endures) && chance.random_bool(SHARE);
     // A node that never returns is faulty already.
     if !is_drawn || faults.iter().any(|fault| fault.lasts_ms == LASTING_MS) {
         return None;
@@ -94,6 +101,6 @@ fn fault(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, faults: &[Fault
     let draw = Draw { nodes, frail: &frail, roles, drift_bound: None, focus, chance: own_chance };
     let begins = Moment::At { at_ms: chance.random_range(0..=scenario.stop_ms / 2) };
     let lasts_ms = chance.random_range(scenario.stop_ms / 4..=scenario.stop_ms);
-    let id = faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
-    Some(Fault { id, seed: own.0, begins, lasts_ms, fault: FaultKind::draw("twin", draw)? })
+    let id = super::next_id(faults);
+    Some(FaultSpec { id, seed: own.0, begins, lasts_ms, fault: Kind::Twin.draw(draw) })
 }

@@ -4,10 +4,10 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::catalogue::JudgedRun;
-use crate::faults::THERE;
+use crate::faults::{THERE, Tag};
 use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use crate::runner::MILLISECOND;
-use crate::scenario::is_damaging;
+use crate::spec::{FaultSpec, RunSpec};
 
 use super::{Invoked, Search, TIMINGS, invocations, timings};
 
@@ -121,10 +121,10 @@ impl Search<'_> {
         self.cut(
             |plan| plan.faults.len(),
             |best, kept| {
-                let mut plan = best.plan.clone();
+                let mut faults = best.spec().faults;
                 let mut kept = kept.iter();
-                plan.faults.retain(|_| *kept.next().unwrap_or(&true));
-                plan
+                faults.retain(|_| *kept.next().unwrap_or(&true));
+                best.plan.clone().with_faults(&faults)
             },
         );
     }
@@ -159,7 +159,7 @@ impl Search<'_> {
         );
         // Renumbering moves clients to other regions. If the failure needs their places, empty clients fill the gaps.
         let plan = &self.best.plan;
-        let regions = plan.deployment().regions.len().max(1);
+        let regions = self.best.spec().deployment.regions.len().max(1);
         let fewer = [1, regions].map(|regions| busy_clients(&plan.clients, regions)).into_iter();
         let fewer = fewer.filter(|clients| (1..plan.clients.len()).contains(&clients.len()));
         let candidates: Vec<Plan> = fewer.map(|clients| Plan { clients, ..plan.clone() }).collect();
@@ -215,39 +215,12 @@ impl Search<'_> {
 
     /// Removes nodes that no fault names.
     pub fn cut_nodes(&mut self) {
-        let pairing = self.pairing;
-        // Without a service that it depends on, the system fails for another reason.
-        let is_stand_in = |plan: &Plan, node: &String| {
-            pairing.system().mode(&plan.mode).is_some_and(|mode| mode.stand_ins.contains(node))
-        };
+        let mode = self.pairing.system().mode(&self.best.plan.mode);
+        let stand_ins = mode.map_or(&[][..], |mode| &mode.stand_ins);
+
         loop {
-            let plan = &self.best.plan;
-            let is_named = |node: &String| {
-                let named =
-                    plan.faults.iter().any(|fault| fault.fault.groups().into_iter().flatten().any(|name| name == node));
-                let awaited = plan
-                    .faults
-                    .iter()
-                    .any(|fault| matches!(&fault.begins, Moment::On { node: Some(awaited), .. } if awaited == node));
-                named || awaited
-            };
-            let without = |node: &String| {
-                let mut plan = plan.clone();
-                plan.nodes.retain(|other| other != node);
-                plan.healed.retain(|other| other != node);
-                plan
-            };
-            // A cluster is not expected to survive the loss of half of its disks: that would be another failure.
-            let damaged: BTreeSet<&String> = (plan.faults.iter())
-                .filter(|fault| is_damaging(fault.fault.name()))
-                .flat_map(|fault| fault.fault.groups().into_iter().flatten())
-                .collect();
-            let survives = |plan: &Plan| {
-                let has_own_node = plan.nodes.iter().any(|node| !is_stand_in(plan, node));
-                has_own_node && (damaged.is_empty() || 2 * damaged.len() < plan.nodes.len())
-            };
-            let unnamed = plan.nodes.iter().rev().filter(|node| !is_named(node) && !is_stand_in(plan, node));
-            let candidates = unnamed.map(without).filter(survives).collect();
+            let removable = removable_nodes(&self.best.spec(), stand_ins);
+            let candidates = removable.into_iter().map(|node| without_node(&self.best.plan, node)).collect();
             if self.take_first(candidates).is_none() {
                 return;
             }
@@ -280,6 +253,31 @@ impl Search<'_> {
             }
         }
     }
+}
+
+/// The nodes that no fault names and that the cluster can do without, the last one first.
+fn removable_nodes<'p>(spec: &RunSpec<'p>, stand_ins: &[String]) -> Vec<&'p String> {
+    // Without a service that it depends on, or with half of its disks lost, the system fails for another reason.
+    let own_nodes = spec.own_nodes(stand_ins);
+    let damaging = spec.faults.iter().filter(|fault| fault.kind().has(Tag::Damages));
+    let damaged: BTreeSet<&String> = damaging.flat_map(FaultSpec::names).collect();
+    if own_nodes.len() < 2 || 2 * damaged.len() >= spec.nodes.len() - 1 {
+        return Vec::new();
+    }
+
+    own_nodes.iter().rev().filter(|node| !spec.faults.iter().any(|fault| mentions(fault, node))).collect()
+}
+
+fn mentions(fault: &FaultSpec, node: &String) -> bool {
+    let awaits = matches!(&fault.begins, Moment::On { node: Some(awaited), .. } if awaited == node);
+    awaits || fault.names().any(|name| name == node)
+}
+
+fn without_node(plan: &Plan, node: &String) -> Plan {
+    let mut plan = plan.clone();
+    plan.nodes.retain(|other| other != node);
+    plan.healed.retain(|other| other != node);
+    plan
 }
 
 /// The plan of a run without the planned operation that has this index in the history.

@@ -1,7 +1,9 @@
 //! The steps that make faults milder, or merge them.
 
 use crate::catalogue::Pairing;
-use crate::plan::{Fault, FaultKind, LASTING_MS, Moment, Plan};
+use crate::faults::AnyFault;
+use crate::plan::{LASTING_MS, Moment, Plan};
+use crate::spec::FaultSpec;
 
 use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
 
@@ -9,9 +11,9 @@ use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
 const MANY_TIMINGS: usize = 8;
 
 /// The milder form of a fault, unless the plan's mode guarantees nothing under that kind.
-pub(crate) fn milder(pairing: &dyn Pairing, plan: &Plan, fault: &Fault) -> Option<Fault> {
+pub(crate) fn milder(pairing: &dyn Pairing, plan: &Plan, fault: &FaultSpec) -> Option<FaultSpec> {
     let excluded = &pairing.system().mode(&plan.mode)?.excludes;
-    fault.milder().filter(|milder| !excluded.contains(&milder.fault.name()))
+    fault.milder().filter(|milder| !milder.kind().is_in(excluded))
 }
 
 impl Search<'_> {
@@ -46,16 +48,14 @@ impl Search<'_> {
     /// Replaces a fault and the next one of its kind by a single fault, as long as many remain.
     fn merge_faults(&mut self) {
         while self.best.plan.faults.len() > FEW_FAULTS {
-            let plan = &self.best.plan;
-            let with_next = |one: usize| {
-                let mut later = (one + 1..plan.faults.len()).map(|at| (at, &plan.faults[at]));
-                let (other, both) = later.find_map(|(at, other)| Some((at, merged(&plan.faults[one], other)?)))?;
-                let mut plan = plan.clone();
-                plan.faults[one] = both;
-                plan.faults.remove(other);
-                Some((one, plan))
-            };
-            let smaller: Vec<(usize, Plan)> = (0..plan.faults.len()).filter_map(with_next).collect();
+            let faults = self.best.spec().faults;
+            let mut smaller = Vec::new();
+            for at in 0..faults.len() {
+                if let Some(fewer) = merge_with_next(&faults, at) {
+                    smaller.push((at, self.best.plan.clone().with_faults(&fewer)));
+                }
+            }
+
             if self.take_smaller(smaller.into_iter()).is_none() {
                 return;
             }
@@ -68,9 +68,10 @@ impl Search<'_> {
             let plan = &self.best.plan;
             let with = |simulation| {
                 let mut plan = plan.clone();
-                plan.set_simulation(simulation).ok().map(|()| plan)
+                plan.store_simulation(simulation);
+                plan
             };
-            if self.take_first(plan.simulation().milder().filter_map(with).collect()).is_none() {
+            if self.take_first(plan.simulation().milder().map(with).collect()).is_none() {
                 return;
             }
         }
@@ -78,11 +79,13 @@ impl Search<'_> {
 
     /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail.
     pub fn weaken_faults(&mut self) {
-        for at in 0..self.best.plan.faults.len() {
-            while let Some(milder) = milder(self.pairing, &self.best.plan, &self.best.plan.faults[at]) {
-                let mut plan = self.best.plan.clone();
-                plan.faults[at] = milder;
+        let mut faults = self.best.spec().faults;
+        for at in 0..faults.len() {
+            while let Some(milder) = milder(self.pairing, &self.best.plan, &faults[at]) {
+                let harsher = std::mem::replace(&mut faults[at], milder);
+                let plan = self.best.plan.clone().with_faults(&faults);
                 if self.take_smaller([(0, plan)].into_iter()).is_none() {
+                    faults[at] = harsher;
                     break;
                 }
             }
@@ -90,25 +93,37 @@ impl Search<'_> {
     }
 }
 
+/// Merges a fault with the next one that allows it.
+fn merge_with_next(faults: &[FaultSpec], one: usize) -> Option<Vec<FaultSpec>> {
+    let (other, both) = (one + 1..faults.len()).find_map(|at| Some((at, merged(&faults[one], &faults[at])?)))?;
+
+    let mut fewer = faults.to_vec();
+    fewer[one] = both;
+    fewer.remove(other);
+    Some(fewer)
+}
+
 /// A fault that covers the time and the nodes of two faults of one kind.
-fn merged(one: &Fault, other: &Fault) -> Option<Fault> {
+fn merged(one: &FaultSpec, other: &FaultSpec) -> Option<FaultSpec> {
     let (Moment::At { at_ms: first }, Moment::At { at_ms: second }) = (&one.begins, &other.begins) else { return None };
     let mut fault = one.fault.clone();
     if fault != other.fault {
         let (nodes, more) = match (&mut fault, &other.fault) {
-            (FaultKind::Crash(one), FaultKind::Crash(other)) => (&mut one.nodes, &other.nodes),
-            (FaultKind::Kill(one), FaultKind::Kill(other)) => (&mut one.nodes, &other.nodes),
-            (FaultKind::PowerLoss(one), FaultKind::PowerLoss(other)) => (&mut one.nodes, &other.nodes),
-            (FaultKind::Pause(one), FaultKind::Pause(other)) => (&mut one.nodes, &other.nodes),
+            (AnyFault::Crash(one), AnyFault::Crash(other)) => (&mut one.nodes, &other.nodes),
+            (AnyFault::Kill(one), AnyFault::Kill(other)) => (&mut one.nodes, &other.nodes),
+            (AnyFault::PowerLoss(one), AnyFault::PowerLoss(other)) => (&mut one.nodes, &other.nodes),
+            (AnyFault::Pause(one), AnyFault::Pause(other)) => (&mut one.nodes, &other.nodes),
             _ => return None,
         };
         nodes.retain(|node| !more.contains(node));
         nodes.extend_from_slice(more);
     }
-    let (at_ms, ends) = (*first.min(second), (first + one.lasts_ms).max(second + other.lasts_ms));
-    let lasts_ms = if FaultKind::is_instant(fault.name()) { 0 } else { ends - at_ms };
+
+    let at_ms = *first.min(second);
+    let ends = (first + one.lasts_ms).max(second + other.lasts_ms);
+    let lasts_ms = fault.kind().duration(ends - at_ms);
     // A fault that is never healed must not spread to nodes that are.
-    (lasts_ms < LASTING_MS).then_some(Fault { begins: Moment::At { at_ms }, lasts_ms, fault, ..*one })
+    (lasts_ms < LASTING_MS).then_some(FaultSpec { begins: Moment::At { at_ms }, lasts_ms, fault, ..*one })
 }
 
 #[cfg(test)]
@@ -116,9 +131,9 @@ mod tests {
     use super::*;
     use crate::faults::{Kill, Pause};
 
-    fn kill(at_ms: u64, lasts_ms: u64, nodes: &[&str]) -> Fault {
-        let fault = FaultKind::Kill(Kill { nodes: nodes.iter().map(|node| (*node).to_owned()).collect() });
-        Fault { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+    fn kill(at_ms: u64, lasts_ms: u64, nodes: &[&str]) -> FaultSpec {
+        let fault = AnyFault::Kill(Kill { nodes: nodes.iter().map(|node| (*node).to_owned()).collect() });
+        FaultSpec { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
     }
 
     #[test]
@@ -127,7 +142,7 @@ mod tests {
         assert_eq!(merged(&first, &kill(30, 5, &["n1"])), Some(kill(10, 25, &["n1"])));
         assert_eq!(merged(&first, &kill(8, 3, &["n1", "n2"])), Some(kill(8, 7, &["n1", "n2"])));
         assert_eq!(merged(&first, &kill(30, LASTING_MS, &["n2"])), None);
-        let pause = Fault { fault: FaultKind::Pause(Pause { nodes: vec!["n1".to_owned()] }), ..first.clone() };
+        let pause = FaultSpec { fault: AnyFault::Pause(Pause { nodes: vec!["n1".to_owned()] }), ..first.clone() };
         assert_eq!(merged(&first, &pause), None);
     }
 }

@@ -7,17 +7,16 @@ use serde::{Deserialize, Serialize};
 use shakedown_results::traffic::{COMMITTED, LOCK_WAIT};
 
 use super::StandIn;
-use crate::faults::{Group, THERE};
-use crate::plan::{FaultKind, Moment, Plan, PlanError, invalid_at};
-
-/// The key in [`Plan::parameters`].
-const KEY: &str = "shakedown:servers";
+use crate::faults::{Kind, Need, THERE};
+use crate::plan::{Moment, Plan, PlanError, Setting, invalid_at};
+use crate::spec::{FaultSpec, RunSpec};
 
 /// The event of [`ServerEvent::Stuck`].
 pub const STUCK: &str = "server-stuck";
 
 /// The inputs of a real server. A run repeats only with the same ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct ServerBuild {
     /// The output of `--version`.
     pub version: String,
@@ -80,37 +79,13 @@ impl Servers {
         self.0.keys()
     }
 
-    pub fn record_in(&self, plan: &mut Plan) -> Result<(), PlanError> {
-        if self.0.is_empty() {
-            return Ok(());
-        }
-        if !plan.parameters.is_null() && !plan.parameters.is_object() {
-            let problem = "a real server needs a workload whose parameters are an object";
-            return Err(invalid_at("parameters", problem.to_owned()));
-        }
-        plan.parameters[KEY] = serde_json::to_value(&self.0).expect("builds serialize to JSON");
-        Ok(())
+    pub fn record_in(&self, plan: &mut Plan) {
+        plan.store(Setting::Servers, serde_json::json!(self.0));
     }
 
     /// A sentence for each server that differs from the one with which the plan was drawn.
-    pub fn differences(&self, plan: &Plan) -> Result<Vec<String>, PlanError> {
-        let recorded = plan.parameters.get(KEY).map(BTreeMap::<String, ServerBuild>::deserialize).transpose();
-        let recorded =
-            recorded.map_err(|error| invalid_at(format!("parameters.{KEY}"), error.to_string()))?.unwrap_or_default();
-        let version =
-            |build: Option<&ServerBuild>| build.map_or("a stand-in".to_owned(), |build| format!("{:?}", build.version));
-        let difference = |name: &String| match (recorded.get(name), self.0.get(name)) {
-            (then, now) if then == now => None,
-            (then, now) if version(then) == version(now) => {
-                Some(format!("{name} had other settings or migrations when the plan was recorded"))
-            }
-            (then, now) => Some(format!(
-                "the plan was recorded with {} as {name}, and now runs with {}",
-                version(then),
-                version(now)
-            )),
-        };
-        Ok(plan.nodes.iter().filter_map(difference).collect())
+    pub fn differences(&self, spec: &RunSpec) -> Vec<String> {
+        spec.nodes.iter().filter_map(|name| difference(name, spec.servers.get(name), self.0.get(name))).collect()
     }
 
     /// Refuses the kinds of faults that a test names, if they would silently spare a server.
@@ -122,27 +97,47 @@ impl Servers {
     }
 
     /// Refuses a plan with a fault that its server can't have.
-    pub fn check_plan(&self, plan: &Plan) -> Result<(), PlanError> {
-        for (at, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| is_refused(fault.fault.name())) {
-            let targets = fault.fault.groups().concat();
-            let follows = |name: &String| match &fault.begins {
-                Moment::On { node: Some(node), .. } => node == name,
-                Moment::On { on, .. } => [COMMITTED, LOCK_WAIT].contains(&on.as_str()),
-                Moment::At { .. } => false,
-            };
-            let is_hit =
-                |name: &&String| targets.iter().any(|target| target == *name || target == THERE && follows(name));
-            if let Some(name) = self.names().find(is_hit) {
-                return Err(invalid_at(format!("faults[{at}].fault"), refusal(fault.fault.name(), name)));
+    pub fn check_faults(&self, spec: &RunSpec) -> Result<(), PlanError> {
+        for (at, fault) in spec.faults.iter().enumerate() {
+            if fault.kind().needs(Need::SimulatedDisk)
+                && let Some(server) = self.names().find(|server| may_hit(fault, server))
+            {
+                return Err(invalid_at(format!("faults[{at}].fault"), refusal(fault.kind().name(), server)));
             }
         }
         Ok(())
     }
 }
 
-/// True for the faults that need a simulated disk.
+fn difference(name: &str, recorded: Option<&ServerBuild>, present: Option<&ServerBuild>) -> Option<String> {
+    if recorded == present {
+        return None;
+    }
+
+    let then = version(recorded);
+    let now = version(present);
+    if then == now {
+        Some(format!("{name} had other settings or migrations when the plan was recorded"))
+    } else {
+        Some(format!("the plan was recorded with {then} as {name}, and now runs with {now}"))
+    }
+}
+
+fn version(build: Option<&ServerBuild>) -> String {
+    build.map_or("a stand-in".to_owned(), |build| format!("{:?}", build.version))
+}
+
+fn may_hit(fault: &FaultSpec, server: &str) -> bool {
+    let follows_server = match &fault.begins {
+        Moment::On { node: Some(node), .. } => node == server,
+        Moment::On { on, .. } => [COMMITTED, LOCK_WAIT].contains(&on.as_str()),
+        Moment::At { .. } => false,
+    };
+    fault.names().any(|target| target == server || target == THERE && follows_server)
+}
+
 fn is_refused(kind: &str) -> bool {
-    kind == "twin" || FaultKind::group(kind) == Some(Group::Disk)
+    Kind::named(kind).is_some_and(|kind| kind.needs(Need::SimulatedDisk))
 }
 
 fn refusal(kind: &str, server: &str) -> String {

@@ -20,6 +20,7 @@ use crate::scenario::Scenario;
 use crate::shell::quoted;
 use crate::shrink::{Effort, shrink};
 use crate::simulation::real_resources;
+use crate::spec::RunSpec;
 use crate::stand_ins::{STUCK, Servers};
 
 use super::progress::Progress;
@@ -200,8 +201,9 @@ impl ErasedTest<'_> {
         let begun = Instant::now();
         let file = if path.is_dir() { path.join("plan.json") } else { path.to_owned() };
         let plan = Plan::read(&file).map_err(test_failure)?;
-        self.servers.check_plan(&plan).map_err(test_failure)?;
-        for difference in self.servers.differences(&plan).map_err(test_failure)? {
+        let spec = RunSpec::decode(&plan).map_err(test_failure)?;
+        self.servers.check_faults(&spec).map_err(test_failure)?;
+        for difference in self.servers.differences(&spec) {
             _ = writeln!(io::stderr(), "warning: {difference}, so the run may differ");
         }
         if let Some(out) = env::var_os(OUT) {

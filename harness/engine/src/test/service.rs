@@ -11,11 +11,12 @@ use shakedown_workloads::operations::rule_of;
 use super::{Summary, Test};
 use crate::catalogue::{Pairing, Replanned};
 use crate::chance::Seed;
-use crate::faults::Kill;
-use crate::plan::{Fault, FaultKind, Moment, Plan, PlanError, Simulation};
+use crate::faults::{AnyFault, GracefulStop};
+use crate::plan::{Moment, Plan, PlanError};
 use crate::runner::Supervisor;
 use crate::scenario::stand_ins::redraw_for_server;
 use crate::scenario::{Scenario, next_id};
+use crate::spec::{FaultSpec, RunSpec};
 use crate::stand_ins::{NewInvariant, Servers, UNSUPPORTED};
 
 #[derive(Clone, Default)]
@@ -134,22 +135,34 @@ impl<P: Pairing> Replanned for Operated<P> {
 
     fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let mut plan = self.base.draw(scenario, seed)?;
-        plan.quiet_ms = self.idle.map_or(plan.quiet_ms, |idle| (idle.as_millis() as u64).max(1));
-        let mode = &self.base.system().modes[0];
-        for server in self.servers.names() {
-            redraw_for_server(&mut plan, server, scenario, mode, self.base.has_open_load());
+        if let Some(idle) = self.idle {
+            plan.quiet_ms = (idle.as_millis() as u64).max(1);
         }
-        self.servers.record_in(&mut plan)?;
-        let Some(grace) = self.grace else { return Ok(plan) };
-        let nodes = plan.nodes.iter().filter(|node| !mode.stand_ins.contains(node)).cloned().collect();
-        let (id, own) = (next_id(&plan.faults), Seed(seed).below("sigterm"));
-        // The clients are busy then, and an open load admits faults.
-        let at_ms = own.stream("when").random_range(plan.stop_ms / 4..=plan.stop_ms / 3);
-        let (begins, lasts_ms) = (Moment::At { at_ms }, (grace.as_millis() as u64).clamp(1, plan.stop_ms.max(1)));
-        plan.faults.push(Fault { id, seed: own.0, begins, lasts_ms, fault: FaultKind::Kill(Kill { nodes }) });
-        plan.set_simulation(Simulation { sigterm: Some(id), ..plan.simulation() })?;
-        Ok(plan)
+        self.servers.record_in(&mut plan);
+
+        let mode = &self.base.system().modes[0];
+        let mut spec = RunSpec::decode(&plan)?;
+        for server in self.servers.names() {
+            redraw_for_server(&mut spec, server, scenario, mode, self.base.has_open_load());
+        }
+        if let Some(grace) = self.grace {
+            add_graceful_stop(&mut spec, &mode.stand_ins, grace);
+        }
+
+        let faults = spec.faults;
+        Ok(plan.with_faults(&faults))
     }
+}
+
+fn add_graceful_stop(spec: &mut RunSpec, stand_ins: &[String], grace: Duration) {
+    let fault = AnyFault::GracefulStop(GracefulStop { nodes: spec.own_nodes(stand_ins).to_vec() });
+    let fault_seed = Seed(spec.seed).below("sigterm");
+
+    // The clients are busy then, and an open load admits faults.
+    let at_ms = fault_seed.stream("when").random_range(spec.stop_ms / 4..=spec.stop_ms / 3);
+    let lasts_ms = (grace.as_millis() as u64).clamp(1, spec.stop_ms.max(1));
+
+    spec.faults.push(FaultSpec::new(next_id(&spec.faults), fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
 }
 
 type Observing = Box<dyn FnMut(&dyn Observation) -> Result<(), String>>;

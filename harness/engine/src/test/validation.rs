@@ -5,8 +5,9 @@ use shakedown_system::{System, SystemInfo};
 use shakedown_workloads::{Check, OpenLoad, Workload};
 
 use super::Test;
+use crate::faults::{Kind, Runner};
 use crate::judge::judged_claims;
-use crate::plan::{FaultKind, PlanError, Regions, invalid_at, offered, refusal};
+use crate::plan::{PlanError, Regions, invalid_at, offered, refusal};
 use crate::scenario::Rollout;
 
 impl<S: System, W: Workload> Test<S, W> {
@@ -79,12 +80,18 @@ pub fn number_of_nodes(nodes: Option<u32>, regions: Option<&Regions>) -> Result<
 }
 
 pub fn known_kinds(names: &[String]) -> Result<Vec<&'static str>, PlanError> {
-    let known: Vec<&'static str> = FaultKind::ALL.iter().map(|(name, _)| *name).collect();
-    let kind = |name: &String| {
-        let unknown = || invalid_at("faults", format!("there is no fault {name:?}; {}", offered(name, &known)));
-        known.iter().copied().find(|known| known == name).ok_or_else(unknown)
-    };
-    names.iter().map(kind).collect()
+    names.iter().map(|name| known_kind(name).map_err(|problem| invalid_at("faults", problem))).collect()
+}
+
+fn known_kind(name: &str) -> Result<&'static str, String> {
+    match Kind::named(name) {
+        None => {
+            Err(format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Runner::Simulation)))))
+        }
+        Some(Kind::GracefulStop) => Err(format!("{name} needs a grace period: use .graceful_stop(…)")),
+        Some(kind) if !kind.runs_in(Runner::Simulation) => Err(format!("the simulation does not support {name}")),
+        Some(kind) => Ok(kind.name()),
+    }
 }
 
 /// Checks that the system supports the faults and the strategy for changing its version.

@@ -8,9 +8,10 @@ use std::os::unix::fs::{DirBuilderExt, chown};
 use std::path::Path;
 use std::rc::Rc;
 
+use shakedown_engine::faults::Kind;
 use shakedown_engine::installed::{NOBODY, Scratch};
-use shakedown_engine::plan::Plan;
 use shakedown_engine::runner::host_names;
+use shakedown_engine::spec::RunSpec;
 
 use super::host::{Host, missing_namespaces};
 use super::keeper::protocol::Site;
@@ -38,11 +39,11 @@ pub fn isolated(position: usize, name: &str, below: &Path) -> Address {
 }
 
 impl Hosts {
-    pub fn open(plan: &Plan, refuses_root: bool) -> io::Result<Hosts> {
+    pub fn open(spec: &RunSpec, refuses_root: bool) -> io::Result<Hosts> {
         let is_isolated = missing_namespaces().is_none();
         let user = (refuses_root && !is_isolated && rustix::process::geteuid().is_root()).then_some(NOBODY);
         let scratch = Scratch::new(user)?;
-        let names = host_names(plan, &plan.deployment());
+        let names = host_names(spec);
         let mut addresses: Vec<Address> =
             names.iter().enumerate().map(|(at, name)| isolated(at, name, scratch.path())).collect();
         let mut reservations = Vec::new();
@@ -54,13 +55,13 @@ impl Hosts {
         let hosts_file = scratch.path().join("hosts.txt");
         let lines: String = addresses.iter().map(|Address { host, name, .. }| format!("{host} {name}\n")).collect();
         fs::write(&hosts_file, format!("127.0.0.1 localhost\n{lines}"))?;
-        let can_fill = plan.faults.iter().any(|fault| fault.fault.name() == "full");
+        let can_fill = spec.faults.iter().any(|fault| fault.kind() == Kind::DiskFull);
         let (mut all, mut links) = (Vec::new(), Vec::new());
         for Address { name, host: address, directory, .. } in addresses.iter().cloned() {
             DirBuilder::new().mode(0o700).create(&directory)?;
             chown(&directory, user, user)?;
             let (hosts_file, user) =
-                (is_isolated.then(|| hosts_file.clone()), user.filter(|_| plan.nodes.contains(&name)));
+                (is_isolated.then(|| hosts_file.clone()), user.filter(|_| spec.nodes.contains(&name)));
             let (host, link) = Host::open(&Site { name, address, directory, hosts_file, can_fill, user })?;
             all.push(Rc::new(host));
             links.extend(link);

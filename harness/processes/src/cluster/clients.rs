@@ -9,8 +9,8 @@ use serde_json::{Value as Json, json};
 use shakedown_engine::capture::label_of_json;
 use shakedown_engine::clients::Phase;
 use shakedown_engine::faults::CLIENTS;
-use shakedown_engine::plan::Plan;
 use shakedown_engine::simulation::host_context::{FieldValue, current_operation};
+use shakedown_engine::spec::RunSpec;
 use shakedown_results::traffic::Message;
 use shakedown_system::Local;
 use tokio::io::AsyncWriteExt;
@@ -49,20 +49,20 @@ pub struct ClientPool {
 impl ClientPool {
     pub fn new(
         recorder: &Rc<Recorder>,
-        plan: &Plan,
+        spec: &RunSpec,
         hosts: &[Rc<Host>],
         programs: Vec<Program>,
         timeout: Duration,
     ) -> ClientPool {
-        let (deployment, nodes) = (plan.deployment(), plan.nodes.len());
+        let (deployment, nodes) = (&spec.deployment, spec.nodes.len());
         let in_turn = |client: usize| (0..nodes).map(|nth| (client + nth) % nodes).collect();
-        let route = |client| deployment.route(&plan.nodes, client as u32).unwrap_or_else(|| in_turn(client));
+        let route = |client| deployment.route(spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
         ClientPool {
             recorder: Rc::clone(recorder),
             hosts: hosts.to_vec(),
             programs,
             timeout,
-            routes: RefCell::new((0..plan.clients.len()).map(route).collect()),
+            routes: RefCell::new((0..spec.clients.len()).map(route).collect()),
             fails_over: deployment.open_load,
             idle: RefCell::default(),
             open: Cell::new(0),

@@ -5,14 +5,13 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use shakedown_engine::faults::Group;
+use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::installed::find_program;
-use shakedown_engine::plan::FaultKind;
 
 use crate::definition::Table;
 
 pub fn is_moved_by(kind: &str) -> bool {
-    FaultKind::group(kind) == Some(Group::Clock)
+    Kind::named(kind).is_some_and(|kind| kind.group() == Group::Clock)
 }
 
 pub fn library() -> Result<PathBuf, String> {

@@ -2,8 +2,9 @@
 
 use std::path::{Component, Path};
 
+use shakedown_engine::faults::Kind;
 use shakedown_engine::installed::find_program;
-use shakedown_engine::plan::Plan;
+use shakedown_engine::spec::RunSpec;
 
 use super::keeper::protocol::Program;
 use super::{addresses, clock};
@@ -30,14 +31,14 @@ pub enum Probe {
 }
 
 /// Checks that this machine can run a plan with these kinds of faults.
-pub fn check(definition: &Definition, plan: &Plan, kinds: &[&str]) -> Result<(), String> {
-    kinds.iter().find_map(|kind| plans::impossible(kind)).map_or(Ok(()), Err)?;
-    if kinds.iter().any(|kind| clock::is_moved_by(kind)) {
+pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<(), String> {
+    kinds.iter().find_map(|kind| plans::impossible(*kind)).map_or(Ok(()), Err)?;
+    if kinds.iter().any(|kind| clock::is_moved_by(kind.name())) {
         clock::library()?;
     }
     let nodes: Vec<Address> =
-        plan.nodes.iter().enumerate().map(|(at, name)| addresses::isolated(at, name, Path::new("/"))).collect();
-    Recipe::of_all(definition, &plan.mode, &nodes).map(drop)
+        spec.nodes.iter().enumerate().map(|(at, name)| addresses::isolated(at, name, Path::new("/"))).collect();
+    Recipe::of_all(definition, spec.mode, &nodes).map(drop)
 }
 
 impl Recipe {

@@ -7,9 +7,9 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use shakedown_engine::chance::mix;
-use shakedown_engine::plan::Plan;
 use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::simulation::host::{Delivery, LinkRules};
+use shakedown_engine::spec::RunSpec;
 use shakedown_results::Messages;
 use tokio::net::unix::pipe::Receiver;
 
@@ -37,13 +37,13 @@ type Packet = (usize, Vec<u8>);
 
 impl Router {
     /// Routes in tasks of its own, except that the caller must [`flush`](Router::flush) every millisecond.
-    pub fn start(recorder: &Rc<Recorder>, plan: &Plan, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
+    pub fn start(recorder: &Rc<Recorder>, spec: &RunSpec, links: Vec<OwnedFd>) -> io::Result<Rc<Router>> {
         let register = |link: OwnedFd| {
             rustix::io::ioctl_fionbio(&link, true)?;
             Receiver::from_owned_fd_unchecked(link)
         };
         let (latencies, links) =
-            (latencies(plan, links.len()), links.into_iter().map(register).collect::<io::Result<_>>()?);
+            (latencies(spec, links.len()), links.into_iter().map(register).collect::<io::Result<_>>()?);
         let (arrivals, delayed) = Default::default();
         let router = Rc::new(Router { recorder: Rc::clone(recorder), links, latencies, arrivals, delayed });
         for from in 0..router.links.len() {
@@ -107,13 +107,13 @@ fn receiver(packet: &[u8]) -> Option<usize> {
     usize::from(*host).checked_sub(1).filter(|_| network == NETWORK)
 }
 
-fn latencies(plan: &Plan, hosts: usize) -> Vec<Vec<[u64; 2]>> {
-    let deployment = plan.deployment();
-    let of_nodes = plan.nodes.iter().filter_map(|node| deployment.region_of(node));
+fn latencies(spec: &RunSpec, hosts: usize) -> Vec<Vec<[u64; 2]>> {
+    let deployment = &spec.deployment;
+    let of_nodes = spec.nodes.iter().filter_map(|node| deployment.region_of(node));
     let regions: Vec<usize> = of_nodes.chain(0..deployment.regions.len()).collect();
     let latency = |from: usize, to: usize| {
         let rtt = regions.get(from).zip(regions.get(to)).and_then(|(from, to)| deployment.rtt(*from, *to));
-        rtt.map_or(plan.latency_ms.map(|time| time * MILLISECOND), |rtt| [rtt * MILLISECOND / 2; 2])
+        rtt.map_or(spec.latency_ms.map(|time| time * MILLISECOND), |rtt| [rtt * MILLISECOND / 2; 2])
     };
     (0..hosts).map(|from| (0..hosts).map(|to| latency(from, to)).collect()).collect()
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 use shakedown_engine::clients::Shared;
 use shakedown_engine::faults::DiskLoss;
 use shakedown_engine::nemesis::Action;
-use shakedown_engine::plan::Plan;
 use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::spec::RunSpec;
 use shakedown_system::Local;
 use tokio::task::{JoinSet, spawn_local};
 use tokio::time::{Instant, sleep};
@@ -32,49 +32,48 @@ use crate::session::{Clients, Transport};
 type Misled = Vec<(usize, u64)>;
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
-pub fn execute(definition: &Definition, plan: &Plan, clients: &Arc<dyn Clients>) -> Ran {
+pub fn execute(definition: &Definition, spec: &RunSpec, clients: &Arc<dyn Clients>) -> Ran {
     let (mut ran, misled) = on_own_thread(|| {
-        let shared = Shared::new(plan.clients.len() as u32, plan.stop_ms).with_open_load(plan.deployment().open_load);
-        let recorder = Rc::new(Recorder::new(plan, shared));
-        let misled = drive(definition, plan, clients, &recorder).inspect_err(|error| recorder.abort(error.to_string()));
+        let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
+        let recorder = Rc::new(Recorder::new(spec, shared));
+        let misled = drive(definition, spec, clients, &recorder).inspect_err(|error| recorder.abort(error.to_string()));
         (recorder.finish(), misled.unwrap_or_default())
     });
 
     for fault in ran.execution.faults.iter_mut().filter(|fault| clock::is_moved_by(&fault.kind)) {
         let during = fault.began.unwrap_or(0) + 1..=fault.ended.unwrap_or(u64::MAX);
-        if !misled.iter().any(|(node, at)| during.contains(at) && fault.targets.contains(&plan.nodes[*node])) {
+        if !misled.iter().any(|(node, at)| during.contains(at) && fault.targets.contains(&spec.nodes[*node])) {
             fault.effects.clear();
         }
     }
 
-    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, plan.clients.len() as u32));
+    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, spec.clients.len() as u32));
     ran
 }
 
 fn drive(
     definition: &Definition,
-    plan: &Plan,
+    spec: &RunSpec,
     clients: &Arc<dyn Clients>,
     recorder: &Rc<Recorder>,
 ) -> Result<Misled, Error> {
-    recipe::check(definition, plan, &plan.faults.iter().map(|fault| fault.fault.name()).collect::<Vec<_>>())?;
-    if let Some(reason) =
-        missing_namespaces().filter(|_| plan.latency_ms[1] > 0 || !plan.deployment().rtt_ms.is_empty())
+    recipe::check(definition, spec, &spec.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
+    if let Some(reason) = missing_namespaces().filter(|_| spec.latency_ms[1] > 0 || !spec.deployment.rtt_ms.is_empty())
     {
         return Err(format!("latencies and regions need namespaces, but {reason}").into());
     }
 
-    let mut hosts = Hosts::open(plan, definition.refuses_root)?;
+    let mut hosts = Hosts::open(spec, definition.refuses_root)?;
     recorder.block_on(async {
-        let servers = Servers::new(definition, plan, recorder, &mut hosts)?;
-        Driver { plan, recorder, nodes: &servers, clients }.run().await?;
+        let servers = Servers::new(definition, spec, recorder, &mut hosts)?;
+        Driver { spec, recorder, nodes: &servers, clients }.run().await?;
         Ok(servers.misled.take())
     })?
 }
 
 struct Servers<'a> {
     definition: &'a Definition,
-    plan: &'a Plan,
+    spec: &'a RunSpec<'a>,
     recorder: &'a Rc<Recorder>,
     misled: RefCell<Misled>,
     nodes: Vec<Rc<Node>>,
@@ -89,13 +88,13 @@ struct Servers<'a> {
 impl<'a> Servers<'a> {
     fn new(
         definition: &'a Definition,
-        plan: &'a Plan,
+        spec: &'a RunSpec<'a>,
         recorder: &'a Rc<Recorder>,
         hosts: &mut Hosts,
     ) -> Result<Servers<'a>, Error> {
-        let (count, mut clocks) = (plan.nodes.len(), Vec::new());
-        let mut recipes = Recipe::of_all(definition, &plan.mode, &hosts.addresses[..count])?;
-        let moves_clocks = plan.faults.iter().any(|fault| clock::is_moved_by(fault.fault.name()));
+        let (count, mut clocks) = (spec.nodes.len(), Vec::new());
+        let mut recipes = Recipe::of_all(definition, spec.mode, &hosts.addresses[..count])?;
+        let moves_clocks = spec.faults.iter().any(|fault| clock::is_moved_by(fault.kind().name()));
         for (recipe, address) in recipes.iter_mut().zip(&hosts.addresses).filter(|_| moves_clocks) {
             let clock = Clock::create(&address.directory.with_extension("clock"))?;
             let variables = clock.variables()?;
@@ -105,17 +104,17 @@ impl<'a> Servers<'a> {
 
         let programs = recipes.iter().map(|recipe| recipe.client.clone()).collect();
         // A transaction on a new connection takes many round trips.
-        let rtt_ms = plan.deployment().rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0);
+        let rtt_ms = spec.deployment.rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0);
         let timeout = Duration::from_millis(definition.client.timeout_ms + 10 * rtt_ms);
-        let pool = Rc::new(ClientPool::new(recorder, plan, &hosts.all[count..], programs, timeout));
+        let pool = Rc::new(ClientPool::new(recorder, spec, &hosts.all[count..], programs, timeout));
 
         let node = |(at, recipe)| Node::new(at, Rc::clone(&hosts.all[at]), recipe, Rc::clone(recorder));
         let nodes = recipes.into_iter().enumerate().map(node).collect();
-        let router = Router::start(recorder, plan, std::mem::take(&mut hosts.links))?;
+        let router = Router::start(recorder, spec, std::mem::take(&mut hosts.links))?;
 
         Ok(Servers {
             definition,
-            plan,
+            spec,
             recorder,
             misled: RefCell::default(),
             nodes,
@@ -148,7 +147,7 @@ impl<'a> Servers<'a> {
         self.pool.prepare(0).await?;
 
         let mut others = JoinSet::new();
-        for client in 1..self.plan.clients.len() as u32 {
+        for client in 1..self.spec.clients.len() as u32 {
             let pool = Rc::clone(&self.pool);
             others.spawn_local(async move { pool.prepare(client).await });
         }
@@ -202,7 +201,7 @@ impl Nodes for Servers<'_> {
     }
 
     fn patience(&self) -> Duration {
-        Duration::from_millis(self.plan.recovery_ms)
+        Duration::from_millis(self.spec.recovery_ms)
     }
 
     fn await_ready(&self) -> Local<'_, Result<(), Error>> {
@@ -216,6 +215,6 @@ impl Nodes for Servers<'_> {
     }
 
     fn settle(&self, _: Instant) -> Local<'_, ()> {
-        Box::pin(sleep(Duration::from_millis(self.plan.quiet_ms)))
+        Box::pin(sleep(Duration::from_millis(self.spec.quiet_ms)))
     }
 }

@@ -26,7 +26,7 @@ impl Driver<'_> {
     async fn recover_and_read(&self, clients: Vec<JoinHandle<ClientRun>>) -> Result<(), Error> {
         self.await_recovery().await?;
 
-        let deadline = Instant::now() + Duration::from_millis(self.plan.recovery_ms);
+        let deadline = Instant::now() + Duration::from_millis(self.spec.recovery_ms);
         self.recorder.clients.enter(Phase::Quiet);
         self.nodes.settle(deadline).await;
 

@@ -12,10 +12,10 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::clients::Shared;
 use shakedown_engine::faults::DiskLoss;
 use shakedown_engine::nemesis::{Action, Nemesis};
-use shakedown_engine::plan::Plan;
 use shakedown_engine::runner::{Execution, Finding, MILLISECOND, TraceEvent};
 use shakedown_engine::simulation::host_context::{FieldValue, Recording};
-use shakedown_results::real::{ABORTED, STARTUP};
+use shakedown_engine::spec::RunSpec;
+use shakedown_results::real::RealRun;
 use shakedown_results::traffic::{Message, Traffic};
 use shakedown_results::{Messages, Phases};
 use tokio::task::LocalSet;
@@ -46,12 +46,11 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    pub fn new(plan: &Plan, clients: Shared) -> Recorder {
-        let deployment = plan.deployment();
+    pub fn new(spec: &RunSpec, clients: Shared) -> Recorder {
         Recorder {
-            nodes: plan.nodes.clone(),
+            nodes: spec.nodes.to_vec(),
             clients: Rc::new(clients.recording_steps()),
-            nemesis: RefCell::new(Nemesis::of(plan, &deployment)),
+            nemesis: RefCell::new(Nemesis::of(spec)),
             began: OnceCell::new(),
             trace: RefCell::default(),
             findings: RefCell::default(),
@@ -149,7 +148,7 @@ impl Recorder {
         self.quiet.set(Some(self.clients.begin_final_reads()));
     }
 
-    /// The recording. An aborted run has the figure [`ABORTED`], and the reason as its doubt.
+    /// The recording. An aborted run has the reason as its doubt.
     pub fn finish(&self) -> Ran {
         let mut execution = Execution::of(self.clients.history.take().finish(), self.trace.take(), self.phases.take());
         (execution.quiet, execution.messages) = (self.quiet.get(), self.packets.get());
@@ -158,11 +157,10 @@ impl Recorder {
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 
         let startup = self.began.get().map_or(self.launched.elapsed(), |began| *began - self.launched);
-        execution.figures.push((STARTUP, startup.as_nanos() as u64));
-        execution.figures.extend(self.error.get().map(|_| (ABORTED, 1)));
         let mut messages = self.messages.take();
         messages.shared_sort_by_key(|message| message.sent);
         Ran {
+            facts: RealRun::new(startup.as_nanos() as u64, self.error.get().is_some()),
             execution,
             traffic: Traffic { messages, ..Traffic::default() },
             doubt: self.error.get().cloned().or(self.unfinished.take()),

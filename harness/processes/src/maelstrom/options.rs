@@ -8,13 +8,19 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
+use shakedown_engine::faults::{Kind, Runner};
 
 use super::topology::Topology;
 use crate::workloads::{Shape, WorkloadKind};
 
-/// The kinds of faults. Maelstrom has the first one.
-pub const NEMESES: [&str; 9] =
-    ["partition", "kill", "crash", "pause", "one-way", "duplicate", "late-message", "loss", "delay"];
+/// The kinds of faults, in the order of their turns. Maelstrom has the first one.
+pub fn nemeses() -> Vec<Kind> {
+    const FIRST: [Kind; 7] =
+        [Kind::Partition, Kind::Kill, Kind::Crash, Kind::Pause, Kind::OneWay, Kind::Duplicate, Kind::LateMessage];
+
+    let others = Kind::of(Runner::Maelstrom).into_iter().filter(|kind| !FIRST.contains(kind));
+    FIRST.into_iter().chain(others).collect()
+}
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -49,7 +55,7 @@ pub struct Options {
     #[arg(long, value_enum, default_value = "constant", value_name = "NAME")]
     pub(super) latency_dist: Distribution,
     /// Faults to inject, comma-separated [default: none]
-    #[arg(long, value_delimiter = ',', value_name = "LIST", value_parser = NEMESES)]
+    #[arg(long, value_delimiter = ',', value_name = "LIST", value_parser = Kind::names(&nemeses()))]
     pub(super) nemesis: Vec<String>,
     /// Usual duration of a fault; less if the test would be too short for each kind
     #[arg(long, default_value_t = 10.0, value_name = "SECONDS")]

@@ -14,8 +14,8 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::clients::{Pace, Shared};
 use shakedown_engine::installed::Scratch;
 use shakedown_engine::nemesis::Action;
-use shakedown_engine::plan::Plan;
 use shakedown_engine::runner::Execution;
+use shakedown_engine::spec::RunSpec;
 use shakedown_results::Messages;
 use shakedown_system::Local;
 use shakedown_workloads::{FINAL_READ_ATTEMPTS, Outcome};
@@ -44,12 +44,12 @@ pub struct Recorded {
 }
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
-pub fn execute(options: &Options, plan: &Plan, workload: &MaelstromWorkload) -> Recorded {
+pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) -> Recorded {
     on_own_thread(|| {
         let clients = options.clients_with_readers() as u32;
-        let recorder = Rc::new(Recorder::new(plan, Shared::new(clients, plan.stop_ms).with_pace(Pace::Scheduled)));
-        let network = Rc::new(Network::new(Rc::clone(&recorder), options.clone(), plan.seed));
-        let logs = drive(&network, plan, workload).inspect_err(|error| recorder.abort(error.to_string()));
+        let recorder = Rc::new(Recorder::new(spec, Shared::new(clients, spec.stop_ms).with_pace(Pace::Scheduled)));
+        let network = Rc::new(Network::new(Rc::clone(&recorder), options.clone(), spec.seed));
+        let logs = drive(&network, spec, workload).inspect_err(|error| recorder.abort(error.to_string()));
 
         let mut ran = recorder.finish();
         if ran.doubt.is_none() {
@@ -73,21 +73,21 @@ fn count_messages(execution: &mut Execution, [servers, clients]: [Counts; 2]) {
 }
 
 /// Returns the log of each node.
-fn drive(network: &Rc<Network>, plan: &Plan, workload: &MaelstromWorkload) -> Result<Vec<String>, Error> {
+fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) -> Result<Vec<String>, Error> {
     let Network { recorder, options, .. } = &**network;
     check_program(&options.bin).map_err(|problem| format!("{} {problem}", options.bin.display()))?;
 
     let scratch = Scratch::new(None)?;
     let mut nodes = Vec::new();
-    for position in 0..plan.nodes.len() {
+    for position in 0..spec.nodes.len() {
         nodes.push(create_node(network, position, scratch.path())?);
     }
 
     let transport = Rc::new(MessageTransport::new(network, &nodes));
-    let cluster = MaelstromNodes { network, plan, workload, nodes: &nodes, transport };
+    let cluster = MaelstromNodes { network, spec, workload, nodes: &nodes, transport };
     let clients: Arc<dyn Clients> = Arc::new(workload.clone());
     recorder.block_on(async {
-        let ended = Driver { plan, recorder, nodes: &cluster, clients: &clients }.run().await;
+        let ended = Driver { spec, recorder, nodes: &cluster, clients: &clients }.run().await;
         nodes.iter().for_each(|node| node.kill());
         ended
     })??;
@@ -129,7 +129,7 @@ fn check_program(program: &Path) -> Result<(), String> {
 
 struct MaelstromNodes<'a> {
     network: &'a Network,
-    plan: &'a Plan,
+    spec: &'a RunSpec<'a>,
     workload: &'a MaelstromWorkload,
     nodes: &'a [Rc<Node>],
     transport: Rc<MessageTransport>,
@@ -153,7 +153,7 @@ impl Nodes for MaelstromNodes<'_> {
         match action {
             Action::Stop { node, .. } => self.nodes[node].kill(),
             // A pause may hold up the start until the faults end.
-            Action::Start { node } => self.nodes[node].start(INIT_LIMIT + Duration::from_millis(self.plan.stop_ms)),
+            Action::Start { node } => self.nodes[node].start(INIT_LIMIT + Duration::from_millis(self.spec.stop_ms)),
             Action::Pause { node, suspended } => self.nodes[node].pause(suspended),
             other => self.network.recorder.abort(format!("these nodes do not support {other:?}")),
         }

@@ -4,6 +4,7 @@ use shakedown_system::SystemInfo;
 use shakedown_systems::{QuorumCache, RaftKv};
 
 use super::*;
+use crate::plan::FaultKind;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 

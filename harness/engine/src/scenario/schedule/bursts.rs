@@ -5,34 +5,40 @@ use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use super::{SEPARATING, ScheduleBuilder, UnaimedFault, duration};
-use crate::faults::{Focus, one_of};
+use crate::faults::{Focus, Kind, Tag, one_of};
 use crate::plan::Moment;
-use crate::scenario::kinds::{changes_members, is_damaging};
 
 /// Background faults, which a system must tolerate permanently. Repeated names are drawn more often: races need
 /// messages that overtake each other.
-const BACKGROUND: [&str; 16] = [
-    "loss",
-    "delay",
-    "delay",
-    "delay",
-    "reorder",
-    "reorder",
-    "duplicate",
-    "slow-link",
-    "slow-link",
-    "corrupt",
-    "slow-sync",
-    "failing-sync",
-    "slow-node",
-    "clock-drift",
-    "clock-jump",
-    "clock-strobe",
+const BACKGROUND: [Kind; 16] = [
+    Kind::Loss,
+    Kind::Delay,
+    Kind::Delay,
+    Kind::Delay,
+    Kind::Reorder,
+    Kind::Reorder,
+    Kind::Duplicate,
+    Kind::SlowLink,
+    Kind::SlowLink,
+    Kind::Corrupt,
+    Kind::SlowSync,
+    Kind::FailingSync,
+    Kind::SlowNode,
+    Kind::ClockDrift,
+    Kind::ClockJump,
+    Kind::ClockStrobe,
 ];
 
 /// Faults that mislead an isolated node: it acts on outdated information while the others continue.
-const MISLEADING: [&str; 7] =
-    ["pause", "slow-link", "slow-node", "clock-jump", "clock-strobe", "clock-freeze", "transfer"];
+const MISLEADING: [Kind; 7] = [
+    Kind::Pause,
+    Kind::SlowLink,
+    Kind::SlowNode,
+    Kind::ClockJump,
+    Kind::ClockStrobe,
+    Kind::ClockFreeze,
+    Kind::Transfer,
+];
 
 /// The probability that a burst isolates and misleads its target. It applies to bursts that target a role, or a node if
 /// the system has no roles.
@@ -59,21 +65,24 @@ impl ScheduleBuilder<'_> {
         let begins = self.first / 2;
         let mut planned: Vec<UnaimedFault> = (0..chance.random_range(0..=2))
             .filter_map(|_| background.choose(chance))
-            .map(|kind| UnaimedFault::at(kind, begins, self.stop - begins).aimed(&lasting_target))
+            .map(|&kind| UnaimedFault::at(kind, begins, self.stop - begins).aimed(&lasting_target))
             .collect();
-        let (rare, mut usual): (Vec<&'static str>, Vec<&'static str>) =
-            self.kinds.iter().partition(|kind| changes_members(kind) || is_damaging(kind));
+
+        let (rare, mut usual): (Vec<Kind>, Vec<Kind>) =
+            self.kinds.iter().copied().partition(|kind| kind.has(Tag::ChangesMembers) || kind.has(Tag::Damages));
         for _ in 0..chance.random_range(0..=MAX_RARE) {
-            let Some(kind) = rare.choose(chance) else { break };
+            let Some(&kind) = rare.choose(chance) else { break };
             let at_ms = chance.random_range(self.first..=self.last());
             planned.push(UnaimedFault::at(kind, at_ms, duration(self.mode.timeouts, chance)));
         }
         if usual.is_empty() {
             usual = rare;
         }
+
         if !self.mode.moments.is_empty() && chance.random_bool(FOLLOWING_EVENTS) {
             self.follow_event(&usual, &mut planned, chance);
         }
+
         let mut at = self.first as f64;
         while at <= self.last() as f64 {
             let target = target.clone().unwrap_or_else(|| self.choose_target(chance));
@@ -83,7 +92,7 @@ impl ScheduleBuilder<'_> {
     }
 
     /// Adds a fault that follows several consecutive occurrences of an event, after a fixed delay.
-    fn follow_event(&self, kinds: &[&'static str], planned: &mut Vec<UnaimedFault>, chance: &mut Xoshiro256PlusPlus) {
+    fn follow_event(&self, kinds: &[Kind], planned: &mut Vec<UnaimedFault>, chance: &mut Xoshiro256PlusPlus) {
         let Some(kind) = self.mostly_separating(0.75, kinds, chance) else { return };
         let on = one_of(self.mode.moments, chance);
         let plus_ms = if chance.random_ratio(1, 3) { 0 } else { chance.random_range(0.0..60f64.ln()).exp() as u64 };
@@ -98,36 +107,41 @@ impl ScheduleBuilder<'_> {
     /// it ends.
     fn burst(
         &self,
-        kinds: &[&'static str],
+        kinds: &[Kind],
         mut at: f64,
         target: &Focus,
         planned: &mut Vec<UnaimedFault>,
         chance: &mut Xoshiro256PlusPlus,
     ) -> f64 {
-        let (cutting, misleading) = (self.possible_of(&["partition", "one-way"]), self.possible_of(&MISLEADING));
-        let can_be = !cutting.is_empty() && !misleading.is_empty();
+        let cutting = self.possible_of(&[Kind::Partition, Kind::OneWay]);
+        let misleading = self.possible_of(&MISLEADING);
+        let can_isolate = !cutting.is_empty() && !misleading.is_empty();
         let isolated = match target {
             Focus::Role => Some(one_of(self.mode.roles, chance)),
             Focus::Node(node) if self.mode.roles.is_empty() => Some(node.clone()),
             _ => None,
         };
-        let isolated = isolated.filter(|_| can_be && chance.random_bool(ISOLATIONS)).map(Focus::Alone);
-        let is_isolation = isolated.is_some();
+
+        let is_isolation = isolated.is_some() && can_isolate && chance.random_bool(ISOLATIONS);
+        let isolated = if is_isolation { isolated.map(Focus::Alone) } else { None };
         let target = isolated.as_ref().unwrap_or(target);
         let burst_kinds = if is_isolation { cutting } else { self.burst_kinds(kinds, chance) };
+
         // The other nodes need time to continue without the isolated one.
         let least = if is_isolation { 400f64 } else { 200f64 };
         let period = chance.random_range(least.ln()..1_000f64.ln()).exp();
         let ends = (at + chance.random_range(1_500.0..4_000.0)).min(self.last() as f64);
-        for kind in burst_kinds.iter().cycle() {
+
+        for &kind in burst_kinds.iter().cycle() {
             if at > ends {
                 break;
             }
             let lasts = period * if is_isolation { 1.0 } else { chance.random_range(0.3..1.2) };
             planned.push(UnaimedFault::at(kind, at as u64, lasts as u64).aimed(target));
+
             let apart = chance.random_range(0.0..TOGETHER.1.ln()).exp() - 1.0;
             if is_isolation {
-                let kind = misleading.choose(chance).expect("an isolation has a misleading fault");
+                let kind = *misleading.choose(chance).expect("an isolation has a misleading fault");
                 let begins = if chance.random_bool(0.5) { at + apart } else { at - apart };
                 let part = chance.random_range(0.3..1.0);
                 planned.push(UnaimedFault::at(kind, begins as u64, (lasts * part) as u64).aimed(target));
@@ -143,9 +157,8 @@ impl ScheduleBuilder<'_> {
     }
 
     /// Chooses the kinds of faults of a burst.
-    fn burst_kinds(&self, kinds: &[&'static str], chance: &mut Xoshiro256PlusPlus) -> Vec<&'static str> {
-        let mut burst_kinds: Vec<&'static str> =
-            self.possible_of(&SEPARATING).choose(chance).copied().into_iter().collect();
+    fn burst_kinds(&self, kinds: &[Kind], chance: &mut Xoshiro256PlusPlus) -> Vec<Kind> {
+        let mut burst_kinds: Vec<Kind> = self.possible_of(&SEPARATING).choose(chance).copied().into_iter().collect();
         for share in [0.6, 0.2] {
             if burst_kinds.is_empty() || chance.random_bool(share) {
                 burst_kinds.extend(self.mostly_separating(0.5, kinds, chance));
@@ -158,11 +171,9 @@ impl ScheduleBuilder<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::FaultKind;
 
     #[test]
-    fn the_listed_faults_exist() {
-        assert!(BACKGROUND.iter().chain(&SEPARATING).chain(&MISLEADING).all(|name| FaultKind::group(name).is_some()));
-        assert!(!BACKGROUND.iter().any(|name| FaultKind::is_instant(name)), "background faults last");
+    fn background_faults_last() {
+        assert!(!BACKGROUND.iter().any(|kind| kind.has(Tag::Instant)));
     }
 }

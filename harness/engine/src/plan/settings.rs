@@ -1,0 +1,90 @@
+//! Stores the settings for which the released [`Plan`] has no field, as keys of its `parameters`.
+//!
+//! A new setting is a variant here and a field of [`RunSpec`](crate::spec::RunSpec).
+
+use serde::de::DeserializeOwned;
+use serde_json::{Value as Json, json};
+use shakedown_results::record::DEPLOYMENT_KEY;
+use shakedown_workloads::{SETTING_PREFIX, WRAPPED_PARAMETERS};
+
+use super::{Plan, PlanError, invalid_at, offered};
+
+#[derive(Clone, Copy)]
+pub(crate) enum Setting {
+    Deployment,
+    Faults,
+    Processes,
+    Servers,
+    Simulation,
+}
+
+impl Setting {
+    const ALL: [Setting; 5] =
+        [Setting::Deployment, Setting::Faults, Setting::Processes, Setting::Servers, Setting::Simulation];
+
+    fn key(self) -> &'static str {
+        match self {
+            Setting::Deployment => DEPLOYMENT_KEY,
+            Setting::Faults => "shakedown:faults",
+            Setting::Processes => "shakedown:processes",
+            Setting::Servers => "shakedown:servers",
+            Setting::Simulation => "shakedown:simulation",
+        }
+    }
+
+    /// An error in a field of this setting.
+    pub fn invalid(self, field: &str, problem: String) -> PlanError {
+        invalid_at(format!("parameters.{}.{field}", self.key()), problem)
+    }
+}
+
+impl Plan {
+    pub(crate) fn setting<T: DeserializeOwned>(&self, setting: Setting) -> Result<Option<T>, PlanError> {
+        let Some(value) = self.parameters.get(setting.key()) else { return Ok(None) };
+
+        // serde would also read a struct from a list.
+        let read = if value.is_object() {
+            T::deserialize(value).map_err(|error| error.to_string())
+        } else {
+            Err(format!("found {value}, expected an object"))
+        };
+        read.map(Some).map_err(|problem| invalid_at(format!("parameters.{}", setting.key()), problem))
+    }
+
+    /// Replaces a setting. An empty object removes it, so that plans which do not need it keep their hashes.
+    pub(crate) fn store(&mut self, setting: Setting, value: Json) {
+        if value == json!({}) {
+            self.remove(setting);
+            return;
+        }
+
+        if !self.parameters.is_null() && !self.parameters.is_object() {
+            self.parameters = json!({WRAPPED_PARAMETERS: self.parameters});
+        }
+        self.parameters[setting.key()] = value;
+    }
+
+    fn remove(&mut self, setting: Setting) {
+        if let Some(all) = self.parameters.as_object_mut()
+            && all.shift_remove(setting.key()).is_some()
+            && all.is_empty()
+        {
+            self.parameters = Json::Null;
+        }
+    }
+
+    /// Refuses the keys that neither Shakedown nor the workload would read.
+    pub(crate) fn check_keys(&self) -> Result<(), PlanError> {
+        let Some(all) = self.parameters.as_object() else { return Ok(()) };
+        let known = Setting::ALL.map(Setting::key);
+        let is_wrapped = all.contains_key(WRAPPED_PARAMETERS);
+
+        for key in all.keys().map(String::as_str) {
+            let is_of_workload = if is_wrapped { key == WRAPPED_PARAMETERS } else { !key.starts_with(SETTING_PREFIX) };
+            if !is_of_workload && !known.contains(&key) {
+                return Err(invalid_at("parameters", format!("unknown key {key:?}; {}", offered(key, &known))));
+            }
+        }
+        Ok(())
+    }
+}
