@@ -4,6 +4,7 @@
 //! lost, torn or reordered, and a new, renamed or removed file may keep its old name until its directory is synced:
 //!
 //! ```no_run
+//! # use shakedown_engine as shakedown;
 //! # async fn sync() -> std::io::Result<()> {
 //! use shakedown::fs::File;
 //!

@@ -64,6 +64,7 @@ impl Scenario {
     /// supports.
     ///
     /// ```
+    /// # use shakedown_engine as shakedown;
     /// use shakedown::scenario::Scenario;
     ///
     /// let faults = Some(vec!["kill", "partition"]);

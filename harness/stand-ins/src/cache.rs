@@ -30,7 +30,8 @@ use data::{Data, Key, QualifiedKey};
 /// rest of Redis, run the real server: `Redis::named(…)` with the feature `redis`.
 ///
 /// ```no_run
-/// # use shakedown::prelude::*;
+/// # use {shakedown_checkers::Level::Linearizable, shakedown_system::System, shakedown_workloads::{Invoke, Kv}};
+/// # mod shakedown { pub use {shakedown_engine::test, shakedown_stand_ins as stand_ins}; }
 /// # fn test_of<S: System<Client: Invoke<Kv>> + Send + Sync>(service: S) {
 /// use shakedown::stand_ins::Cache;
 ///

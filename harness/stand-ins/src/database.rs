@@ -51,7 +51,8 @@ use values::{Result, SqlError};
 /// All databases and schemas share their tables. Text is ordered as in the collation `C`.
 ///
 /// ```no_run
-/// # use shakedown::prelude::*;
+/// # use {shakedown_checkers::Level::Linearizable, shakedown_system::System, shakedown_workloads::{Invoke, Kv}};
+/// # mod shakedown { pub use {shakedown_engine::test, shakedown_stand_ins as stand_ins}; }
 /// # fn test_of<S: System<Client: Invoke<Kv>> + Send + Sync>(service: S) {
 /// use shakedown::stand_ins::Database;
 ///

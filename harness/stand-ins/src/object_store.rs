@@ -35,7 +35,8 @@ use requests::{Object, perform, problem};
 /// `?tagging` and `?versionId`, get a 501 and fail the test, unless it allows that.
 ///
 /// ```no_run
-/// # use shakedown::prelude::*;
+/// # use {shakedown_checkers::Level::Linearizable, shakedown_system::System, shakedown_workloads::{Invoke, Kv}};
+/// # mod shakedown { pub use {shakedown_engine::test, shakedown_stand_ins as stand_ins}; }
 /// # fn test_of<S: System<Client: Invoke<Kv>> + Send + Sync>(service: S) {
 /// use shakedown::stand_ins::ObjectStore;
 ///

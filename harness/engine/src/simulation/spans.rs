@@ -138,7 +138,7 @@ pub fn record_sync(lasts: Duration) {
 /// connections, and give the span that handles the request a field `traceparent` with the value of the header:
 ///
 /// ```
-/// # let header = shakedown::traceparent().unwrap_or_default();
+/// # let header = shakedown_engine::traceparent().unwrap_or_default();
 /// let span = tracing::info_span!("handle", traceparent = header);
 /// ```
 ///

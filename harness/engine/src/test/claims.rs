@@ -30,8 +30,7 @@ impl<W, C: Into<Claim>> ClaimFor<W> for C {
 /// The claim that goodput is back at 90 % soon after all faults have ended, while the load continues.
 ///
 /// ```
-/// use shakedown::prelude::*;
-///
+/// # use {shakedown_engine::{Recovers, Test}, shakedown_workloads::Requests, std::time::Duration};
 /// /// Adds the claim to the test of a service.
 /// fn recovering<S>(test: Test<S, ()>) -> Test<S, Requests> {
 ///     test.workload(Requests::rate(500)).claim(Recovers::within(Duration::from_secs(5)))

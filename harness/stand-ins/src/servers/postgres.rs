@@ -61,7 +61,8 @@ const FIXED: [(&str, &str); 9] = [
 /// in the order of the calls, and every seed starts from a copy of the result.
 ///
 /// ```no_run
-/// # use shakedown::prelude::*;
+/// # use {shakedown_checkers::Level::Linearizable, shakedown_system::System, shakedown_workloads::{Invoke, Kv}};
+/// # mod shakedown { pub use {shakedown_engine::test, shakedown_stand_ins as stand_ins}; }
 /// # fn test_of<S: System<Client: Invoke<Kv>> + Send + Sync>(service: S) {
 /// use shakedown::stand_ins::Postgres;
 ///
