@@ -2,15 +2,38 @@ name: ci
 on:
   push:
   pull_request:
+permissions:
+  contents: read
+env:
+  # The weekly workflow tries newer compilers.
+  RUSTUP_TOOLCHAIN: 1.95.0
 jobs:
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        stages: [tests, lint, main browser cases, promises unsafe, long]
+    name: ${{ matrix.stages }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: bash .ci/run
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.stages }}
+      - run: bash .ci/run ${{ matrix.stages }}
       - uses: actions/upload-artifact@v4
-        if: always()
+        if: always() && startsWith(matrix.stages, 'main')
         with:
           name: runs
           path: target/ci-suite
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo check --locked --package shakedown --no-default-features --features command-line

@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install stable --profile minimal --no-self-update && rustup default stable
+      - run: rustup toolchain install 1.95.0 --profile minimal --no-self-update && rustup default 1.95.0
       - run: cargo build --profile dist --target ${{ matrix.target }} --locked -p shakedown --no-default-features --features command-line
       - name: Check the version, pack the binary, and run it
         run: .ci/archive target/${{ matrix.target }}/dist/shakedown "$GITHUB_REF_NAME" ${{ matrix.target }} dist

@@ -1,4 +1,4 @@
-# Also builds the side workspaces, which take too long for every push.
+# Runs the stages that take too long for every push, and tries newer compilers.
 name: weekly
 on:
   schedule:
@@ -7,9 +7,19 @@ on:
 permissions:
   contents: read
 jobs:
-  all:
+  weekly:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { rust: 1.95.0, stages: trials clone }
+          - { rust: stable, stages: clone long }
+          - { rust: beta, stages: clone long }
     runs-on: ubuntu-latest
     timeout-minutes: 180
+    env:
+      RUSTUP_TOOLCHAIN: ${{ matrix.rust }}
     steps:
       - uses: actions/checkout@v4
-      - run: bash .ci/run --all
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy --no-self-update
+      - run: bash .ci/run ${{ matrix.stages }}

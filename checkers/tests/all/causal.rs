@@ -316,6 +316,7 @@ fn exhausted_budgets_are_explained_and_violations_stay() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn very_large_transactions_are_supported() {
     let micro =
         |function: &str, at: i64| Value::List(Box::new([Value::text(function), Value::Int(at), Value::Int(at)]));

@@ -155,6 +155,7 @@ mod search {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn longer_histories_match_a_state_search() {
     let mut counts = [[0; 2]; 3];
     let begin: u64 = std::env::var("SHAKEDOWN_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
@@ -288,16 +289,19 @@ fn judged(text: &str, workload: Workload) -> Analysis {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn lists_match_the_definitions() {
     agrees_with_the_definition(Workload::ListAppend, None);
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn registers_match_the_definitions() {
     agrees_with_the_definition(Workload::RwRegister, None);
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn registers_with_repeated_values_match_the_definitions() {
     agrees_with_the_definition(Workload::RwRegister, Some(2));
     agrees_with_the_definition(Workload::RwRegister, Some(4));
@@ -467,6 +471,7 @@ fn two_readers_with_opposite_orders_are_a_long_fork() {
 
 /// With two threads, the schedule of a long history is built before it is known whether the reads have anomalies.
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn long_histories_get_the_same_verdict_with_one_thread_and_with_two() {
     let transaction = |outcome: &str, value: &str| {
         let event = |kind| format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"txn\",\"value\":{value}}}\n");

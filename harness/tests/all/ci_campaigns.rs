@@ -36,6 +36,7 @@ fn lines(path: &Path) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_killed_campaign_resumes_and_merged_parts_equal_the_whole() {
     let folder = tempfile::tempdir().unwrap();
     let whole = output(folder.path(), &campaign("whole", &[]));
@@ -239,6 +240,7 @@ fn first_sarif_place(folder: &Path, campaign: &str) -> (Option<String>, String) 
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn sarif_points_at_the_plan_of_a_run_or_else_at_the_journal() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -213,6 +213,7 @@ impl Invoke<Lists> for ShardClient {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn two_shards_without_a_leader_are_strictly_serializable() {
     let out = tempfile::tempdir().expect("files can be written");
     let shards = |forgets_last| {
@@ -229,6 +230,7 @@ fn two_shards_without_a_leader_are_strictly_serializable() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_custom_claim_is_checked_by_a_custom_model() {
     let out = tempfile::tempdir().expect("files can be written");
     let test =
@@ -400,6 +402,7 @@ impl Invoke<Locking> for LockClient {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_lock_service_is_checked_by_a_rule() {
     let out = tempfile::tempdir().expect("files can be written");
     let lock = || test(LockService).nodes(1).workload(Locking).claim(MUTUAL_EXCLUSION).out(out.path());

@@ -29,6 +29,7 @@ fn bytes(judged: &JudgedRun) -> [Vec<u8>; 3] {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn the_same_plan_gives_the_same_history_and_trace() {
     let mut events = 0;
     // Each combination of mode and workload runs once, with its own seed.
@@ -97,6 +98,7 @@ where
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_shared_runtime_changes_no_run() {
     compare_runtimes::<RaftKv, _>(&Kv::default());
     compare_runtimes::<PaxosKv, _>(&Kv::default());
@@ -112,6 +114,7 @@ fn a_shared_runtime_changes_no_run() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn claims_hold_with_one_operation_or_none() {
     for pairing in pairings() {
         for mode in &pairing.system().modes {
@@ -153,6 +156,7 @@ fn a_plan_read_from_json_gives_the_same_run() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn removing_operations_does_not_change_the_faults() {
     let pairing = &pairings()[0];
     let scenario = scenario(&**pairing, "log");

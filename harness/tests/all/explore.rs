@@ -16,6 +16,7 @@ fn scope(summary: &str) -> &'static Scope {
 
 /// All but `compensates-empty` once existed in built-in systems, and no random run had found them.
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn defects_that_need_an_exact_order_are_found() {
     for (system, mode, defect, summary) in [
         ("raft-kv", "read-index", "read-ids-reused", "one late message and one restart"),
@@ -39,6 +40,7 @@ fn defects_that_need_an_exact_order_are_found() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_small_scope_is_explored_completely_without_violations() {
     let scope = scope("one late message that outlives a long wait");
     for (system, mode) in [

@@ -40,6 +40,7 @@ fn the_claims_that_follow_from_the_numbers_hold() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn r_and_w_decide_what_survives_dead_nodes() {
     for (mode, reads, writes) in [("n5-r2-w4", 2, 4), ("n5-r5-w1", 5, 1), ("abd-n5", 3, 3)] {
         for dead in 1..=3 {

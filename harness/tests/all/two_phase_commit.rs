@@ -18,6 +18,7 @@ fn scenario(mode: &str) -> Scenario {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     // Some runs complete few operations, because all links are slow throughout.
@@ -95,6 +96,7 @@ fn participants_that_decide_alone_may_break_atomicity() {
 /// A coordinator with a slow disk is killed after all have voted and before it decides. If it alone decides, the
 /// participants hold their locks until it returns. Modes with consensus continue without it.
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn participants_block_until_their_coordinator_returns() {
     let dies = || {
         vec![
@@ -139,6 +141,7 @@ fn rare_defects_are_found_by_pinned_plans_and_runs_without_them_pass() {
 /// Each defect with the faults that it needs, the guarantee that it breaks, and the number of seeds within which it
 /// must be found.
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     let rows: [(&str, &str, &[&'static str], &str, u64); 12] = [
         ("abort-after-yes", "presumed-abort", &["partition", "one-way"], "atomic-commitment", 40),
@@ -238,6 +241,7 @@ fn a_full_disk_at_startup_loses_no_data() {
 /// Sagas complete all of their steps or compensate them, and a step that was compensated before it arrived is never
 /// done.
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn sagas_complete_or_compensate_and_their_defects_are_found() {
     for mode in &serving("saga", "saga").system().modes {
         let records = run(&*serving("saga", "saga"), &Scenario::new("saga", &mode.name), 0..4, false);

@@ -298,6 +298,7 @@ fn spawn_elsewhere(tasks: usize) {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn runs_with_spawned_tasks_are_deterministic() {
     let mut resets = 0;
     for seed in 0..12 {

@@ -482,6 +482,7 @@ impl Invoke<Kv> for Clerk {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_change_without_a_lock_loses_updates() {
     let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/stock");
     let test = |locks| {

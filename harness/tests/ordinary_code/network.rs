@@ -149,12 +149,14 @@ fn answered(over: Over) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn tokio_net_is_as_fast_as_the_simulated_types() {
     let (tokio, simulated) = (answered(Over::Tokio), answered(Over::Shakedown));
     assert!(tokio > 500 && tokio.abs_diff(simulated) < simulated / 20, "{tokio} and {simulated} operations");
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn listeners_of_the_standard_library_and_datagrams_work() {
     let answered = answered(Over::Std);
     assert!(answered > 300, "{answered} operations");
