@@ -65,7 +65,7 @@ fn writes_nil(operation: Operation<'_>) -> bool {
         Value::Nil => operation.function() == "write",
         argument => operation.function() == "cas" && argument.as_pair().is_some_and(|(_, new)| *new == Value::Nil),
     };
-    is_nil && operation.outcome() != Outcome::Fail
+    is_nil && operation.outcome() != Outcome::Fail && !is_refused(operation)
 }
 
 impl Model for RegisterWithResults {

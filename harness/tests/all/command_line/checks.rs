@@ -422,3 +422,36 @@ fn a_history_may_lose_as_many_elements_as_the_user_allows() {
     let refused = trouble(folder.path(), &["check", "--model", "queue", "--max-lost", "1", "failover"]);
     assert!(refused.contains("expected --model set or set-full"), "{refused}");
 }
+
+#[test]
+fn a_write_of_nil_that_took_no_effect_changes_no_verdict() {
+    let status = |write: &str, swapped_in: &str| {
+        let history = format!(
+            r#"{{"process":0,"type":"invoke","f":"write","value":null}}
+{{"process":0,"type":"{write}","f":"write","value":null}}
+{{"process":0,"type":"invoke","f":"write","value":1}}
+{{"process":0,"type":"ok","f":"write","value":1}}
+{{"process":0,"type":"invoke","f":"cas","value":[5,{swapped_in}]}}
+{{"process":0,"type":"ok","f":"cas","value":false}}
+{{"process":0,"type":"invoke","f":"read","value":null}}
+{{"process":0,"type":"ok","f":"read","value":null}}
+"#
+        );
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, history).unwrap();
+
+        let mut check = std::process::Command::new(env!("CARGO_BIN_EXE_shakedown"));
+        check
+            .args(["check", "--model", "cas-register", "--initial", "0"])
+            .arg(file.path())
+            .output()
+            .unwrap()
+            .status
+            .code()
+    };
+
+    // A read of nil is a result only if the register can hold nil. Otherwise, its result was not recorded.
+    assert_eq!(status("ok", "6"), Some(1));
+    assert_ne!(status("fail", "6"), Some(1));
+    assert_eq!(status("fail", "null"), status("fail", "6"));
+}
