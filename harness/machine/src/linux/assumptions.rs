@@ -29,7 +29,8 @@ struct Assumption {
 /// Assumptions that are tried together.
 pub struct Assumptions {
     all: &'static [Assumption],
-    broken: OnceLock<Vec<&'static str>>,
+    /// `None` if the trial itself failed.
+    broken: OnceLock<Option<Vec<&'static str>>>,
 }
 
 impl Assumptions {
@@ -37,24 +38,22 @@ impl Assumptions {
         Assumptions { all, broken: OnceLock::new() }
     }
 
-    /// The features whose assumptions fail, or could not be tried.
-    pub fn broken(&self) -> &[&'static str] {
-        unsimulated(|| self.broken.get_or_init(|| try_apart(self.all)))
-    }
-
+    /// A sentence for each feature whose assumption fails, or could not be tried.
     pub fn refusals(&self) -> Vec<String> {
-        self.broken().iter().copied().map(refusal).collect()
+        match unsimulated(|| self.broken.get_or_init(|| try_apart(self.all))) {
+            Some(broken) => broken.iter().copied().map(refusal).collect(),
+            None => self.all.iter().map(|assumption| untried(assumption.feature)).collect(),
+        }
     }
 }
 
 /// Uses a new thread, because the first run of a program must not differ from later ones in its thread-local values.
-fn try_apart(all: &'static [Assumption]) -> Vec<&'static str> {
-    let started = thread::Builder::new().spawn(|| try_each(all));
+fn try_apart(all: &'static [Assumption]) -> Option<Vec<&'static str>> {
+    thread::Builder::new().spawn(|| try_each(all)).ok()?.join().ok()
+}
 
-    match started.map(|thread| thread.join()) {
-        Ok(Ok(broken)) => broken,
-        _ => all.iter().map(|assumption| assumption.feature).collect(),
-    }
+fn untried(feature: &str) -> String {
+    format!("{feature} may not be simulated: the thread that tries it panicked or could not start")
 }
 
 fn try_each(all: &[Assumption]) -> Vec<&'static str> {

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 
 use libc::{pid_t, size_t};
 
-use super::assumptions::{self, Assumptions, refusal};
+use super::assumptions::{self, Assumptions};
 use super::errno::{done, error, null_with};
 use super::real::real;
 use super::{lock, threads};
@@ -70,9 +70,9 @@ impl Running {
 
     /// Refuses a new thread if the scheduler does not know the locks of this standard library.
     pub fn admit_thread(&self) -> io::Result<()> {
-        match self.thread_assumptions.broken() {
+        match &self.thread_assumptions.refusals()[..] {
             [] => Ok(()),
-            broken => Err(self.refuse(&format!("a node can't start threads, because {}", refusal(&broken.join(", "))))),
+            refusals => Err(self.refuse(&format!("a node can't start threads, because {}", refusals.join("; ")))),
         }
     }
 }

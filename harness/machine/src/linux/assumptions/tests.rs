@@ -19,8 +19,8 @@ fn process() -> Process {
 
 #[test]
 fn all_hold_with_this_compiler() {
-    assert_eq!(CALLS.broken(), [""; 0], "these call other functions of the C library now");
-    assert_eq!(THREADS.broken(), [""; 0], "these wait or end in another way now: see shared_locks.rs");
+    assert_eq!(CALLS.refusals(), [""; 0], "these call other functions of the C library now");
+    assert_eq!(THREADS.refusals(), [""; 0], "these wait or end in another way now: see shared_locks.rs");
 }
 
 fn read_the_clock_of_the_kernel() {
