@@ -10,6 +10,9 @@ use shakedown_checkers::invariants::atomic_commitment::{self, CommitmentEvent};
 use shakedown_checkers::invariants::{self, Invariant, Options, saga};
 
 #[allow(dead_code, reason = "the tests use the rest")]
+#[path = "../tests/effort/mod.rs"]
+mod effort;
+#[allow(dead_code, reason = "the tests use the rest")]
 #[path = "../tests/all/invariants/histories.rs"]
 mod histories;
 

@@ -30,6 +30,8 @@ mod replanned;
 
 #[doc(hidden)]
 pub use deployed::Deployed;
+#[doc(hidden)]
+pub use fit::mode_of;
 pub use plan_text::plan_text;
 #[doc(hidden)]
 pub use replanned::Replanned;

@@ -90,7 +90,10 @@ pub fn shrink_and_report(
     let left = Size::of(&best.plan);
     let is_left = |fault: &FaultRecord| best.plan.faults.iter().any(|left| left.id == fault.id);
     let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
-    let plan = Plan { name: reduced_name(&name), quiet_ms, ..best.plan }.sealed();
+
+    // Storing the faults again drops the refinements of removed ones.
+    let needed = best.spec().faults;
+    let plan = Plan { name: reduced_name(&name), quiet_ms, ..best.plan }.with_faults(&needed).sealed();
     // A system that is not deterministic may pass this time.
     let mut shrunk = pairing.run(plan).ok().filter(|shrunk| failure.is_in(shrunk))?;
     // The last round tried to remove every single part. But the report may now lead with another anomaly.

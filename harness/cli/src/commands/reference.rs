@@ -7,7 +7,7 @@ use clap::CommandFactory;
 
 use super::Arguments;
 
-const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo test --release reference";
+const RENEW: &str = "SHAKEDOWN_RENEW=1 cargo test reference";
 
 const INTRODUCTION: &str = "\
 # Commands

@@ -1,11 +1,11 @@
 //! Checks that a scenario or a plan fits a system and a workload. Nothing here is generic, so it is compiled only once.
 
 use shakedown_results::PlantedBug;
-use shakedown_system::SystemInfo;
+use shakedown_system::{ModeInfo, SystemInfo};
 
 use super::Pairing;
 use crate::faults::{Kind, Need};
-use crate::plan::{PlanError, invalid_at};
+use crate::plan::{Plan, PlanError, invalid_at};
 use crate::scenario::Scenario;
 use crate::spec::RunSpec;
 
@@ -23,6 +23,11 @@ pub fn check_scenario(scenario: &Scenario, pairing: &dyn Pairing) -> Result<(), 
         return Err(invalid_at("faults", problem));
     }
     Ok(())
+}
+
+/// Finds the mode of a valid plan for this system and workload.
+pub fn mode_of<'a>(plan: &Plan, system: &'a SystemInfo, workload: &str) -> Result<&'a ModeInfo, PlanError> {
+    RunSpec::of(plan)?.mode_in(system, workload)
 }
 
 /// Checks that the faults and arrivals of a plan suit the kind of its load.

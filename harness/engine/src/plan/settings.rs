@@ -67,9 +67,9 @@ impl Plan {
     fn remove(&mut self, setting: Setting) {
         if let Some(all) = self.parameters.as_object_mut()
             && all.shift_remove(setting.key()).is_some()
-            && all.is_empty()
+            && all.keys().all(|key| key == WRAPPED_PARAMETERS)
         {
-            self.parameters = Json::Null;
+            self.parameters = all.shift_remove(WRAPPED_PARAMETERS).unwrap_or_default();
         }
     }
 

@@ -66,5 +66,8 @@ fn settings_fit_beside_parameters_of_any_form() {
         let spec = RunSpec::of(&plan).unwrap();
         assert!(spec.simulation.splits_broadcasts);
         assert_eq!(*spec.workload_parameters, parameters);
+
+        plan.store_simulation(Simulation::default());
+        assert_eq!(plan.parameters, parameters);
     }
 }

@@ -42,9 +42,11 @@ fn ineffective(execution: &Execution) -> Option<String> {
         return Some(format!("no cas succeeded, so use the workload `registers`{}", last_error(&swaps)));
     }
 
-    // `echo` and `unique-ids` have no reads.
-    let reads: Vec<_> = execution.history.operations().filter(only_reads).collect();
-    if reads.is_empty() || reads.iter().any(|read| is_ok(read) && has_found(read)) {
+    // `echo` and `unique-ids` store nothing.
+    let is_stateless =
+        execution.history.operations().any(|operation| matches!(operation.function(), "echo" | "generate"));
+    let mut reads = execution.history.operations().filter(only_reads);
+    if is_stateless || reads.any(|read| is_ok(&read) && has_found(&read)) {
         return None;
     }
     Some("no read returned anything that was written".to_owned())

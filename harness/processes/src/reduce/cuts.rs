@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::clients::InvokedStep;
 use shakedown_engine::plan::{ClientPlan, Moment, Plan, Step};
+use shakedown_engine::spec::RunSpec;
 
 /// The longest time in which nothing happens in a shortened plan, in milliseconds. It leaves time for a restart.
 const GAP_MS: u64 = 1_000;
@@ -96,9 +97,9 @@ impl<'a> Cuts<'a> {
 }
 
 pub fn with_faults(plan: &Plan, keeps: &dyn Fn(u32) -> bool) -> Plan {
-    let mut smaller = plan.clone();
-    smaller.faults.retain(|fault| keeps(fault.id));
-    smaller
+    let mut faults = RunSpec::decode(plan).expect("the plan has been run").faults;
+    faults.retain(|fault| keeps(fault.id));
+    plan.clone().with_faults(&faults)
 }
 
 /// The new time of each moment, if no gap may exceed `gap_ms`.
