@@ -126,13 +126,11 @@ fn both(workload: Workload) {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn on_lists_adya_differs_only_by_known_rules() {
     both(Workload::ListAppend);
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn on_registers_adya_differs_only_by_known_rules() {
     both(Workload::RwRegister);
 }

@@ -107,6 +107,7 @@ fn two_minds() -> Vec<Op> {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn levels_match_their_definitions_and_implications() {
     let mut reached = std::collections::BTreeMap::<(&str, bool), u64>::new();
     let mut separated = std::collections::BTreeSet::<(Level, Level)>::new();

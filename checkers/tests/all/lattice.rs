@@ -54,7 +54,6 @@ fn is_one_answer(history: &History, subject: Subject, budget: &Budget, is_decide
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn transactional_levels_are_consistent() {
     for (workload, values) in [
         (Workload::ListAppend, None),

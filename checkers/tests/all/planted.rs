@@ -303,7 +303,6 @@ fn found_at_an_idle_moment_with_distinct_values() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn found_at_an_idle_moment_with_five_values() {
     let few = Mixture { values: Some(5), ..FEW };
     let mixtures = [

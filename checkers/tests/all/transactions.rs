@@ -155,7 +155,6 @@ mod search {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn longer_histories_match_a_state_search() {
     let mut counts = [[0; 2]; 3];
     let begin: u64 = std::env::var("SHAKEDOWN_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(0);
@@ -289,19 +288,16 @@ fn judged(text: &str, workload: Workload) -> Analysis {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn lists_match_the_definitions() {
     agrees_with_the_definition(Workload::ListAppend, None);
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn registers_match_the_definitions() {
     agrees_with_the_definition(Workload::RwRegister, None);
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
 fn registers_with_repeated_values_match_the_definitions() {
     agrees_with_the_definition(Workload::RwRegister, Some(2));
     agrees_with_the_definition(Workload::RwRegister, Some(4));

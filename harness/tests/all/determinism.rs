@@ -130,6 +130,7 @@ fn claims_hold_with_one_operation_or_none() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn parallel_runs_do_not_affect_each_other() {
     let hash = |seed| {
         let pairing = &pairings()[0];

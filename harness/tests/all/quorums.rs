@@ -30,6 +30,7 @@ fn each_new_name_adds_one_pairing_beside_those_of_its_system() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn the_claims_that_follow_from_the_numbers_hold() {
     for mode in ["n5-r2-w4", "n5-r3-w3", "n5-r2-w2", "n2-r1-w2", "n1-r1-w1", "abd-n4", "abd-n5"] {
         let scenario = Scenario { stop_ms: 2_500, ..Scenario::new(NAME, mode) };

@@ -46,6 +46,7 @@ fn every_mode_satisfies_its_claims() {
 
 /// Anomalies that a mode allows appear without any fault, under their names from the literature.
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn modes_show_the_anomalies_they_allow() {
     let rows = [
         // Two transactions each read what the other writes (Berenson et al. 1995).
@@ -79,6 +80,7 @@ fn cut_off(node: &str) -> FaultKind {
 /// A participant that doesn't wait for its coordinator may decide differently (AC1). Heuristic decisions cause this
 /// directly, and three-phase commit when an isolated node is taken for dead (Skeen 1981).
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn participants_that_decide_alone_may_break_atomicity() {
     let cuts = || vec![at(0, 500, 500, cut_off("n3")), at(1, 1_300, 500, cut_off("n2"))];
     for (mode, is_claimed) in [("heuristic", false), ("three-phase", true)] {
@@ -221,6 +223,7 @@ fn consensus_modes_need_three_nodes() {
 
 /// After a power loss, all nodes start with full disks and exit. Once there is space again, their data must be intact.
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_full_disk_at_startup_loses_no_data() {
     let all = || names(&["n1", "n2", "n3"]);
     let faults = || {

@@ -71,6 +71,7 @@ impl Network {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_raft_write_takes_a_trip_to_the_leader_and_one_to_its_majority() {
     for network in &NETWORKS {
         let nodes = network.nodes();
@@ -161,6 +162,7 @@ fn both_sides_of_a_partition_get_the_same_load_whether_they_answer_or_not() {
 }
 
 #[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
 fn a_quorum_keeps_a_lock_available_without_its_server() {
     let study = study("lock-service/lease-fenced lock-service/quorum-lock --lose node:lock-server");
     let [server, quorum] = [0, 1].map(|mode| availability(study.modes[mode].situations[1].all.writes));

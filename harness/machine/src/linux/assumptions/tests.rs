@@ -59,6 +59,9 @@ fn unknown_locks_refuse_only_threads() {
     assert!(CHANGED.broken.get().is_none(), "a process without threads does not try them");
 
     assert!(thread::Builder::new().spawn(|| ()).is_err());
-    assert_eq!(REFUSALS.take(), [format!("a node can't start threads, because {}", refusal("Mutex, Once"))]);
+    assert_eq!(
+        REFUSALS.take(),
+        [format!("a node can't start threads, because {}; {}", refusal("Mutex"), refusal("Once"))]
+    );
     assert_eq!(SystemTime::now(), UNIX_EPOCH);
 }
