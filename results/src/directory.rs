@@ -131,34 +131,40 @@ pub fn write_explained(
 ) -> Result<PathBuf, WriteError> {
     let target = place(root, &run.record.run);
     let part = owned::new_folder(root).map_err(WriteError::at(root))?;
-    let file = |name: &str, fill: &dyn Fn(&mut BufWriter<File>) -> io::Result<()>| {
-        let path = part.path().join(name);
-        let write = || {
-            let mut out = BufWriter::new(File::create(&path)?);
-            fill(&mut out)?;
-            out.flush()
-        };
-        write().map_err(WriteError::at(&target.join(name)))
+    let file = |name: &str, fill: Fill<'_>| {
+        fill_file(&part.path().join(name), fill).map_err(WriteError::at(&target.join(name)))
     };
+
     file("plan.json", &|out| out.write_all(run.plan.as_bytes()))?;
     file("history.jsonl", &|out| write_json_lines(run.history, out))?;
     file("trace.jsonl", &|out| write_lines(run.trace, out))?;
     file(MESSAGES, &|out| write_packed(run.messages, out))?;
     file(SPANS, &|out| write_packed(spans, out))?;
     file(VERDICT, &|out| out.write_all(json_text(run.record).as_bytes()))?;
+
     if let Some(explanation) = explanation {
         file(EXPLANATION, &|out| out.write_all(json_text(explanation).as_bytes()))?;
         if let Some(plan) = explanation.nearest.as_ref().and_then(|nearest| nearest.plan.as_ref()) {
             file(PASSING, &|out| out.write_all(plan.as_bytes()))?;
         }
     }
+
     let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;
     let page = page::render_explained(&RunPage { record, history, trace, messages, plan: &plan }, explanation);
-    file("report.html", &|out| out.write_all(page.as_bytes()))?;
+    file(REPORT, &|out| out.write_all(page.as_bytes()))?;
+
     owned::adopt(part.path()).map_err(WriteError::at(&target))?;
     Folder::lock(root)?.replace_folder(part, &target)?;
     Ok(target)
+}
+
+type Fill<'a> = &'a dyn Fn(&mut BufWriter<File>) -> io::Result<()>;
+
+fn fill_file(path: &Path, fill: Fill<'_>) -> io::Result<()> {
+    let mut out = BufWriter::new(File::create(path)?);
+    fill(&mut out)?;
+    out.flush()
 }
 
 /// Reads the results of a run.

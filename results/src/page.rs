@@ -191,14 +191,17 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
     let is_untimed = spaced.is_some();
     let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
     let RunPage { record, history, trace, .. } = page;
-    let derived = explanation.is_none().then(|| Explanation::of_run(record, history, trace)).flatten();
+
+    let derived = if explanation.is_none() { Explanation::of_run(record, history, trace) } else { None };
     let explanation = explanation.or(derived.as_ref());
     let analysis = Analysis::of(page, explanation);
+
     let witnesses = analysis.witnesses();
-    let (first, main) = (witnesses.first(), witnesses.main());
+    let first = witnesses.first();
     let (drawn, drawn_left_out) = Drawn::all(&analysis.scene(), &witnesses);
     let (keys, all_keys) = keys::rows(history, first);
     let has_latency = !is_untimed && !history.is_empty();
+
     Report {
         policy: policy::content_security_policy(policy::STYLE, policy::REPORT_SCRIPT),
         style: policy::STYLE,
@@ -207,7 +210,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         run: visible(&record.run),
         is_run: !record.nodes.is_empty(),
         is_real: record.is_real(),
-        next: main.and_then(|main| NextSteps::of(&analysis, main)),
+        next: witnesses.main().and_then(|main| NextSteps::of(&analysis, main)),
         explanation: Headline::of(&analysis),
         diagram: explanation.and_then(|explanation| explanation.diagram.as_ref()).map(Diagram::html),
         nearest: explanation.and_then(|explanation| Nearest::of(record, explanation)),
