@@ -51,6 +51,8 @@ pub mod measure;
 pub mod model;
 #[doc(hidden)]
 pub mod parallel;
+#[doc(hidden)]
+pub mod read_back;
 pub mod requests;
 #[doc(hidden)]
 pub mod sorting;

@@ -41,6 +41,9 @@ pub use timeline::{HeldRecord, LateRecord, TimelineRecord};
 /// The schema of a [`Comparison`].
 pub const COMPARISON_SCHEMA: &str = "shakedown/comparison/1";
 
+/// The figure of [`ModeRecord::undecided`], for which the released record has no field.
+const UNDECIDED_RUNS: &str = "undecided-runs";
+
 /// A comparison of modes that ran the same plans.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Comparison {
@@ -233,6 +236,17 @@ impl ModeRecord {
 
     fn guarantee(&self, name: &str) -> Option<&GuaranteeRecord> {
         self.guarantees.iter().find(|guarantee| guarantee.name == name)
+    }
+
+    /// The number of runs with the verdict `unknown`.
+    #[doc(hidden)]
+    pub fn undecided(&self) -> u64 {
+        self.figures.get(UNDECIDED_RUNS).copied().unwrap_or(0)
+    }
+
+    #[doc(hidden)]
+    pub fn add_undecided(&mut self) {
+        *self.figures.entry(UNDECIDED_RUNS.to_owned()).or_default() += 1;
     }
 
     fn broke(&self) -> String {

@@ -65,6 +65,8 @@ pub mod trace;
 pub mod traffic;
 mod transactions;
 mod versions;
+#[doc(hidden)]
+pub mod worth;
 
 #[doc(hidden)]
 pub use page::happened::{describe_events, event_words};

@@ -422,7 +422,13 @@ pub struct FaultRecord {
 impl FaultRecord {
     /// Returns true if the fault had an effect and overlapped an operation.
     pub fn was_felt(&self) -> bool {
-        self.operations > 0 && self.effects.values().any(|&count| count > 0)
+        self.operations > 0 && self.took_effect()
+    }
+
+    /// Returns true if the fault had an effect, even between two operations.
+    #[doc(hidden)]
+    pub fn took_effect(&self) -> bool {
+        self.effects.values().any(|&count| count > 0)
     }
 }
 

@@ -10,6 +10,7 @@ use litemap::LiteMap;
 
 use crate::record::{RunRecord, VerdictWord};
 use crate::saturation::{Saturation, States};
+use crate::worth::Worth;
 
 /// The number of runs at the start of a campaign that are all listed.
 pub const LISTED: usize = 5_000;
@@ -30,6 +31,7 @@ pub struct Tally {
     states: States,
     totals: Totals,
     systems: LiteMap<String, Totals>,
+    worth: Worth,
 }
 
 /// The system, the mode, the workload and the defect of a run.
@@ -92,6 +94,7 @@ impl Tally {
     fn add_to_totals(&mut self, run: &RunRecord) {
         self.totals.add(run);
         self.systems.entry(run.system.clone()).or_default().add(run);
+        self.worth.add(run);
         self.states.add(run);
         let claims = self.claims.entry((run.system.clone(), run.mode.clone())).or_default();
         // An undecided run does not tell which claims it exercised.
@@ -134,6 +137,12 @@ impl Tally {
     /// The sums over all runs.
     pub fn totals(&self) -> Totals {
         self.totals
+    }
+
+    /// The evidence of all runs. `None` if a record has none, as those of earlier releases.
+    #[doc(hidden)]
+    pub fn worth(&self) -> Option<&Worth> {
+        (self.worth.runs == self.totals.runs as u64).then_some(&self.worth)
     }
 
     /// The sums over the runs of one system.

@@ -30,6 +30,7 @@ mod objects;
 mod overlapping;
 mod planted;
 mod questions;
+mod read_back;
 mod readers;
 mod registers;
 mod serial;

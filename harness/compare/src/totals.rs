@@ -6,9 +6,9 @@ use std::ops::Range;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::scenario::Rollout;
-use shakedown_results::VerdictWord;
 use shakedown_results::comparison::{ModeRecord, ServiceRecord, TimelineRecord};
 use shakedown_results::spans::SpanKind;
+use shakedown_results::{VerdictWord, worth};
 use shakedown_system::ModeInfo;
 
 use super::guarantees::Guarantees;
@@ -115,13 +115,16 @@ impl Measured {
         let JudgedRun { plan, record, .. } = judged;
         self.record.runs += 1;
         self.record.failed += usize::from(record.verdict == VerdictWord::Invalid && self.promises);
+        if record.verdict == VerdictWord::Unknown {
+            self.record.add_undecided();
+        }
         self.record.operations += record.operations.ok + record.operations.fail + record.operations.info;
         self.record.copies = self.copies.map(|copies| copies.min(plan.nodes.len()));
         self.guarantees.add(record);
         if let Some(harm) = &mut self.harm {
             harm.add(judged);
         }
-        for (name, count) in &record.figures {
+        for (name, count) in record.figures.iter().filter(|(name, _)| !name.starts_with(worth::PREFIX)) {
             let most = self.figures.entry(name.clone()).or_default().entry(plan.seed).or_default();
             *most = (*most).max(*count);
         }

@@ -3,8 +3,10 @@
 //! A run fails if a claim is broken, a node panics, an invariant breaks that belongs to no claim, or the cluster does
 //! not recover. Anomalies that the mode permits are reported, but do not fail the run.
 
+mod leaders;
 mod proof;
 mod versions;
+mod worth;
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{
@@ -77,6 +79,7 @@ fn record(
     let stays_overloaded = anomalies.iter().any(|anomaly| anomaly.name == "metastable-failure");
     let reached = |mark: &str| (mark.to_owned(), execution.reach.get(mark).copied().unwrap_or(0));
     let figures = judged.figures.iter().chain(figures).chain(&execution.figures);
+    let worth = worth::measure(spec, mode, execution);
     let run = spec.run_name(&plan_hash);
 
     RunRecord {
@@ -111,7 +114,7 @@ fn record(
         phases: execution.phases,
         reach: mode.marks.iter().map(|(mark, _)| reached(mark)).collect(),
         messages: execution.messages,
-        figures: figures.map(|(name, count)| ((*name).to_owned(), *count)).collect(),
+        figures: figures.map(|(name, count)| ((*name).to_owned(), *count)).chain(worth.figures()).collect(),
         shrunk: None,
         turning_point: None,
         place: None,

@@ -12,6 +12,7 @@ mod own_files;
 mod runs;
 mod stored;
 mod untrusted_files;
+mod worth;
 
 fn shakedown(folder: &Path, arguments: &[&str]) -> Output {
     // Without this variable of cargo, the printed commands are those of an installed program.

@@ -13,7 +13,7 @@ use super::table::Table;
 use super::workloads::Workload;
 use super::{MeasuredMode, Report, Study, distinct};
 use crate::page::policy;
-use crate::page::text::{grouped, visible};
+use crate::page::text::{counted, grouped, visible};
 
 #[derive(Template)]
 #[template(path = "compare.html")]
@@ -24,7 +24,7 @@ struct Page<'a> {
     script: &'static str,
     /// The guarantees that the reader can select.
     choices: Vec<Choice<'a>>,
-    /// The promises that were broken, and the results of overloads.
+    /// The promises that were broken or are undecided, and the results of overloads.
     sentences: Vec<String>,
     parts: Vec<Part<'a>>,
     /// For each mode, the reasons against it, should the reader select their guarantees.
@@ -85,6 +85,10 @@ impl Report<'_> {
     pub fn page(&self) -> String {
         let (workloads, choices) = (self.workloads(), self.selectable());
         let broken = self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke());
+        let undecided = self.modes.iter().filter(|mode| mode.undecided() > 0).map(|mode| {
+            format!("{} is undecided in {} of {}", mode.name(), mode.undecided(), counted(mode.runs as u64, "run"))
+        });
+
         let page = Page {
             study: self,
             policy: policy::content_security_policy(policy::STYLE, policy::COMPARISON_SCRIPT),
@@ -92,7 +96,7 @@ impl Report<'_> {
             script: policy::COMPARISON_SCRIPT,
             objections: self.modes.iter().map(|mode| (mode, objections(mode, &choices))).collect(),
             choices,
-            sentences: broken.chain(self.overload_sentences()).collect(),
+            sentences: broken.chain(undecided).chain(self.overload_sentences()).collect(),
             parts: workloads.iter().map(|workload| self.part(workload, workloads.len() > 1)).collect(),
             overload: self.overload_rows(),
             rollouts: self.rollouts(),

@@ -5,6 +5,7 @@ use std::ops::Deref;
 use serde::{Deserialize, Serialize};
 
 use super::{Figure, ModeRecord, Situation};
+use crate::page::text::counted;
 
 /// The result of `shakedown compare`. Its JSON is that of a [`Comparison`](super::Comparison), with more fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -27,6 +28,19 @@ pub struct Study {
 }
 
 impl Study {
+    /// Says whether the modes kept their promises: `1 broke a promise, 2 runs undecided`.
+    pub(super) fn promises(&self) -> String {
+        let failed = self.modes.iter().filter(|mode| mode.failed > 0).count();
+        let undecided = self.modes.iter().map(|mode| mode.undecided()).sum();
+
+        match (failed, undecided) {
+            (0, 0) => "each kept what it promises".to_owned(),
+            (0, _) => format!("{} undecided", counted(undecided, "run")),
+            (_, 0) => format!("{failed} broke a promise"),
+            _ => format!("{failed} broke a promise, {} undecided", counted(undecided, "run")),
+        }
+    }
+
     pub(super) fn has_real(&self) -> bool {
         self.modes.iter().any(|mode| mode.is_real)
     }

@@ -81,10 +81,7 @@ impl Report<'_> {
     /// Returns the answer, the promises that were broken, and the scenario.
     fn opening(&self, first: Option<&Workload>) -> String {
         let broken: Vec<String> = self.modes.iter().filter(|mode| mode.failed > 0).map(|mode| mode.broke()).collect();
-        let promises = match broken.len() {
-            0 => format!("{}: each kept what it promises", self.headline()),
-            failed => format!("{}: {failed} broke a promise", self.headline()),
-        };
+        let promises = format!("{}: {}", self.headline(), self.promises());
         let verdict = first.and_then(|workload| self.verdict(&self.chosen(&workload.modes)));
         let answer = self.answer().into_iter().chain(verdict).chain(self.stuck());
         lines(

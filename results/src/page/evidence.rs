@@ -9,9 +9,11 @@ use shakedown_checkers::{History, ValueId};
 
 use super::text;
 use crate::record::{FaultRecord, RunRecord};
+use crate::worth::Worth;
 
 /// The activity that makes a pass meaningful.
 pub struct Evidence {
+    pub worth: Option<String>,
     pub functions: Vec<FunctionRow>,
     /// The number of pairs of concurrent operations.
     pub pairs: String,
@@ -33,6 +35,7 @@ impl Evidence {
         let (pairs, same_object) = overlapping_pairs(history);
         let (reach, never_reached) = reach(record);
         Evidence {
+            worth: Worth::of(record).as_ref().map(Worth::sentence),
             functions: functions(history),
             pairs: text::grouped(pairs),
             same_object: text::grouped(same_object),

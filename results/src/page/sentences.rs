@@ -4,6 +4,7 @@ use super::cycle;
 use super::text::{counted, grouped, shortened, visible};
 use super::verdict;
 use crate::record::{AnomalyRecord, ClaimRecord, Outcomes, RunRecord, VerdictWord};
+use crate::worth::Worth;
 
 /// Returns the meaning of the promise that a failure broke: `linearizable: each operation takes effect …`.
 pub fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {
@@ -45,6 +46,11 @@ pub fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {
 
 /// Example: `2,400 operations on 3 nodes with 25 faults`.
 fn tested(record: &RunRecord) -> String {
+    // The next sentence of the page has the numbers.
+    if Worth::of(record).is_some() {
+        return "The checks".to_owned();
+    }
+
     let Outcomes { ok, fail, info } = record.operations;
     let operations = counted((ok + fail + info) as u64, "operation");
     match record.nodes.len() {

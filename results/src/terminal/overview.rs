@@ -10,6 +10,7 @@ use crate::page::text::{counted, visible};
 use crate::page::verdict::allowed_overload;
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
 use crate::tally::Tally;
+use crate::worth::Worth;
 
 /// The number of lines that fit on a small terminal, together with the prompt.
 pub const LINES: usize = 20;
@@ -42,7 +43,10 @@ impl Overview<'_> {
         let counts = visible(&self.counts());
         let mut notes: Vec<String> = self.notes.iter().map(|note| visible(note)).collect();
         let Some(finding) = self.finding else {
-            let mut lines: Vec<String> = vec![format!("{GOOD}{counts}{GOOD:#}"), String::new()];
+            let mut lines: Vec<String> = vec![format!("{GOOD}{counts}{GOOD:#}")];
+            lines.extend(self.runs.worth().into_iter().flat_map(Worth::lines));
+            lines.push(String::new());
+
             notes.splice(0..0, self.weaknesses().into_iter().chain(still_overloaded(self.runs.listed())));
             let shares = self.shares(LINES.saturating_sub(lines.len() + rows(&notes.join("\n")) + 1));
             if !shares.is_empty() {

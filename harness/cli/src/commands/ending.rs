@@ -16,6 +16,7 @@ use shakedown_results::owned::Folder;
 use shakedown_results::replay::ReplayCommand;
 use shakedown_results::saturation::Saturation;
 use shakedown_results::terminal::{self, Overview};
+use shakedown_results::worth::Worth;
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal, plural, visible};
 
 use super::{CliError, Status, print, print_command, print_line, program, real, warn};
@@ -188,6 +189,7 @@ struct Summary<'a> {
     saturation: Option<Saturation>,
     /// System, mode and claim.
     unexercised: Vec<[&'a str; 3]>,
+    worth: Option<&'a Worth>,
 }
 
 impl<'a> Summary<'a> {
@@ -212,6 +214,7 @@ impl<'a> Summary<'a> {
             causes,
             saturation: tally.saturation(),
             unexercised: tally.unexercised().collect(),
+            worth: tally.worth(),
         }
     }
 
@@ -232,6 +235,7 @@ impl<'a> Summary<'a> {
     fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, exclusions: Option<&str>, out: Option<&Path>) {
         print(terminal::table_of(runs));
         print("");
+        self.worth.into_iter().flat_map(Worth::lines).for_each(print);
         let reached: Vec<String> = self.reach.iter().map(|(mark, times)| format!("{mark} {times}")).collect();
         if !reached.is_empty() {
             print(terminal::listed("reached ", 9, &reached.join(", ")));

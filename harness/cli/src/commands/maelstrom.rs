@@ -10,6 +10,7 @@ use serde_json::Value as Json;
 use shakedown_checkers::parallel;
 use shakedown_engine::shell::quoted;
 use shakedown_processes::maelstrom::{Maelstrom, Options, Tested, link_latest};
+use shakedown_results::worth::Worth;
 use shakedown_results::{Outcomes, RunRecord, VerdictWord, plural};
 
 use super::{CliError, print, print_line, program, real, seeds};
@@ -82,6 +83,7 @@ fn run(
         Err(_) => (true, VerdictWord::Invalid),
     };
     let (mut worst, mut passed) = (None, 0);
+    let mut worth = Worth::default();
     parallel::for_each(
         arguments.jobs.map_or(2 * parallel::cores(), |jobs| jobs as usize).min(count),
         seeds,
@@ -89,6 +91,9 @@ fn run(
         |result| {
             let (is_aborted, verdict) = severity(&result);
             passed += usize::from(verdict == VerdictWord::Valid);
+            if let Ok((tested, _)) = &result {
+                worth.add(&tested.run.record);
+            }
             match result.as_ref().map(|(tested, _)| &tested.run.record) {
                 Ok(record) if json => print(serde_json::json!(record)),
                 Ok(record) if count > 1 => {
@@ -107,30 +112,42 @@ fn run(
     tested.run.record.abort_reason().map_or(Ok(()), Err)?;
     if !json {
         (count > 1).then(|| print(format_args!("{passed} of {count} seeds passed\n")));
-        report(&tested, &arguments.out.join("latest"));
+        report(&tested, &worth, &arguments.out.join("latest"));
     }
     Ok(tested.run.record.verdict)
 }
 
-fn report(tested: &Tested, latest: &Path) {
-    let RunRecord { system, workload, seed, verdict, claims, applied_faults, operations, .. } = &tested.run.record;
+/// The outcomes and the faults of a test that did not pass.
+fn counts(record: &RunRecord) -> String {
+    let Outcomes { ok, fail, info } = record.operations;
+    let effective = record.applied_faults.iter().filter(|fault| fault.took_effect()).count();
+    let faults = match record.applied_faults.len() {
+        0 => "no faults".to_owned(),
+        all => format!("{effective} of {} took effect", plural(all, "fault")),
+    };
+    format!("{ok} ok, {fail} fail, {info} info; {faults}")
+}
+
+/// `worth` is that of all seeds.
+fn report(tested: &Tested, worth: &Worth, latest: &Path) {
+    let RunRecord { system, workload, seed, verdict, claims, .. } = &tested.run.record;
     match verdict {
         VerdictWord::Valid => {
             let claims: Vec<&str> = claims.iter().map(|claim| claim.claim.as_str()).collect();
             print_line(format_args!("PASSED  {system} under {workload}: {}", claims.join(", ")));
+            worth.lines().into_iter().for_each(print);
         }
         _ => print(tested.run.finding(program())),
     }
     if *verdict == VerdictWord::Invalid {
         print_line(format_args!("Reduce  {} shrink {}", program(), quoted(&latest.display().to_string())));
     }
-    let (Outcomes { ok, fail, info }, results) = (operations, tested.results());
-    let effective = applied_faults.iter().filter(|fault| !fault.effects.is_empty()).count();
-    let faults = match applied_faults.len() {
-        0 => "no faults".to_owned(),
-        all => format!("{effective} of {} took effect", plural(all, "fault")),
-    };
-    print(format_args!("\nSeed {seed}: {ok} ok, {fail} fail, {info} info; {faults}"));
+    match verdict {
+        VerdictWord::Valid => print(format_args!("\nSeed {seed}")),
+        _ => print(format_args!("\nSeed {seed}: {}", counts(&tested.run.record))),
+    }
+
+    let results = tested.results();
     print(format_args!(
         "Messages between servers per operation: {:.2}",
         results["net"]["servers"]["msgs-per-op"].as_f64().unwrap_or(0.0)

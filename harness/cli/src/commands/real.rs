@@ -10,6 +10,7 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
 use shakedown_processes::{Definition, INCLUDED, Origin, missing_namespaces};
 use shakedown_results::terminal::wrapped;
+use shakedown_results::worth::Worth;
 use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, directory, plural};
 
 use super::selection::split_name;
@@ -117,7 +118,9 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
     let sum = |of: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| of(&run.operations)).sum::<usize>();
     let (ok, fail, info) = (sum(|all| all.ok), sum(|all| all.fail), sum(|all| all.info));
     let is_complete = !modes.is_empty() && runs.listed().len() == runs.totals().runs;
-    lines.extend(is_complete.then(|| format!("Operations: {ok} ok, {fail} fail, {info} info")));
+    // A pass counts its operations in the lines of its worth.
+    let has_passed = runs.with_verdict(VerdictWord::Valid) == runs.totals().runs;
+    lines.extend((is_complete && !has_passed).then(|| format!("Operations: {ok} ok, {fail} fail, {info} info")));
     lines.extend(
         (!modes.is_empty())
             .then(|| "Real runs do not repeat: `replay` and `shrink` run a plan several times".to_owned()),
@@ -140,12 +143,14 @@ pub(super) fn report_replay(
         return Ok(status);
     }
 
-    if run.record.verdict != VerdictWord::Valid {
+    let runs: Tally = records.into_iter().collect();
+    if run.record.verdict == VerdictWord::Valid {
+        runs.worth().into_iter().flat_map(Worth::lines).for_each(print);
+    } else {
         print(run.finding(program()));
     }
     print_line(format_args!("Report  {}/report.html", folder.display()));
 
-    let runs: Tally = records.into_iter().collect();
     notes(&runs).into_iter().for_each(print_line);
     let undecided = runs.with_verdict(VerdictWord::Unknown);
     let undecided = if undecided > 0 { format!(", {undecided} undecided") } else { String::new() };

@@ -13,6 +13,7 @@ use shakedown_engine::plan::{Moment, Plan};
 use shakedown_engine::reproduce::{Repetitions, Replay, RunError};
 use shakedown_results::directory::{self, write_lines};
 use shakedown_results::terminal::still_overloaded;
+use shakedown_results::worth::Worth;
 use shakedown_results::{RunRecord, VerdictWord};
 
 use super::{CliError, Status, limits, print, print_line, real, unknown, warn};
@@ -118,6 +119,7 @@ fn print_result(judged: &JudgedRun, folder: &Path) {
             print(overloaded);
         }
         print(format_args!("{}: valid", judged.record.run));
+        Worth::of(&judged.record).iter().flat_map(Worth::lines).for_each(print);
         print_line(format_args!("  report   {}/report.html", folder.display()));
     } else {
         print(judged.finding(super::program()));

@@ -65,7 +65,7 @@ pub struct Execution {
     pub(crate) explanation: Option<Box<Explanation>>,
 }
 
-/// The events that are still in memory, in order. They include all `role` and `installed` events of the run.
+/// The events that are still in memory, in order. They include all `role`, `stopped` and `installed` events of the run.
 pub(super) fn landmarks<'a>(
     file: Option<&'a TraceFile>,
     rest: &'a [TraceEvent],
@@ -123,9 +123,14 @@ impl Execution {
         self.tap.iter().flat_map(|tap| &tap.logs).map(|event| TraceLine::from(Line { event, nodes })).collect()
     }
 
+    /// See [`landmarks`].
+    pub(crate) fn landmarks(&self) -> impl Iterator<Item = &TraceEvent> {
+        landmarks(self.trace_file.as_deref(), &self.trace)
+    }
+
     /// The events in which a node got another version.
     pub(crate) fn installations(&self) -> impl Iterator<Item = &TraceEvent> {
-        landmarks(self.trace_file.as_deref(), &self.trace).filter(|event| event.event == "installed")
+        self.landmarks().filter(|event| event.event == "installed")
     }
 
     /// Applies invariants again to the recorded trace, for callers that changed the trace.

@@ -25,7 +25,7 @@ pub struct TraceFile {
     file: Mutex<Storage>,
     /// The number of events in the file. After a write error, a partial batch may follow them.
     events: usize,
-    /// Copies of the `role` and `installed` events in the file, so that judging need not read the file.
+    /// Copies of the `role`, `stopped` and `installed` events in the file, so that judging need not read the file.
     pub(super) landmarks: Vec<TraceEvent>,
 }
 
@@ -64,7 +64,7 @@ impl TraceFile {
         }
         out.flush()?;
         self.events += events.len();
-        self.landmarks.extend(events.drain(..).filter(|event| matches!(event.event, "role" | "installed")));
+        self.landmarks.extend(events.drain(..).filter(|event| matches!(event.event, "role" | "stopped" | "installed")));
         Ok(())
     }
 

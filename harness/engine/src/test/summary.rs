@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use shakedown_checkers::Level;
+use shakedown_results::worth::Worth;
 use shakedown_results::{AnomalyRecord, RunRecord, plural};
 
 /// The result of a test that passed.
@@ -37,20 +38,15 @@ impl std::error::Error for TestFailure {}
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some(first) = self.runs.first() else { return f.write_str("no runs") };
-        let count = |of: fn(&RunRecord) -> usize| self.runs.iter().map(of).sum::<usize>();
         let claims: Vec<&str> = first.claims.iter().map(|claim| claim.claim.as_str()).collect();
         let claims = if claims.is_empty() { "no claims".to_owned() } else { claims.join(", ") };
-        write!(
-            f,
-            "{}: {} passed ({claims}), {} ({} ok), {} of {} took effect, {:.1} s",
-            first.system,
-            plural(self.runs.len(), "run"),
-            plural(count(|run| run.operations.ok + run.operations.fail + run.operations.info), "operation"),
-            count(|run| run.operations.ok),
-            count(|run| run.applied_faults.iter().filter(|fault| fault.was_felt()).count()),
-            plural(count(|run| run.faults), "fault"),
-            self.took.as_secs_f64(),
-        )?;
+        let runs = plural(self.runs.len(), "run");
+        write!(f, "{}: {runs} passed ({claims}), {:.1} s", first.system, self.took.as_secs_f64())?;
+
+        let mut worth = Worth::default();
+        self.runs.iter().for_each(|run| worth.add(run));
+        worth.lines().iter().try_for_each(|line| write!(f, "\n  {line}"))?;
+
         let is_idle = |claim: &&str| self.runs.iter().all(|run| run.unexercised().any(|idle| idle == *claim));
         for claim in first.unexercised().filter(is_idle) {
             write!(f, "\n  never exercised: {claim}")?;

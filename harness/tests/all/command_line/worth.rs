@@ -1,0 +1,94 @@
+//! Tests of the lines and figures that say what a pass is worth.
+
+use std::path::Path;
+
+use serde_json::Value as Json;
+use shakedown_results::comparison::{MeasuredMode, Study};
+use shakedown_results::worth::{PREFIX, Worth};
+use shakedown_results::{RunRecord, Tally};
+
+use super::{folder, shakedown, text};
+
+const RUN: &str = "run raft-kv/log --workload kv --faults kill --clients 3 --time 3s";
+
+fn passing(folder: &Path, command: &str) -> String {
+    let output = shakedown(folder, &command.split(' ').collect::<Vec<_>>());
+    assert_eq!(output.status.code(), Some(0), "{command}: {}", text(&output.stderr));
+    text(&output.stdout).to_owned()
+}
+
+fn record(folder: &Path, command: &str) -> RunRecord {
+    serde_json::from_str(passing(folder, &format!("{command} --format json")).lines().next().unwrap()).unwrap()
+}
+
+#[test]
+fn a_run_its_replay_and_its_page_say_the_same() {
+    let folder = folder();
+    let run = format!("{RUN} --seed 1");
+    let record = record(folder.path(), &run);
+    let lines = Worth::of(&record).unwrap().lines().join("\n");
+
+    assert!(lines.contains("took effect: kill"), "{lines}");
+    assert!(passing(folder.path(), &run).contains(&lines));
+    assert!(passing(folder.path(), &format!("replay {}", record.run)).contains(&lines));
+
+    let page = folder.path().join(record.directory.unwrap()).join("report.html");
+    assert!(std::fs::read_to_string(page).unwrap().contains("of 360 planned operations"));
+}
+
+#[test]
+fn merged_shards_have_the_worth_of_the_whole_campaign() {
+    let folder = folder();
+    let worth = |command: &str| {
+        let lines = passing(folder.path(), &format!("{command} --format json"));
+        serde_json::from_str::<Json>(lines.lines().last().unwrap()).unwrap()["worth"].take()
+    };
+
+    let whole = worth(&format!("{RUN} --seeds 4 --keep none"));
+    assert!(whole["failovers"].as_u64() > Some(0) && whole["writes_read_back"].as_u64() > Some(0), "{whole}");
+
+    worth(&format!("{RUN} --seeds 4 --shard 1/2 --out a"));
+    worth(&format!("{RUN} --seeds 4 --shard 2/2 --out b"));
+    assert_eq!(worth("merge a b"), whole);
+}
+
+#[test]
+fn only_planned_operations_count_and_earlier_records_have_no_worth() {
+    let new = record(folder().path(), "run two-phase-commit --workload bank --faults none --operations 2 --seed 1");
+    let worth = Worth::of(&new).unwrap();
+    assert_eq!([worth.operations_run, worth.operations_planned], [20, 20]);
+    assert_eq!(worth.writes_read_back, None);
+
+    let mut old = new.clone();
+    old.figures.retain(|name, _| !name.starts_with(PREFIX));
+    assert_eq!(Worth::of(&old), None);
+    assert_eq!(Tally::from_iter([new, old]).worth(), None);
+}
+
+#[test]
+fn a_leader_that_outlasts_its_faults_is_named() {
+    let mut worth = Worth::default();
+    worth.runs = 1;
+    worth.faults_planned = 2;
+    worth.faults_effective = [("pause".to_owned(), 1), ("loss".to_owned(), 0)].into();
+    assert_eq!(worth.lines()[1], "Faults  1 of 2 took effect: pause; never: loss");
+    assert!(worth.lines()[2].contains("no leader observed"));
+
+    worth.failovers = Some(0);
+    worth.faults_at_leader = 1;
+    assert!(worth.lines()[2].contains("the leader never changed, although faults hit it"));
+}
+
+#[test]
+fn a_comparison_with_an_undecided_run_keeps_no_promise() {
+    let mut mode = MeasuredMode::default();
+    mode.record.runs = 3;
+    mode.record.add_undecided();
+    let stored = serde_json::to_string(&Study { modes: vec![mode], ..Study::default() }).unwrap();
+    let study: Study = serde_json::from_str(&stored).unwrap();
+
+    for text in [study.summary(), study.text()] {
+        assert!(text.contains("1 run undecided") && !text.contains("each kept"), "{text}");
+    }
+    assert!(study.page().contains("is undecided in 1 of 3 runs"));
+}
