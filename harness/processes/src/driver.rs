@@ -3,6 +3,7 @@
 
 pub mod doubts;
 mod ending;
+mod monitor;
 mod recorder;
 
 use std::rc::Rc;

@@ -20,6 +20,7 @@ mod driver;
 mod included;
 #[cfg(unix)]
 pub mod maelstrom;
+mod overload;
 mod pairing;
 mod plans;
 mod reduce;

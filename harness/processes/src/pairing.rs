@@ -23,6 +23,7 @@ use shakedown_workloads::{Check, Counter, Kv, ListAppend, Registers, RwRegister,
 use crate::Origin;
 use crate::cluster;
 use crate::definition::{Definition, position};
+use crate::overload::{self, Load};
 use crate::plans;
 use crate::repeat::Sampling;
 use crate::session::{Clients, Served};
@@ -32,6 +33,7 @@ use crate::workloads::{MaelstromWorkload, WorkloadKind};
 pub struct Ran {
     pub execution: Execution,
     pub facts: RealRun,
+    pub load: Load,
     pub traffic: Traffic,
     /// The reason why the run can't count as a pass.
     pub doubt: Option<String>,
@@ -188,8 +190,11 @@ impl<W: Served> Pairing for RealPair<W> {
     }
 }
 
-/// A violation counts in any case, but a doubt rules out a pass.
-pub fn conclude(plan: Plan, mut record: RunRecord, Ran { execution, facts, mut traffic, doubt }: Ran) -> JudgedRun {
+/// A violation counts unless an overload explains it. A doubt rules out a pass.
+pub fn conclude(plan: Plan, mut record: RunRecord, ran: Ran) -> JudgedRun {
+    let doubt = overload::review(&plan, &mut record, &ran);
+    let Ran { execution, facts, mut traffic, .. } = ran;
+
     if doubt.is_some() {
         let verdicts = record.claims.iter_mut().map(|claim| &mut claim.verdict).chain([&mut record.verdict]);
         verdicts.for_each(|verdict| *verdict = VerdictWord::Unknown.max(*verdict));

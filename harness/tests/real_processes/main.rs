@@ -9,3 +9,4 @@ mod maelstrom;
 mod mistakes;
 mod project;
 mod workloads;
+mod worth;

@@ -21,6 +21,8 @@ use shakedown_results::{Messages, Phases};
 use tokio::task::LocalSet;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
+use super::monitor::Monitor;
+use crate::overload::Load;
 use crate::pairing::Ran;
 
 pub struct Recorder {
@@ -43,10 +45,13 @@ pub struct Recorder {
     pub step: Cell<u64>,
     quiet: Cell<Option<EventPosition>>,
     launched: Instant,
+    monitor: Cell<Option<Monitor>>,
 }
 
 impl Recorder {
+    /// Must be called on the thread that starts the hosts, so that their load is measured.
     pub fn new(spec: &RunSpec, clients: Shared) -> Recorder {
+        let launched = Instant::now();
         Recorder {
             nodes: spec.nodes.to_vec(),
             clients: Rc::new(clients.recording_steps()),
@@ -61,7 +66,8 @@ impl Recorder {
             phases: RefCell::default(),
             step: Cell::new(0),
             quiet: Cell::new(None),
-            launched: Instant::now(),
+            launched,
+            monitor: Cell::new(Some(Monitor::start(launched))),
         }
     }
 
@@ -157,11 +163,15 @@ impl Recorder {
         execution.invoked_steps.shared_sort_by_key(|step| step.index);
 
         let startup = self.began.get().map_or(self.launched.elapsed(), |began| *began - self.launched);
+        let startup_ns = startup.as_nanos() as u64;
+        let samples = self.monitor.take().map(Monitor::finish).unwrap_or_default();
+
         let mut messages = self.messages.take();
         messages.shared_sort_by_key(|message| message.sent);
         Ran {
-            facts: RealRun::new(startup.as_nanos() as u64, self.error.get().is_some()),
+            facts: RealRun::new(startup_ns, self.error.get().is_some()),
             execution,
+            load: Load { samples, startup_ns },
             traffic: Traffic { messages, ..Traffic::default() },
             doubt: self.error.get().cloned().or(self.unfinished.take()),
         }

@@ -1,0 +1,107 @@
+//! Keeps an overloaded machine from deciding a real run. A missed deadline is then not the system's fault, and a run of
+//! few operations is no pass. Violations of safety count on any machine.
+
+mod load;
+mod shortfall;
+#[cfg(test)]
+mod tests;
+
+use shakedown_engine::plan::Plan;
+use shakedown_engine::runner::Execution;
+use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
+
+use crate::pairing::Ran;
+use load::Overload;
+pub use load::{Demand, Load, Sample, Worker};
+use shortfall::Throughput;
+
+/// A run that is aborted sooner has met no time limit.
+const SHORTEST_LIMIT_NS: u64 = 5_000_000_000;
+
+/// Withdraws the failures that an overload explains. Returns the reason why the run can't count as a pass.
+pub fn review(plan: &Plan, record: &mut RunRecord, ran: &Ran) -> Option<String> {
+    let Ran { execution, load, .. } = ran;
+    let Phases { healed, ended, .. } = execution.phases;
+
+    let withdrawn = withdraw_missed_deadlines(record, execution, load);
+    if ran.facts.is_aborted {
+        return ran.doubt.as_deref().map(|error| explain_abort(error, load, ended));
+    }
+    if withdrawn.is_some() || record.verdict == VerdictWord::Invalid {
+        return withdrawn.or(ran.doubt.clone());
+    }
+
+    let overload = load.during(0..healed);
+    let Some(doubt) = ran.doubt.as_ref().or(record.undecided.as_ref()) else {
+        return Throughput::of(plan, execution).shortfall(overload);
+    };
+    match overload.or_else(|| load.during(healed..ended)) {
+        Some(overload) => Some(format!("{doubt}; {overload}")),
+        None => ran.doubt.clone(),
+    }
+}
+
+fn explain_abort(error: &str, load: &Load, ended: u64) -> String {
+    let end = load.startup_ns + ended;
+    match end.checked_sub(SHORTEST_LIMIT_NS).and_then(|start| load.since_launch(start..end)) {
+        Some(overload) => format!("{error}\nnote: {overload}"),
+        None => error.to_owned(),
+    }
+}
+
+fn withdraw_missed_deadlines(record: &mut RunRecord, execution: &Execution, load: &Load) -> Option<String> {
+    let mut failures = record.anomalies.iter().filter(|anomaly| anomaly.claimed);
+    let reason = failures.find_map(|anomaly| {
+        let overload = excuse(anomaly, execution, load)?;
+        Some(format!("{overload}, so `{}` may only have needed more time", anomaly.breaks))
+    })?;
+
+    record.anomalies.retain(|anomaly| excuse(anomaly, execution, load).is_none());
+    record.ruled_out_by.retain(|out| Deadline::of(&out.level, &out.anomaly).is_none());
+    record.figures.remove("lost");
+
+    for claim in &mut record.claims {
+        if record.anomalies.iter().all(|anomaly| anomaly.breaks != claim.claim) {
+            claim.verdict = VerdictWord::Unknown;
+        }
+    }
+    if record.anomalies.iter().all(|anomaly| !anomaly.claimed) {
+        record.verdict = VerdictWord::Unknown;
+    }
+    Some(reason)
+}
+
+/// The overload during the time that the system had to avoid this anomaly.
+fn excuse(anomaly: &AnomalyRecord, execution: &Execution, load: &Load) -> Option<Overload> {
+    let Phases { healed, ended, .. } = execution.phases;
+
+    match Deadline::of(&anomaly.breaks, &anomaly.name)? {
+        Deadline::Ending => load.during(healed..anomaly.at.unwrap_or(ended)),
+        Deadline::Request => {
+            let request = execution.history.operations().find(|one| anomaly.operations.contains(&one.index()))?;
+            let open = request.invoked_at()?..request.completed_at().unwrap_or(ended);
+            load.during(open)
+        }
+    }
+}
+
+#[derive(Debug, PartialEq)]
+enum Deadline {
+    /// The time to recover and to converge after the faults.
+    Ending,
+    /// The timeout of a client.
+    Request,
+}
+
+impl Deadline {
+    /// Returns `None` if no further time could have prevented the anomaly.
+    fn of(claim: &str, anomaly: &str) -> Option<Deadline> {
+        match (claim, anomaly) {
+            (_, "missing-echo" | "unavailable") => Some(Deadline::Request),
+            (_, "garbage-read" | "aborted-read" | "future-read" | "unexpected-element" | "duplicated-element") => None,
+            ("eventual" | "writes-kept" | "delivery" | "counting" | "recovers", _) => Some(Deadline::Ending),
+            (_, "no-recovery" | "divergence" | "lost-message") => Some(Deadline::Ending),
+            _ => None,
+        }
+    }
+}
