@@ -1,6 +1,7 @@
 //! Lets a pairing replay and reduce a plan. A simulated plan always gives the same run, but a plan of real processes
 //! must run several times.
 
+use shakedown_checkers::parallel;
 use shakedown_results::RunRecord;
 use thiserror::Error;
 
@@ -12,6 +13,11 @@ use crate::shrink::{Effort, shrink_and_report};
 pub trait Reproducer {
     /// True if a plan always gives the same run.
     fn is_exact(&self) -> bool;
+
+    /// The number of runs at a time in a reduction, unless the user chooses it.
+    fn usual_jobs(&self) -> usize {
+        parallel::cores()
+    }
 
     fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError>;
 

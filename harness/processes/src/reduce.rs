@@ -1,11 +1,15 @@
 //! Reduces a failing plan of real processes to few faults, few operations and a short time.
 //!
 //! ```text
-//!   a failing run ──► rounds of smaller plans, one run each ──► count how often the smallest one fails
-//!                 ──► count the same without each of its faults
+//!   count how often the whole plan fails
+//!     ──► rounds of smaller plans: one that fails is repeated, and accepted if it fails as often
+//!     ──► count again for the smallest one, and go back to a larger one if it falls short
+//!     ──► count without each of its faults
 //! ```
 
 mod cuts;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 
@@ -32,24 +36,21 @@ pub fn reduce(
         pairing,
         repetitions,
         name: shakedown_results::record::reduced_name(&original.name_and_hash().0),
-        width: sampling.width.unwrap_or(effort.threads).max(1),
+        width: effort.threads.max(1),
         breaks: None,
+        needed: 0,
         plans_left: effort.runs,
         runs: 0,
     };
 
-    let Some(whole) = search.first_failure(&vec![original; repetitions.times])? else {
+    let Some(whole) = search.repeat(original, 1)? else {
         return Ok(Reduction::NotReproduced);
     };
-    search.breaks = broken(&whole).next().map(str::to_owned);
-    let whole_record = whole.record.clone();
+    search.needed = whole.failures;
+    let whole_record = whole.run.record.clone();
 
-    let smallest = search.cut(whole.clone(), sampling)?;
-    let mut best = search.measure(smallest)?;
-    // A plan that failed only by luck is of less use than the whole one.
-    if best.failures == 0 && best.run.plan != whole.plan {
-        best = search.measure(whole)?;
-    }
+    let accepted = search.cut(&whole.run, sampling)?;
+    let best = search.smallest_reliable(accepted)?.unwrap_or(whole);
 
     let mut run = search.test_each_fault(best)?;
     run.record.shrunk = Some(summary(original, &whole_record, &run.plan, search.runs));
@@ -63,8 +64,10 @@ struct Search<'a> {
     name: String,
     /// The number of runs at a time.
     width: usize,
-    /// The claim that a run must break to count as a failure. At first, any claim will do.
+    /// The claim that a run must break to count as a failure. The first failure decides it.
     breaks: Option<String>,
+    /// The number of repetitions in which a smaller plan must fail.
+    needed: usize,
     plans_left: usize,
     runs: usize,
 }
@@ -76,54 +79,79 @@ struct Measured {
 }
 
 impl Search<'_> {
-    /// Each round continues with the first smaller plan that fails.
-    fn cut(&mut self, mut best: JudgedRun, sampling: &Sampling) -> Result<JudgedRun, RunError> {
+    /// Returns the accepted plans, each smaller than the one before.
+    fn cut(&mut self, whole: &JudgedRun, sampling: &Sampling) -> Result<Vec<Plan>, RunError> {
+        let mut best = whole.clone();
+        let mut accepted = Vec::new();
         let mut tried = BTreeSet::new();
+
         for round in 0..sampling.rounds {
             // The test of each fault needs a plan too.
             let room = self.plans_left.saturating_sub(best.plan.faults.len());
             let cuts = Cuts::of(&best, sampling.shortens_faults);
-            let untried = cuts.smaller_plans(round == 0).filter(|plan| tried.insert(plan.content_hash()));
+            let mut seen = tried.clone();
+            let untried = cuts.smaller_plans(round == 0).filter(|plan| seen.insert(plan.content_hash()));
             let plans: Vec<Plan> = untried.take(PLANS_PER_ROUND.min(room)).collect();
 
-            let before = self.runs;
-            if let Some(smaller) = self.first_failure(&Vec::from_iter(&plans))? {
-                best = smaller;
-            }
+            for batch in Vec::from_iter(&plans).chunks(self.width) {
+                self.plans_left -= batch.len();
+                tried.extend(batch.iter().map(|plan| plan.content_hash()));
 
-            let spent = self.runs - before;
-            self.plans_left -= spent;
-            for skipped in &plans[spent..] {
-                tried.remove(&skipped.content_hash());
+                if let Some(smaller) = self.first_confirmed(batch)? {
+                    accepted.push(smaller.plan.clone());
+                    best = smaller;
+                    break;
+                }
             }
         }
-        Ok(best)
+        Ok(accepted)
     }
 
-    /// The search stops at each first failure, so its own runs would overstate the share of failures.
-    fn measure(&mut self, run: JudgedRun) -> Result<Measured, RunError> {
-        let failures = self.repeat(&run.plan)?.map_or(0, |again| again.failures);
-        Ok(Measured { run, failures })
+    /// Runs each plan once, and repeats those that fail until one does so often enough.
+    fn first_confirmed(&mut self, plans: &[&Plan]) -> Result<Option<JudgedRun>, RunError> {
+        for run in self.failures(plans)? {
+            if self.repeat(&run.plan, self.needed)?.is_some() {
+                return Ok(Some(run));
+            }
+        }
+        Ok(None)
     }
 
-    /// Removes each fault without which the plan fails as often. The explanation gets the counts of the others.
+    /// Among many plans, some are accepted by luck, so the result must prove itself in new runs.
+    fn smallest_reliable(&mut self, accepted: Vec<Plan>) -> Result<Option<Measured>, RunError> {
+        for plan in accepted.iter().rev() {
+            if let Some(measured) = self.repeat(plan, self.needed)? {
+                return Ok(Some(measured));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Removes each fault without which the plan fails as often, in two series. The explanation gets the counts of the others.
     fn test_each_fault(&mut self, mut best: Measured) -> Result<JudgedRun, RunError> {
         let times = self.repetitions.times;
         let mut facts = Vec::new();
 
         // Later faults go first, since they can't have caused an earlier violation.
         for fault in best.run.record.applied_faults.clone().iter().rev().take(self.plans_left) {
-            match self.repeat(&cuts::with_faults(&best.run.plan, &|id| id != fault.id))? {
-                Some(without) if without.failures >= best.failures => {
-                    best = without;
-                    facts.clear();
+            let plan = cuts::with_faults(&best.run.plan, &|id| id != fault.id);
+            let mut failures = self.repeat(&plan, 0)?.map_or(0, |without| without.failures);
+            let mut all = times;
+
+            if failures >= self.needed {
+                match self.repeat(&plan, 0)? {
+                    Some(again) if again.failures >= self.needed => {
+                        best = again;
+                        facts.clear();
+                        continue;
+                    }
+                    again => failures += again.map_or(0, |again| again.failures),
                 }
-                without => {
-                    let failures = without.map_or(0, |without| without.failures);
-                    let fault = format!("{} ({})", fault.kind, fault.description);
-                    facts.push(format!("Without the {fault}, it failed {failures} of {times} times"));
-                }
+                all += times;
             }
+
+            let fault = format!("{} ({})", fault.kind, fault.description);
+            facts.push(format!("Without the {fault}, it failed {failures} of {all} times"));
         }
 
         let Measured { mut run, failures } = best;
@@ -135,24 +163,23 @@ impl Search<'_> {
         Ok(run)
     }
 
-    /// Returns `None` if no repetition fails.
-    fn repeat(&mut self, plan: &Plan) -> Result<Option<Measured>, RunError> {
+    /// Returns `None` if no repetition fails, or as soon as fewer than `least` can.
+    fn repeat(&mut self, plan: &Plan, least: usize) -> Result<Option<Measured>, RunError> {
         let mut measured = None;
+        let mut possible = self.repetitions.times;
+
         for batch in vec![plan; self.repetitions.times].chunks(self.width) {
-            for run in self.failures(batch)? {
+            let failures = self.failures(batch)?;
+            possible -= batch.len() - failures.len();
+            if possible < least {
+                return Ok(None);
+            }
+
+            for run in failures {
                 measured.get_or_insert(Measured { run, failures: 0 }).failures += 1;
             }
         }
         Ok(measured)
-    }
-
-    fn first_failure(&mut self, plans: &[&Plan]) -> Result<Option<JudgedRun>, RunError> {
-        for batch in plans.chunks(self.width) {
-            if let Some(run) = self.failures(batch)?.into_iter().next() {
-                return Ok(Some(run));
-            }
-        }
-        Ok(None)
     }
 
     /// Runs these plans at the same time, and returns the runs that fail.
@@ -169,7 +196,10 @@ impl Search<'_> {
         let mut failures = Vec::new();
         for run in runs {
             let run = reported(run?, self.repetitions)?;
-            if broken(&run).any(|claim| self.breaks.as_ref().is_none_or(|breaks| breaks == claim)) {
+            if self.breaks.is_none() {
+                self.breaks = broken(&run).next().map(str::to_owned);
+            }
+            if broken(&run).any(|claim| self.breaks.as_deref() == Some(claim)) {
                 failures.push(run);
             }
         }

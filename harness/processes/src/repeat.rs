@@ -1,5 +1,6 @@
 //! Replays and reduces real runs. One plan gives different runs, so both count how often it fails.
 
+use shakedown_checkers::parallel;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::reproduce::{Reduction, Repetitions, Replay, Reproducer, RunError};
@@ -45,8 +46,8 @@ pub fn shrink(
 
 /// The reproducer of real runs.
 pub struct Sampling {
-    /// The number of runs at a time in a reduction, if it does not depend on the number of cores.
-    pub width: Option<usize>,
+    /// The default of `--jobs`, if it is not the number of cores.
+    pub jobs: Option<usize>,
     /// The number of rounds of smaller plans.
     pub rounds: usize,
     pub shortens_faults: bool,
@@ -54,9 +55,9 @@ pub struct Sampling {
 
 impl Sampling {
     /// Servers take seconds to start, and as long to react to a fault.
-    pub const SERVERS: Sampling = Sampling { width: None, rounds: 4, shortens_faults: false };
+    pub const SERVERS: Sampling = Sampling { jobs: None, rounds: 4, shortens_faults: false };
     /// These nodes mostly wait.
-    pub const MAELSTROM: Sampling = Sampling { width: Some(5), rounds: 10, shortens_faults: true };
+    pub const MAELSTROM: Sampling = Sampling { jobs: Some(5), rounds: 10, shortens_faults: true };
 
     pub fn shrink(
         &self,
@@ -65,7 +66,7 @@ impl Sampling {
         plans: usize,
         repetitions: Repetitions<'_>,
     ) -> Result<Option<JudgedRun>, PlanError> {
-        let effort = Effort { runs: plans, threads: 1, interrupted: None };
+        let effort = Effort { runs: plans, threads: self.jobs.unwrap_or(1), interrupted: None };
         match reduce(pairing, original, self, effort, repetitions).map_err(RunError::into_plan_error)? {
             Reduction::Reduced { run, .. } => Ok(Some(*run)),
             Reduction::NoFailure(_) | Reduction::NotReproduced => Ok(None),
@@ -76,6 +77,10 @@ impl Sampling {
 impl Reproducer for Sampling {
     fn is_exact(&self) -> bool {
         false
+    }
+
+    fn usual_jobs(&self) -> usize {
+        self.jobs.unwrap_or_else(parallel::cores)
     }
 
     fn replay(&self, pairing: &dyn Pairing, plan: Plan, repetitions: Repetitions<'_>) -> Result<Replay, RunError> {

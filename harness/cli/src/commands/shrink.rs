@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
-use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::reproduce::{Reduction, Repetitions};
@@ -28,10 +27,10 @@ pub(super) struct ShrinkArguments {
     /// Directory of the runs, where the smaller run is written too
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
     out: PathBuf,
-    /// Number of smaller plans to try; the smallest one found is kept
+    /// Number of smaller plans to try; the smallest one found is kept. Servers get at most 20, and Maelstrom's nodes 50
     #[arg(long, default_value_t = 1_000, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// Number of parallel runs [default: the number of cores]; the result does not depend on it
+    /// Number of parallel runs [default: the number of cores; 5 for Maelstrom's nodes]. A simulated result does not depend on it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
     /// For real processes: the number of runs that measure how often a plan fails
@@ -41,7 +40,7 @@ pub(super) struct ShrinkArguments {
 
 pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, CliError> {
     let Found { file, plan, pairing } = find(&arguments.run, &arguments.out)?;
-    let threads = arguments.jobs.map_or_else(parallel::cores, |jobs| jobs as usize);
+    let threads = arguments.jobs.map_or_else(|| pairing.reproducer().usual_jobs(), |jobs| jobs as usize);
     let effort = Effort { runs: arguments.runs as usize, threads, interrupted: None };
     let repetitions = Repetitions::new(arguments.times as usize, &real::print_progress);
 

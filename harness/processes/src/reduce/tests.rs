@@ -1,0 +1,113 @@
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+
+use rand::RngExt;
+use serde_json::json;
+use shakedown_checkers::history::HistoryBuilder;
+use shakedown_engine::chance::Seed;
+use shakedown_engine::faults::Kind;
+use shakedown_engine::judge::judge_by;
+use shakedown_engine::nemesis::Nemesis;
+use shakedown_engine::plan::PlanError;
+use shakedown_engine::runner::Execution;
+use shakedown_engine::scenario::Scenario;
+use shakedown_engine::spec::RunSpec;
+use shakedown_results::Phases;
+use shakedown_system::{ModeInfo, Properties, SystemInfo};
+use shakedown_workloads::Set;
+
+use super::*;
+
+/// A system that fails by chance.
+struct Flaky {
+    info: SystemInfo,
+    seed: u64,
+    /// The probability of a failure with the first fault.
+    with_cause: f64,
+    without_cause: f64,
+    runs: AtomicUsize,
+}
+
+fn has_cause(plan: &Plan) -> bool {
+    plan.faults.iter().any(|fault| fault.id == 0)
+}
+
+impl Flaky {
+    fn new(seed: u64, with_cause: f64, without_cause: f64) -> Flaky {
+        let modes = vec![ModeInfo::new(Properties::default(), "default", "", &[])];
+        let info = SystemInfo { name: "flaky".to_owned(), summary: String::new(), modes, defects: Vec::new() };
+        Flaky { info, seed, with_cause, without_cause, runs: AtomicUsize::new(0) }
+    }
+
+    fn reduced(&self, threads: usize, report: &dyn Fn(&RunRecord)) -> Option<Plan> {
+        let scenario =
+            Scenario { clients: 1, operations: Some(4), faults: Some(Vec::new()), ..Scenario::new("flaky", "default") };
+        let plan = self.draw(&scenario, self.seed).unwrap();
+        assert!(plan.faults.len() > 2);
+
+        let effort = Effort { runs: 1_000, threads, interrupted: None };
+        match reduce(self, &plan, &Sampling::MAELSTROM, effort, Repetitions::new(5, report)).unwrap() {
+            Reduction::Reduced { run, .. } => Some(run.plan),
+            _ => None,
+        }
+    }
+}
+
+impl Pairing for Flaky {
+    fn system(&self) -> &SystemInfo {
+        &self.info
+    }
+
+    fn workload(&self) -> &'static str {
+        "set"
+    }
+
+    fn workload_summary(&self) -> &'static str {
+        ""
+    }
+
+    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let plan = scenario.plan(&Set, seed, &self.info);
+        let faults = crate::plans::faults(&plan, &[], 1_000, |_, _| Some(Kind::Kill));
+        Ok(plan.with_faults(&faults).sealed())
+    }
+
+    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+        let spec = RunSpec::of(&plan)?;
+        let mut execution = Execution::of(HistoryBuilder::new().finish(), Vec::new(), Phases::default());
+        execution.faults = Nemesis::of(&spec).records();
+        let mut record = judge_by(&spec, &self.info.modes[0], &[], &execution);
+
+        let mut chance = Seed(self.seed).stream(&self.runs.fetch_add(1, SeqCst).to_string());
+        if chance.random_bool(if has_cause(&plan) { self.with_cause } else { self.without_cause }) {
+            let loss = json!({"name": "loss", "breaks": "writes-kept", "claimed": true, "operations": [], "sentence": "", "why": []});
+            record.anomalies.push(serde_json::from_value(loss).unwrap());
+        }
+        Ok(JudgedRun { plan, record, execution })
+    }
+}
+
+#[test]
+fn lucky_failures_do_not_remove_the_cause() {
+    for seed in 0..50 {
+        let plan = Flaky::new(seed, 1.0, 0.4).reduced(1, &|_| {}).unwrap();
+        assert!(has_cause(&plan) && plan.faults.len() == 1, "seed {seed}: {:?}", plan.faults);
+    }
+}
+
+#[test]
+fn a_plan_that_fails_only_often_is_reduced_too() {
+    let plans: Vec<Plan> = (0..50).filter_map(|seed| Flaky::new(seed, 0.7, 0.05).reduced(1, &|_| {})).collect();
+    assert!(plans.iter().all(has_cause));
+
+    let minimal = plans.iter().filter(|plan| plan.faults.len() == 1).count();
+    assert!(minimal >= 30, "{minimal} of 50");
+}
+
+#[test]
+fn no_more_runs_are_open_than_jobs() {
+    for jobs in [1, 2] {
+        let flaky = Flaky::new(0, 1.0, 0.0);
+        let reported = AtomicUsize::new(0);
+        flaky.reduced(jobs, &|_| assert!(flaky.runs.load(SeqCst) - reported.fetch_add(1, SeqCst) <= jobs)).unwrap();
+    }
+}
