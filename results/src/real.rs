@@ -16,6 +16,9 @@ pub const ABORTED: &str = "real-aborted";
 const ALLOWED: &str = "real-allowed:";
 const REPETITIONS: &str = "real-repetitions";
 const FAILURES: &str = "real-repetitions-failed";
+const WAITED: &str = "real-waited-ms";
+const MISSED_LEADER: &str = "real-missed-leader";
+const MISSED_SERVICE: &str = "real-missed-service";
 
 /// The facts of a run of real processes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,8 +27,21 @@ pub struct RealRun {
     pub startup_ns: u64,
     /// True if a mistake of the system file or of the client ended the run.
     pub is_aborted: bool,
+    /// The waits of the timetable.
+    pub waited: Waited,
     allowed: Vec<AllowedAnomaly>,
     repetitions: Option<Repetitions>,
+}
+
+/// The result of a run's waits. A run does not wait again for a condition that it has missed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Waited {
+    /// The time by which the load was longer than planned.
+    pub total_ms: u64,
+    /// True if a wait for a leader reached its limit.
+    pub missed_leader: bool,
+    /// True if a wait for a successful write reached its limit.
+    pub missed_service: bool,
 }
 
 /// A kind of anomaly that the mode allows.
@@ -45,12 +61,17 @@ struct Repetitions {
 impl RealRun {
     /// The facts that the driver knows when a run ends.
     pub fn new(startup_ns: u64, is_aborted: bool) -> RealRun {
-        RealRun { startup_ns, is_aborted, allowed: Vec::new(), repetitions: None }
+        RealRun { startup_ns, is_aborted, waited: Waited::default(), allowed: Vec::new(), repetitions: None }
     }
 
     fn decode(record: &RunRecord) -> Option<RealRun> {
         let figures = &record.figures;
         let mut real = RealRun::new(*figures.get(STARTUP)?, figures.contains_key(ABORTED));
+        real.waited = Waited {
+            total_ms: figures.get(WAITED).copied().unwrap_or(0),
+            missed_leader: figures.contains_key(MISSED_LEADER),
+            missed_service: figures.contains_key(MISSED_SERVICE),
+        };
 
         for (figure, &value) in figures {
             if let Some(name) = figure.strip_prefix(ALLOWED) {
@@ -68,6 +89,15 @@ impl RealRun {
         figures.insert(STARTUP.to_owned(), self.startup_ns);
         if self.is_aborted {
             figures.insert(ABORTED.to_owned(), 1);
+        }
+
+        let Waited { total_ms, missed_leader, missed_service } = self.waited;
+        for (name, value) in
+            [(WAITED, total_ms), (MISSED_LEADER, missed_leader.into()), (MISSED_SERVICE, missed_service.into())]
+        {
+            if value > 0 {
+                figures.insert(name.to_owned(), value);
+            }
         }
 
         for AllowedAnomaly { name, example } in &self.allowed {
@@ -126,6 +156,12 @@ impl RunRecord {
     /// The mistake of the system file or of the client that ended a real run.
     pub fn abort_reason(&self) -> Option<&str> {
         if RealRun::decode(self)?.is_aborted { self.undecided.as_deref() } else { None }
+    }
+
+    /// The waits of a real run.
+    #[doc(hidden)]
+    pub fn waited(&self) -> Waited {
+        RealRun::decode(self).map(|real| real.waited).unwrap_or_default()
     }
 
     /// For a real run whose plan was repeated, the result in words: `failed 4 of 5 times`.

@@ -68,6 +68,11 @@ pub trait Pairing: Send + Sync {
     fn design(&self, _mode: &str) -> Design {
         Design::default()
     }
+    /// A sentence for each setting that the runs of a scenario can't follow as it was given.
+    #[doc(hidden)]
+    fn notes(&self, _scenario: &Scenario) -> Vec<String> {
+        Vec::new()
+    }
     /// The name of a seed's run.
     #[doc(hidden)]
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {

@@ -5,6 +5,7 @@ mod pace;
 mod run;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -67,7 +68,14 @@ pub struct Shared {
     pace: Pace,
     /// `None` unless the runner [asks for them](Shared::recording_steps).
     invoked: Option<RefCell<Vec<InvokedStep>>>,
+    /// `None` if the load ends at `stop_ms`.
+    further_steps: Option<FurtherSteps>,
+    /// The open operations with which their clients' sessions end.
+    last_of_session: RefCell<BTreeSet<u64>>,
 }
+
+/// Returns the next steps of a client, given its number and the number of its steps so far.
+pub type FurtherSteps = Box<dyn Fn(u32, usize) -> Vec<Step>>;
 
 impl Shared {
     /// Clients invoke no new operation after `stop_ms`.
@@ -87,6 +95,8 @@ impl Shared {
             stop_ms,
             pace: Pace::AfterAnswer,
             invoked: None,
+            further_steps: None,
+            last_of_session: RefCell::default(),
         }
     }
 
@@ -96,6 +106,16 @@ impl Shared {
 
     pub fn with_pace(self, pace: Pace) -> Shared {
         Shared { pace, ..self }
+    }
+
+    /// Makes the load last until the runner ends the faults, which may be later than `stop_ms`.
+    pub fn with_further_steps(self, further_steps: FurtherSteps) -> Shared {
+        Shared { further_steps: Some(further_steps), ..self }
+    }
+
+    /// Makes the client of the current operation continue as a new process, whatever the outcome.
+    pub fn end_session(&self) {
+        self.last_of_session.borrow_mut().extend(host_context::current_operation());
     }
 
     /// Makes the clients record which steps of the plan they invoke.

@@ -17,11 +17,13 @@ mod action;
 mod effects;
 mod links;
 mod supervisor;
+mod timetable;
 mod twins;
 mod versions;
 
 pub use action::Action;
 use links::ActiveRule;
+use timetable::Timetable;
 use twins::Twinned;
 use versions::Installed;
 
@@ -59,6 +61,8 @@ pub struct Nemesis {
     now: u64,
     /// No fault begins, ends or acts before this time, so most steps can skip the faults.
     idle_until: u64,
+    /// `None` if faults keep their planned times.
+    timetable: Option<Timetable>,
 }
 
 struct ActiveFault {
@@ -119,7 +123,8 @@ impl ActiveFault {
 
 impl Nemesis {
     pub fn of(spec: &RunSpec) -> Nemesis {
-        Nemesis::with_faults(spec.nodes, spec.clients_are_apart(), &spec.faults)
+        let timetable = spec.waits.map(|waits| Timetable::new(waits, spec.stop_ms, spec.recovery_ms));
+        Nemesis { timetable, ..Nemesis::with_faults(spec.nodes, spec.clients_are_apart(), &spec.faults) }
             .with_regional_clients(spec.deployment.regions.iter().map(Region::clients))
             .with_timeout_factor(spec.deployment.timeout_factor)
     }
@@ -151,6 +156,7 @@ impl Nemesis {
             timeout_factor: 1,
             now: 0,
             idle_until: 0,
+            timetable: None,
         }
     }
 
@@ -203,6 +209,7 @@ impl Nemesis {
         self.now = now;
         let mut actions = Vec::new();
         self.restart_due(&mut actions);
+        self.hold_timetable();
         if self.healed.is_some() || now < self.idle_until {
             return actions;
         }

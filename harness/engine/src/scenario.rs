@@ -249,7 +249,7 @@ impl Scenario {
     }
 
     fn client<W: Workload>(&self, workload: &W, seed: Seed, client: u32) -> ClientPlan {
-        let mut chance = seed.stream(&format!("client/{client}"));
+        let mut chance = operations_stream(seed, client);
         let mut rests = seed.stream(&format!("rest/{client}"));
         let mut arrivals = workload.open_load().map(|load| Arrivals::new(load, self.clients));
 
@@ -272,6 +272,12 @@ impl Scenario {
         });
         ClientPlan { operations: steps.collect() }
     }
+}
+
+/// The random stream from which a workload draws the operations of a client.
+#[doc(hidden)]
+pub fn operations_stream(seed: Seed, client: u32) -> Xoshiro256PlusPlus {
+    seed.stream(&format!("client/{client}"))
 }
 
 /// The part of a plan that its workload draws.

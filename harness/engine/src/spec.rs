@@ -6,6 +6,7 @@
 mod fault;
 mod origin;
 mod support;
+mod waits;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use crate::stand_ins::ServerBuild;
 
 pub use fault::FaultSpec;
 pub use origin::Origin;
+pub use waits::Waits;
 
 /// Everything that a run depends on. [`Plan`] describes the fields of the same names.
 #[non_exhaustive]
@@ -49,6 +51,8 @@ pub struct RunSpec<'p> {
     pub servers: BTreeMap<String, ServerBuild>,
     /// The system file, if the nodes are real processes.
     pub origin: Option<Origin>,
+    /// `None` if the timetable is fixed.
+    pub waits: Option<Waits>,
 
     stored: &'p Plan,
 }
@@ -64,6 +68,9 @@ impl<'p> RunSpec<'p> {
 
         spec.deployment.validate(spec.nodes)?;
         plan.validate_faults(&spec.faults)?;
+        if spec.waits.is_some() && spec.origin.is_none() {
+            return Err(Setting::Waits.invalid("failover_ms", "only the runs of a system file can wait".to_owned()));
+        }
         Ok(spec)
     }
 
@@ -93,6 +100,7 @@ impl<'p> RunSpec<'p> {
             simulation: plan.setting(Setting::Simulation)?.unwrap_or_default(),
             servers: plan.setting(Setting::Servers)?.unwrap_or_default(),
             origin: plan.setting(Setting::Processes)?,
+            waits: plan.setting(Setting::Waits)?,
             stored: plan,
         })
     }

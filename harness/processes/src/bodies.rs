@@ -77,6 +77,19 @@ pub fn is_outage(reply: &Json) -> bool {
     reply["type"] == "error" && !reply["code"].as_i64().is_some_and(|code| REFUSALS.contains(&code))
 }
 
+/// True if the reply leaves open whether the request takes effect.
+pub fn is_indefinite(reply: &Json) -> bool {
+    reply["type"] == "error" && !reply["code"].as_i64().is_some_and(|code| DEFINITE.contains(&code))
+}
+
+/// True for a request that a node may serve without a leader or a quorum.
+pub fn only_reads(request: &Json) -> bool {
+    match request["txn"].as_array() {
+        Some(steps) => steps.iter().all(|step| step[0] == "r"),
+        None => matches!(request["type"].as_str(), Some("read" | "poll" | "list_committed_offsets")),
+    }
+}
+
 /// Null stands for the default, as Go writes it for an empty list.
 pub fn field<T: DeserializeOwned + Default>(reply: &Json, name: &str) -> Result<T, String> {
     match reply.get(name).ok_or_else(|| format!("it lacks `{name}`"))? {

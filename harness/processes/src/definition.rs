@@ -31,12 +31,13 @@ pub struct Definition {
     pub name: String,
     pub(crate) summary: String,
     pub(crate) install: Option<String>,
-    pub(crate) nodes: usize,
+    pub(crate) nodes: Option<usize>,
     pub(crate) least_nodes: usize,
     pub(crate) most_nodes: usize,
     pub(crate) workloads: Vec<String>,
     pub(crate) faults: Option<Vec<String>>,
-    pub(crate) fault_ms: u64,
+    pub(crate) fault_ms: Option<u64>,
+    pub(crate) failover_ms: Option<u64>,
     pub(crate) ready_ms: u64,
     pub(crate) quiet_ms: u64,
     pub(crate) refuses_root: bool,
@@ -60,12 +61,13 @@ impl Default for Definition {
             name: String::new(),
             summary: String::new(),
             install: None,
-            nodes: 3,
+            nodes: None,
             least_nodes: 1,
             most_nodes: MOST_NODES,
             workloads: Vec::new(),
             faults: None,
-            fault_ms: 2_000,
+            fault_ms: None,
+            failover_ms: None,
             ready_ms: 60_000,
             quiet_ms: 800,
             refuses_root: false,
@@ -108,11 +110,13 @@ pub struct Client {
     pub start: Words,
     pub env: Table,
     pub timeout_ms: u64,
+    /// True if the program drops a connection on which a reply may still arrive.
+    pub reconnects: bool,
 }
 
 impl Default for Client {
     fn default() -> Client {
-        Client { start: Words::new(), env: Table::new(), timeout_ms: 500 }
+        Client { start: Words::new(), env: Table::new(), timeout_ms: 500, reconnects: false }
     }
 }
 
@@ -175,6 +179,14 @@ impl Definition {
         self.modes.get(name)
     }
 
+    pub(crate) fn stated_nodes(&self, mode: &str) -> Option<usize> {
+        self.mode(mode).and_then(|mode| mode.nodes).or(self.nodes)
+    }
+
+    pub(crate) fn has_leader(&self) -> bool {
+        self.follower.iter().chain([&self.node]).any(|node| node.leader.is_some())
+    }
+
     /// The claims of a mode, with those of `--claim`.
     pub(crate) fn claims(&self, mode: &Mode) -> Result<Vec<Claim>, String> {
         let rules = [WRITES_KEPT].into_iter().chain(RULES).map(Claim::Rule);
@@ -209,14 +221,22 @@ impl Definition {
             return Err(format!("the file lacks {what}"));
         }
         check_name(&self.name)?;
-        let Definition { fault_ms, ready_ms, quiet_ms, client: Client { timeout_ms, .. }, .. } = *self;
-        for (key, time) in
-            [("fault_ms", fault_ms), ("ready_ms", ready_ms), ("quiet_ms", quiet_ms), ("timeout_ms", timeout_ms)]
-        {
-            if !(10..=600_000).contains(&time) {
-                return Err(format!("{key} is {time}, expected 10 to 600000"));
+
+        let times = [
+            ("fault_ms", 10, self.fault_ms),
+            ("failover_ms", 0, self.failover_ms),
+            ("ready_ms", 10, Some(self.ready_ms)),
+            ("quiet_ms", 10, Some(self.quiet_ms)),
+            ("timeout_ms", 10, Some(self.client.timeout_ms)),
+        ];
+        for (key, least, time) in times {
+            if let Some(time) = time
+                && !(least..=600_000).contains(&time)
+            {
+                return Err(format!("{key} is {time}, expected {least} to 600000"));
             }
         }
+
         if self.most_nodes > MOST_NODES || self.least_nodes > self.most_nodes {
             return Err(format!("most_nodes is {}, expected least_nodes to {MOST_NODES}", self.most_nodes));
         }

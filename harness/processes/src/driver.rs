@@ -75,6 +75,7 @@ impl Driver<'_> {
         self.recorder.clients.enter(Phase::Faults);
         let clients = tasks.into_iter().map(|task| self.spawn(task)).collect();
         sleep(Duration::from_millis(self.spec.stop_ms)).await;
+        until(|| !self.recorder.nemesis.borrow().needs_more_time()).await;
 
         if let Err(reason) = self.end(clients).await {
             self.recorder.unfinished.set(Some(reason.to_string()));

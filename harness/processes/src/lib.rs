@@ -17,9 +17,11 @@ mod cluster;
 mod definition;
 #[cfg(unix)]
 mod driver;
+mod further_load;
 mod included;
 #[cfg(unix)]
 pub mod maelstrom;
+mod notes;
 mod overload;
 mod pairing;
 mod plans;
@@ -32,6 +34,8 @@ mod workloads;
 pub use cluster::{missing_namespaces, serve_if_keeper};
 pub use definition::Definition;
 pub use included::INCLUDED;
+#[doc(hidden)]
+pub use notes::unused_settings;
 #[doc(hidden)]
 pub use pairing::pairings_of;
 pub use plans::{GRACEFUL_STOP, Origin};

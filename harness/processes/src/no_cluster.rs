@@ -6,6 +6,7 @@ use shakedown_engine::faults::Kind;
 use shakedown_engine::spec::RunSpec;
 
 use crate::definition::Definition;
+use crate::further_load::FurtherLoad;
 use crate::pairing::Ran;
 use crate::session::Clients;
 
@@ -23,6 +24,6 @@ pub fn check(_: &Definition, _: &RunSpec, _: &[Kind]) -> Result<(), String> {
     Err(REFUSAL.to_owned())
 }
 
-pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>) -> Ran {
+pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>, _: Option<FurtherLoad>) -> Ran {
     unreachable!("`check` refuses every plan")
 }

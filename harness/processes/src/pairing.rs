@@ -23,11 +23,12 @@ use shakedown_workloads::{Check, Counter, Kv, ListAppend, Registers, RwRegister,
 use crate::Origin;
 use crate::cluster;
 use crate::definition::{Definition, position};
+use crate::further_load::FurtherLoad;
 use crate::overload::{self, Load};
-use crate::plans;
 use crate::repeat::Sampling;
 use crate::session::{Clients, Served};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
+use crate::{notes, plans};
 
 /// The recording of a real run.
 pub struct Ran {
@@ -97,7 +98,7 @@ impl Definition {
 
     fn info(&self, checks: &[Check]) -> SystemInfo {
         let usual = ModeInfo {
-            roles: if self.node.leader.is_some() { &["leader"] } else { &[] },
+            roles: if self.has_leader() { &["leader"] } else { &[] },
             least_nodes: self.least_nodes,
             most_nodes: self.most_nodes,
             client_waits: Some(Duration::from_millis(self.client.timeout_ms)),
@@ -153,6 +154,10 @@ impl<W: Served> Pairing for RealPair<W> {
         file.into_iter().chain(claims).reduce(|all, option| all + &option)
     }
 
+    fn notes(&self, scenario: &Scenario) -> Vec<String> {
+        notes::on_scenario(&self.definition, scenario)
+    }
+
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
         let claims = self.definition.origin.claims.iter();
         claims.fold(scenario.run_name(self.workload(), seed), |name, claim| format!("{name}-as-{claim}"))
@@ -160,23 +165,22 @@ impl<W: Served> Pairing for RealPair<W> {
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let definition = &*self.definition;
-        let usual = definition.mode(&scenario.mode).and_then(|mode| mode.nodes).unwrap_or(definition.nodes);
-        let nodes = scenario.nodes.or(Some(usual.clamp(definition.least_nodes, definition.most_nodes) as u32));
-        let calm = Scenario { nodes, faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
+        let nodes = Some(plans::nodes(definition, scenario) as u32);
+        let stop_ms = plans::stop_ms(definition, scenario);
+        let calm = Scenario { nodes, stop_ms, faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
         let plan =
             Plan { name: self.run_name(scenario, &seed.to_string()), ..calm.plan(&self.workload, seed, &self.info) };
 
         let spec = RunSpec::of(&plan)?;
         let mode = spec.mode_in(&self.info, self.workload())?;
-        let kinds =
-            plans::kinds(definition, &spec, scenario.fault_kinds()).map_err(|problem| definition.invalid(problem))?;
+        let kinds = plans::kinds(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         cluster::check(definition, &spec, &kinds).map_err(|problem| definition.invalid(problem))?;
         Ok(plans::adapt(plan, definition, mode, kinds))
     }
 
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+    fn run(&self, mut plan: Plan) -> Result<JudgedRun, PlanError> {
         let definition = &*self.definition;
-        let spec = RunSpec::of(&plan)?;
+        let mut spec = RunSpec::of(&plan)?;
         let mode = spec.mode_in(&self.info, self.workload())?;
         let workload =
             self.workload.with_parameters(&spec.workload_parameters).map_err(|problem| definition.invalid(problem))?;
@@ -184,7 +188,18 @@ impl<W: Served> Pairing for RealPair<W> {
         let clients: Arc<dyn Clients> = Arc::new(workload.clone());
         clients.steps(&spec)?;
 
-        let ran = cluster::execute(definition, &spec, &clients);
+        let further = FurtherLoad::of(&spec, &clients);
+        if let (Some(waits), None) = (&mut spec.waits, &further) {
+            // The awaited write might never be invoked.
+            waits.serve_ms = 0;
+        }
+
+        let ran = cluster::execute(definition, &spec, &clients, further.clone());
+        if let Some(further) = further {
+            plan = further.record_in(plan, &ran.execution.invoked_steps);
+        }
+
+        let spec = RunSpec::decode(&plan)?;
         let record = judge_hashed(&spec, spec.content_hash(), mode, &workload, &ran.execution);
         Ok(conclude(plan, record, ran))
     }

@@ -5,10 +5,11 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use shakedown_engine::chance::Seed;
 use shakedown_engine::faults::{Draw, Focus, Group, Kind, Need, Runner, largest_minority};
-use shakedown_engine::plan::{Moment, Plan};
+use shakedown_engine::plan::{ClientPlan, Moment, Plan, Simulation};
+use shakedown_engine::scenario::Scenario;
 #[doc(inline)]
 pub use shakedown_engine::spec::Origin;
-use shakedown_engine::spec::{FaultSpec, RunSpec};
+use shakedown_engine::spec::{FaultSpec, Waits};
 use shakedown_system::ModeInfo;
 
 use crate::cluster::missing_namespaces;
@@ -16,6 +17,11 @@ use crate::definition::Definition;
 
 /// The name of the fault that sends SIGTERM, and kills only at its end.
 pub const GRACEFUL_STOP: &str = Kind::GracefulStop.name();
+
+const USUAL_NODES: usize = 3;
+const USUAL_FAULT_MS: u64 = 2_000;
+/// MongoDB with its stock timeouts was measured at 22 s.
+const USUAL_FAILOVER_MS: u64 = 30_000;
 
 /// The kinds of faults that are drawn by default. The first possible one is drawn half of the time.
 const USUAL: [Kind; 14] = [
@@ -47,21 +53,36 @@ pub fn impossible(kind: Kind) -> Option<String> {
     missing_namespaces().map(|reason| format!("{kind} needs namespaces, but {reason}"))
 }
 
-/// The kinds to draw for a plan. Those that the user has `named` must all be possible on this machine.
-pub fn kinds(definition: &Definition, spec: &RunSpec, named: Option<Vec<Kind>>) -> Result<Vec<Kind>, String> {
-    if let Some(problem) = named.iter().flatten().find_map(|kind| impossible(*kind)) {
+pub fn nodes(definition: &Definition, scenario: &Scenario) -> usize {
+    let usual = definition.stated_nodes(&scenario.mode).unwrap_or(USUAL_NODES);
+    scenario.nodes.map_or(usual.clamp(definition.least_nodes, definition.most_nodes), |nodes| nodes as usize)
+}
+
+/// The planned duration of the load. It has room for one whole fault of the stated duration.
+pub fn stop_ms(definition: &Definition, scenario: &Scenario) -> u64 {
+    let has_faults = stated_kinds(definition, scenario).is_none_or(|kinds| !kinds.is_empty());
+    match definition.fault_ms {
+        Some(fault_ms) if has_faults => scenario.stop_ms.max(2 * fault_ms),
+        _ => scenario.stop_ms,
+    }
+}
+
+/// The kinds of `--faults`, or else those of the mode or the system file.
+pub fn stated_kinds(definition: &Definition, scenario: &Scenario) -> Option<Vec<Kind>> {
+    let listed = definition.mode(&scenario.mode).and_then(|mode| mode.faults.as_ref()).or(definition.faults.as_ref());
+    scenario.fault_kinds().or_else(|| Some(listed?.iter().filter_map(|name| Kind::named(name)).collect()))
+}
+
+/// The kinds to draw for a plan. Those of `--faults` must all be possible on this machine.
+pub fn kinds(definition: &Definition, scenario: &Scenario) -> Result<Vec<Kind>, String> {
+    if let Some(problem) = scenario.fault_kinds().into_iter().flatten().find_map(impossible) {
         return Err(problem);
     }
 
-    let listed = definition.mode(spec.mode).and_then(|mode| mode.faults.as_ref()).or(definition.faults.as_ref());
-    let mut kinds = match (named, listed) {
-        (Some(named), _) => named,
-        (None, Some(listed)) => listed.iter().filter_map(|name| Kind::named(name)).collect(),
-        (None, None) => USUAL.to_vec(),
-    };
+    let mut kinds = stated_kinds(definition, scenario).unwrap_or_else(|| USUAL.to_vec());
     let Some(&first) = kinds.first() else { return Ok(kinds) };
 
-    let nodes = spec.nodes.len();
+    let nodes = nodes(definition, scenario);
     kinds.retain(|kind| kind.is_felt_by(nodes) && impossible(*kind).is_none());
     if kinds.is_empty() {
         return Err(impossible(first).unwrap_or_else(|| format!("{first} needs more than {nodes} nodes")));
@@ -75,20 +96,38 @@ pub fn adapt(mut plan: Plan, definition: &Definition, mode: &ModeInfo, kinds: Ve
     plan.sync_ms = [0, 0];
     plan.recovery_ms = definition.ready_ms;
     plan.quiet_ms = definition.quiet_ms;
+    plan.set_simulation(Simulation::default()).expect("the default is valid");
     definition.origin.record_in(&mut plan);
 
-    // Real answers take far less time than simulated ones, so the pauses alone must fill the run.
     for client in &mut plan.clients {
-        let total: u64 = client.operations.iter().map(|step| step.after_ms).sum();
-        client.operations.iter_mut().for_each(|step| step.after_ms = step.after_ms * plan.stop_ms / total.max(1));
+        spread(client, plan.stop_ms);
     }
 
-    let usual_ms = definition.fault_ms.min(plan.stop_ms / 2).max(10);
+    let usual_ms = definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, USUAL_FAULT_MS));
     let faults = faults(&plan, mode.roles, usual_ms, |turn, chance| {
         // The first kind takes turns with the others, so that a few runs are enough to see it.
         if turn.is_multiple_of(2) { kinds.first().copied() } else { any(&kinds, chance) }
     });
+
+    if !faults.is_empty() {
+        // A system that serves at once does so for longer than this in every calm time, and never waits.
+        let serve_ms = usual_ms / 5;
+        Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms }.record_in(&mut plan);
+    }
     plan.with_faults(&faults).sealed()
+}
+
+/// Real answers take far less time than simulated ones, so the pauses alone must add up to the whole load.
+fn spread(client: &mut ClientPlan, stop_ms: u64) {
+    let mut drawn_ms: u64 = client.operations.iter().map(|step| step.after_ms).sum();
+    let mut left_ms = stop_ms;
+
+    for step in &mut client.operations {
+        let pause_ms = (step.after_ms * left_ms).checked_div(drawn_ms).unwrap_or(left_ms);
+        drawn_ms -= step.after_ms;
+        left_ms -= pause_ms;
+        step.after_ms = pause_ms;
+    }
 }
 
 /// Draws a series of faults with calm times between them, numbered from 0. `kind_at` gets consecutive numbers, which

@@ -1,13 +1,17 @@
 //! Connects the engine's clients to real nodes: a workload turns its operations into requests, and a [`Transport`]
 //! carries them.
 
+use std::ops::Range;
 use std::rc::Rc;
 
+use serde::Deserialize;
 use serde_json::Value as Json;
+use shakedown_engine::chance::Seed;
 use shakedown_engine::clients::{ClientRun, Step, steps_of};
 use shakedown_engine::plan::PlanError;
+use shakedown_engine::scenario::operations_stream;
 use shakedown_engine::spec::RunSpec;
-use shakedown_engine::untyped::{AnyClient, any_client};
+use shakedown_engine::untyped::{AnyClient, Planned, any_client};
 use shakedown_system::Local;
 use shakedown_workloads::{Invoke, Outcome, Workload};
 use tokio::time::Instant;
@@ -91,6 +95,12 @@ impl<W: Workload<Operation: Body<Result = W::Value>>> Served for W {
 pub trait Clients: Send + Sync {
     fn steps(&self, spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError>;
 
+    /// The operations that a seed gives a client at these positions.
+    fn draw(&self, seed: u64, client: u32, clients: u32, positions: Range<usize>) -> Vec<Json>;
+
+    /// Decodes an operation of [`Clients::draw`].
+    fn decode(&self, operation: Json) -> Planned;
+
     fn open(&self, session: Session) -> Box<dyn AnyClient>;
 
     /// See [`Served::read_the_rest`].
@@ -100,6 +110,15 @@ pub trait Clients: Send + Sync {
 impl<W: Served> Clients for W {
     fn steps(&self, spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError> {
         steps_of::<W>(spec)
+    }
+
+    fn draw(&self, seed: u64, client: u32, clients: u32, positions: Range<usize>) -> Vec<Json> {
+        let all = self.plan(client, clients, positions.end, &mut operations_stream(Seed(seed), client));
+        all.iter().skip(positions.start).map(|operation| serde_json::json!(operation)).collect()
+    }
+
+    fn decode(&self, operation: Json) -> Planned {
+        Box::new(W::Planned::deserialize(&operation).expect("the workload has drawn the operation"))
     }
 
     fn open(&self, session: Session) -> Box<dyn AnyClient> {

@@ -8,5 +8,7 @@ mod included;
 mod maelstrom;
 mod mistakes;
 mod project;
+mod store;
+mod waits;
 mod workloads;
 mod worth;

@@ -1,19 +1,21 @@
 //! The parts of the commands that differ for real systems: loading them by name, and reporting runs that do not repeat.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde_json::json;
 use shakedown_built_in::pairings_with;
+use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
+use shakedown_engine::scenario::Scenario;
 use shakedown_processes::{Definition, INCLUDED, Origin, missing_namespaces};
 use shakedown_results::terminal::wrapped;
 use shakedown_results::worth::Worth;
 use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, directory, plural};
 
-use super::selection::split_name;
+use super::selection::{Selected, split_name};
 use super::{CliError, Status, print, print_line, program, warn};
 
 /// The origin of a name such as `etcd/serializable-reads` or `./store.toml`. `None` for a simulated system.
@@ -42,7 +44,15 @@ pub(super) fn pairings(modes: &[&str], real: &[Origin]) -> Result<Vec<Box<dyn Pa
 /// The pairings that may run the plan in `file`: those of the programs that it names, or the built-in ones.
 pub(super) fn pairings_of_plan(plan: &Plan, file: &Path) -> Result<Vec<Box<dyn Pairing>>, CliError> {
     let real = shakedown_processes::pairings_of(plan, &|system| near(file, system))?;
-    if real.is_empty() { pairings(&[&plan.mode], &[]) } else { Ok(real) }
+    if real.is_empty() {
+        return pairings(&[&plan.mode], &[]);
+    }
+
+    let unused = shakedown_processes::unused_settings(plan);
+    if !unused.is_empty() {
+        warn(format_args!("note: real processes run without these settings of the plan: {}", unused.join(", ")));
+    }
+    Ok(real)
 }
 
 /// The pairings of everything that has a name.
@@ -79,6 +89,35 @@ pub(super) fn note_missing_namespaces() {
     }
 }
 
+/// Names each setting of a real system that the campaign can't follow.
+pub(super) fn note_settings(wanted: &[Selected<'_>], pairings: &[Box<dyn Pairing>]) {
+    let mut notes = BTreeSet::new();
+    for (pairing, scenario) in wanted.iter().filter(|(pairing, _)| pairing.is_real()) {
+        notes.extend(pairing.notes(scenario));
+
+        let Scenario { system, mode, .. } = scenario;
+        let of_mode = wanted.iter().filter(|(_, other)| other.mode == *mode);
+        let judged: Vec<&Claim> = of_mode.flat_map(|(pairing, _)| claims(pairing, scenario)).collect();
+        for claim in pairings.iter().flat_map(|pairing| claims(&**pairing, scenario)) {
+            if !judged.contains(&claim) {
+                notes.insert(format!("{system}/{mode} also claims `{claim}`, which only another workload can judge"));
+            }
+        }
+    }
+
+    for note in notes {
+        warn(format_args!("note: {note}"));
+    }
+}
+
+/// The claims of a scenario's mode that a pairing judges.
+fn claims<'a>(pairing: &'a dyn Pairing, scenario: &Scenario) -> &'a [Claim] {
+    match pairing.system().mode(&scenario.mode) {
+        Some(mode) if pairing.system().name == scenario.system => &mode.claims,
+        _ => &[],
+    }
+}
+
 /// Prints an error that may end with the last lines of a program.
 pub(super) fn print_error(error: impl std::fmt::Display) -> Status {
     format!("error: {error}").lines().for_each(warn);
@@ -100,6 +139,7 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
                 seen.entry(name).or_insert((0, anomaly, run)).0 += count;
             }
         }
+        lines.extend(missed_waits(runs, &format!("{} of {system}/{mode}", plural(all, "run"))));
         let mut pages = Vec::new();
         for (name, (count, anomaly, run)) in seen {
             lines.push(format!(
@@ -125,6 +165,28 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
         (!modes.is_empty())
             .then(|| "Real runs do not repeat: `replay` and `shrink` run a plan several times".to_owned()),
     );
+    lines
+}
+
+/// Lines on the runs in which a wait reached its limit. `all` describes the runs.
+fn missed_waits(runs: &[(&RunRecord, usize)], all: &str) -> Vec<String> {
+    let mut without_leader = 0;
+    let mut without_service = 0;
+    for (run, count) in runs {
+        let waited = run.waited();
+        without_leader += count * usize::from(waited.missed_leader);
+        without_service += count * usize::from(waited.missed_service);
+    }
+
+    let mut lines = Vec::new();
+    if without_leader > 0 {
+        lines.push(format!("Limit   no new leader served within `failover_ms` in {without_leader} of {all}"));
+        lines.push("    Raise it in the system file, or set it to 0 if the system has no failover.".to_owned());
+    }
+    if without_service > 0 {
+        lines
+            .push(format!("Limit   no write succeeded within `ready_ms` before a fault in {without_service} of {all}"));
+    }
     lines
 }
 

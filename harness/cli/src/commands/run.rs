@@ -143,6 +143,7 @@ impl<'a> Request<'a> {
             arguments.verify_determinism.then(|| real::refuse(pairing, "--verify-determinism")).transpose()?;
             real::note_missing_namespaces();
         }
+        real::note_settings(&wanted, pairings);
         note_longer_runs(&wanted);
         note_regions(&wanted);
         Ok(Request {

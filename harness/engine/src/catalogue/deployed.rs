@@ -116,6 +116,11 @@ impl Pairing for Deployed<'_> {
         self.base.real_options()
     }
 
+    fn notes(&self, scenario: &Scenario) -> Vec<String> {
+        let nodes = self.regions.as_ref().map(|regions| regions.nodes() as u32).or(scenario.nodes);
+        self.base.notes(&Scenario { nodes, ..scenario.clone() })
+    }
+
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
         let name = self.base.run_name(scenario, seed) + if self.network == Network::Turmoil { "-turmoil" } else { "" };
         match self.regions {

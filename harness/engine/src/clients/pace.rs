@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use super::{ClientRun, Phase, Step};
+use super::{ClientRun, Phase, Shared, Step};
 use crate::runner::MILLISECOND;
 use crate::simulation::host_context;
 use crate::untyped::AnyClient;
@@ -42,15 +42,34 @@ pub struct InvokedStep {
 }
 
 pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
-    for (position, step) in steps.into_iter().enumerate() {
-        // Limits the pause to the end of the phase. Otherwise the client would seem to get no answer.
-        let left_ms = client.seat.shared.stop_ms.saturating_sub(now_ms());
-        sleep(Duration::from_millis(step.after_ms.min(left_ms))).await;
+    let shared = Rc::clone(&client.seat.shared);
+    let mut steps = steps.into_iter();
+
+    for position in 0.. {
+        if let Some(further_steps) = &shared.further_steps
+            && steps.len() == 0
+            && now_ms() >= shared.stop_ms
+        {
+            steps = further_steps(client.seat.number, position).into_iter();
+        }
+        let Some(step) = steps.next() else { break };
+
+        pause(&shared, step.after_ms).await;
         if client.phase() != Phase::Faults {
             break;
         }
 
         invoke(client, &step, position, None).await;
+    }
+}
+
+/// A pause ends with the faults at the latest. Otherwise the client would seem to get no answer.
+async fn pause(shared: &Shared, planned_ms: u64) {
+    if shared.further_steps.is_none() {
+        let left_ms = shared.stop_ms.saturating_sub(now_ms());
+        sleep(Duration::from_millis(planned_ms.min(left_ms))).await;
+    } else if shared.phase.get() == Phase::Faults {
+        _ = timeout(Duration::from_millis(planned_ms), shared.entered.notified()).await;
     }
 }
 

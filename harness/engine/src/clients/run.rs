@@ -142,7 +142,8 @@ impl ClientRun {
         };
         shared.push(process, event_type, function, key, value, error);
 
-        if event_type == EventType::Info {
+        let ends_session = shared.last_of_session.borrow_mut().remove(&index);
+        if ends_session || event_type == EventType::Info {
             self.process = self.seat.new_process();
         }
         event_type == EventType::Ok

@@ -156,6 +156,10 @@ impl Nemesis {
             _ => {}
         }
         actions.push(note);
+
+        if let Some(timetable) = &mut self.timetable {
+            timetable.forget_service(self.now);
+        }
     }
 
     /// Ends the fault on these nodes.

@@ -16,11 +16,18 @@ pub(crate) enum Setting {
     Processes,
     Servers,
     Simulation,
+    Waits,
 }
 
 impl Setting {
-    const ALL: [Setting; 5] =
-        [Setting::Deployment, Setting::Faults, Setting::Processes, Setting::Servers, Setting::Simulation];
+    const ALL: [Setting; 6] = [
+        Setting::Deployment,
+        Setting::Faults,
+        Setting::Processes,
+        Setting::Servers,
+        Setting::Simulation,
+        Setting::Waits,
+    ];
 
     fn key(self) -> &'static str {
         match self {
@@ -29,6 +36,7 @@ impl Setting {
             Setting::Processes => "shakedown:processes",
             Setting::Servers => "shakedown:servers",
             Setting::Simulation => "shakedown:simulation",
+            Setting::Waits => "shakedown:waits",
         }
     }
 

@@ -1,4 +1,5 @@
 //! The processes of the client program. Each belongs to one client and one node, and has one open request at a time.
+//! A process whose node may still answer an earlier request is replaced, since it could take that answer for the next.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -9,13 +10,14 @@ use serde_json::{Value as Json, json};
 use shakedown_engine::capture::label_of_json;
 use shakedown_engine::clients::Phase;
 use shakedown_engine::faults::CLIENTS;
+use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::simulation::host_context::{FieldValue, current_operation};
 use shakedown_engine::spec::RunSpec;
 use shakedown_results::traffic::Message;
 use shakedown_system::Local;
 use tokio::io::AsyncWriteExt;
 use tokio::net::unix::pipe;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::host::{Host, Running};
 use super::keeper::protocol::{Program, Reply};
@@ -30,6 +32,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const START_LIMIT: Duration = Duration::from_secs(30);
 /// The number of open requests of all clients under an open load. Each needs a process and three open files.
 const MOST_OPEN: usize = 200;
+/// The least time between two starts of a program, so that one which fails at once does not occupy the machine.
+const RESTART_INTERVAL: Duration = Duration::from_millis(500);
 
 pub struct ClientPool {
     recorder: Rc<Recorder>,
@@ -43,6 +47,10 @@ pub struct ClientPool {
     fails_over: bool,
     /// By client and node.
     idle: RefCell<BTreeMap<(u32, usize), Vec<ClientProcess>>>,
+    /// True if the program protects itself against late answers, and is never replaced.
+    reconnects: bool,
+    /// By client and node, the earliest start of a process that replaces another.
+    restarts: RefCell<BTreeMap<(u32, usize), Instant>>,
     open: Cell<usize>,
 }
 
@@ -53,6 +61,7 @@ impl ClientPool {
         hosts: &[Rc<Host>],
         programs: Vec<Program>,
         timeout: Duration,
+        reconnects: bool,
     ) -> ClientPool {
         let (deployment, nodes) = (&spec.deployment, spec.nodes.len());
         let in_turn = |client: usize| (0..nodes).map(|nth| (client + nth) % nodes).collect();
@@ -65,6 +74,8 @@ impl ClientPool {
             routes: RefCell::new((0..spec.clients.len()).map(route).collect()),
             fails_over: deployment.open_load,
             idle: RefCell::default(),
+            reconnects,
+            restarts: RefCell::default(),
             open: Cell::new(0),
         }
     }
@@ -86,7 +97,8 @@ impl ClientPool {
         let Running { input, output, errors, ended } =
             started.map_err(|error| format!("the client can't start: {error}"))?;
         let tail = Rc::<RefCell<Tail>>::default();
-        let mut process = ClientProcess { input, output, ended, tail: Rc::clone(&tail), last_id: 0 };
+        let mut process =
+            ClientProcess { input, output, ended, tail: Rc::clone(&tail), last_id: 0, started: Instant::now() };
         tokio::task::spawn_local(errors.for_each(move |line| tail.borrow_mut().push(line)));
         let (nodes, timeout_ms) = (&self.recorder.nodes, self.timeout.as_millis() as u64);
         let init = json!({"type": "init", "node_id": nodes[node], "node_ids": nodes, "timeout_ms": timeout_ms});
@@ -94,19 +106,61 @@ impl ClientPool {
         Ok(process)
     }
 
-    async fn perform(&self, client: u32, node: usize, request: &Json, accept: Accept<'_>) -> Reply {
-        let idle = self.idle.borrow_mut().get_mut(&(client, node)).and_then(Vec::pop);
-        let mut process = match idle {
-            Some(process) => process,
-            None => self.start(client, node).await?,
+    /// Takes an idle process, or starts one.
+    async fn process(&self, client: u32, node: usize) -> Result<ClientProcess, NoReply> {
+        if let Some(idle) = self.idle.borrow_mut().get_mut(&(client, node)).and_then(Vec::pop) {
+            return Ok(idle);
+        }
+        let Some(earliest) = self.restarts.borrow().get(&(client, node)).copied() else {
+            return self.start(client, node).await.map_err(|error| self.abort(error));
         };
+
+        sleep_until(earliest).await;
+        self.restarts.borrow_mut().insert((client, node), Instant::now() + RESTART_INTERVAL);
+        // The program has started before, so it probably needs a node that is down.
+        self.start(client, node).await.map_err(|error| {
+            self.recorder.emit_text(node, "log", "message", error);
+            NoReply::NotSent("the client program did not start again")
+        })
+    }
+
+    fn abort(&self, error: String) -> NoReply {
+        self.recorder.abort(error);
+        NoReply::Aborted("the client failed")
+    }
+
+    /// True if the node may still answer a request that the program has given up after this time.
+    fn may_answer_late(&self, request: &Json, reply: &Json, took: Duration) -> bool {
+        // Any code is right for a read that has timed out. After other errors of a read, the session goes on, so that its
+        // guarantees are judged across a restart of the node.
+        let has_timed_out = bodies::is_outage(reply) && (reply["code"] == bodies::TIMEOUT || took >= self.timeout / 2);
+        let is_info = bodies::is_indefinite(reply) && request["type"] != "read";
+        is_info || has_timed_out && bodies::only_reads(request)
+    }
+
+    async fn perform(&self, client: u32, node: usize, request: &Json, accept: Accept<'_>) -> Result<(), NoReply> {
+        let mut process = self.process(client, node).await?;
         let sent = self.recorder.now();
-        let reply = process.exchange(request, self.timeout + PATIENCE, accept).await?;
-        self.idle.borrow_mut().entry((client, node)).or_default().push(process);
+        let reply =
+            process.exchange(request, self.timeout + PATIENCE, accept).await.map_err(|error| self.abort(error))?;
+
+        let took = Duration::from_nanos(self.recorder.now() - sent);
+        if !self.reconnects && self.may_answer_late(request, &reply, took) {
+            self.restarts.borrow_mut().insert((client, node), process.started + RESTART_INTERVAL);
+            self.recorder.clients.end_session();
+            drop(process);
+        } else {
+            self.idle.borrow_mut().entry((client, node)).or_default().push(process);
+        }
+
+        if reply["type"] != "error" && !bodies::only_reads(request) {
+            self.recorder.nemesis.borrow_mut().observe_write(sent / MILLISECOND);
+        }
         if !bodies::is_outage(&reply) {
             self.record(node, sent, request, &reply);
             return Ok(());
         }
+
         if self.fails_over && self.home(client) == node {
             self.routes.borrow_mut()[client as usize].rotate_left(1);
             // The guarantees of a session end with its node.
@@ -157,10 +211,7 @@ impl Transport for ClientPool {
             self.open.update(|open| open + 1);
             let done = self.perform(client, named.unwrap_or_else(|| self.home(client)), request, accept).await;
             self.open.update(|open| open - 1);
-            done.map_err(|error| {
-                self.recorder.abort(error);
-                NoReply::Aborted("the client failed")
-            })
+            done
         })
     }
 }
@@ -171,6 +222,7 @@ struct ClientProcess {
     ended: Local<'static, Reply>,
     tail: Rc<RefCell<Tail>>,
     last_id: u64,
+    started: Instant,
 }
 
 impl ClientProcess {

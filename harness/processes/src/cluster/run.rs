@@ -25,6 +25,7 @@ use super::recipe::{self, Recipe};
 use super::router::Router;
 use crate::definition::Definition;
 use crate::driver::{Driver, Error, Nodes, Recorder, doubts, on_own_thread};
+use crate::further_load::FurtherLoad;
 use crate::pairing::Ran;
 use crate::session::{Clients, Transport};
 
@@ -32,12 +33,26 @@ use crate::session::{Clients, Transport};
 type Misled = Vec<(usize, u64)>;
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
-pub fn execute(definition: &Definition, spec: &RunSpec, clients: &Arc<dyn Clients>) -> Ran {
+pub fn execute(
+    definition: &Definition,
+    spec: &RunSpec,
+    clients: &Arc<dyn Clients>,
+    further: Option<FurtherLoad>,
+) -> Ran {
     let (mut ran, misled) = on_own_thread(|| {
-        let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
+        let mut shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
+        if spec.waits.is_some() {
+            shared = shared.with_further_steps(Box::new(move |client, done| {
+                further.as_ref().map(|load| load.after(client, done)).unwrap_or_default()
+            }));
+        }
+
         let recorder = Rc::new(Recorder::new(spec, shared));
         let misled = drive(definition, spec, clients, &recorder).inspect_err(|error| recorder.abort(error.to_string()));
-        (recorder.finish(), misled.unwrap_or_default())
+
+        let mut ran = recorder.finish();
+        ran.facts.waited = recorder.nemesis.borrow().waited();
+        (ran, misled.unwrap_or_default())
     });
 
     for fault in ran.execution.faults.iter_mut().filter(|fault| clock::is_moved_by(&fault.kind)) {
@@ -106,7 +121,14 @@ impl<'a> Servers<'a> {
         // A transaction on a new connection takes many round trips.
         let rtt_ms = spec.deployment.rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0);
         let timeout = Duration::from_millis(definition.client.timeout_ms + 10 * rtt_ms);
-        let pool = Rc::new(ClientPool::new(recorder, spec, &hosts.all[count..], programs, timeout));
+        let pool = Rc::new(ClientPool::new(
+            recorder,
+            spec,
+            &hosts.all[count..],
+            programs,
+            timeout,
+            definition.client.reconnects,
+        ));
 
         let node = |(at, recipe)| Node::new(at, Rc::clone(&hosts.all[at]), recipe, Rc::clone(recorder));
         let nodes = recipes.into_iter().enumerate().map(node).collect();

@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::clients::InvokedStep;
 use shakedown_engine::plan::{ClientPlan, Moment, Plan, Step};
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::spec::{RunSpec, Waits};
 
 /// The longest time in which nothing happens in a shortened plan, in milliseconds. It leaves time for a restart.
 const GAP_MS: u64 = 1_000;
 
 pub struct Cuts<'a> {
-    plan: &'a Plan,
+    /// With the times of the failing run.
+    plan: Plan,
     /// In the order of the history.
     steps: &'a [InvokedStep],
     /// The indexes of the operations that prove the failure.
@@ -22,12 +24,12 @@ pub struct Cuts<'a> {
 impl<'a> Cuts<'a> {
     pub fn of(failing: &'a JudgedRun, shortens_faults: bool) -> Cuts<'a> {
         let proof = failing.record.anomalies[0].operations.iter().copied().collect();
-        Cuts { plan: &failing.plan, steps: &failing.execution.invoked_steps, proof, shortens_faults }
+        Cuts { plan: as_run(failing), steps: &failing.execution.invoked_steps, proof, shortens_faults }
     }
 
     /// The most promising plans come first.
     pub fn smaller_plans(&self, is_bold: bool) -> impl Iterator<Item = Plan> {
-        let plan = self.plan;
+        let plan = &self.plan;
         let bold = if is_bold { self.bold() } else { Vec::new() };
         let one_fault = plan.faults.iter().map(|fault| with_faults(plan, &|id| id == fault.id));
         let fewer_faults = plan.faults.iter().map(|fault| with_faults(plan, &|id| id != fault.id));
@@ -44,16 +46,16 @@ impl<'a> Cuts<'a> {
     }
 
     fn bold(&self) -> Vec<Plan> {
-        let calm = with_faults(self.plan, &|_| false);
+        let calm = with_faults(&self.plan, &|_| false);
         let proof = self.steps_where(&|_, step| self.proves(step));
         let end = self.steps.iter().rposition(|step| self.proves(step)).map_or(self.steps.len(), |last| last + 1);
 
         vec![
             self.shortened(&calm, &proof),
-            self.shortened(self.plan, &proof),
-            retimed(self.plan, &proof, &|at_ms| at_ms),
+            self.shortened(&self.plan, &proof),
+            retimed(&self.plan, &proof, &|at_ms| at_ms),
             self.shortened(&calm, self.steps),
-            self.shortened(self.plan, &self.steps[..end]),
+            self.shortened(&self.plan, &self.steps[..end]),
         ]
     }
 
@@ -94,6 +96,22 @@ impl<'a> Cuts<'a> {
         let moved = close_gaps(moments, gap_ms);
         retimed(plan, steps, &|at_ms| moved[&at_ms])
     }
+}
+
+/// The plan of a run, with the times that its waits gave the faults. It waits for no write, since cuts remove writes.
+fn as_run(run: &JudgedRun) -> Plan {
+    let mut plan = run.plan.clone();
+    let Some(waits) = run.spec().waits else { return plan };
+
+    Waits { serve_ms: 0, ..waits }.record_in(&mut plan);
+    plan.stop_ms += run.record.waited().total_ms;
+    for (fault, applied) in plan.faults.iter_mut().zip(&run.execution.faults) {
+        if let (Moment::At { at_ms }, Some(began), Some(ended)) = (&mut fault.begins, applied.began, applied.ended) {
+            *at_ms = began / MILLISECOND;
+            fault.lasts_ms = (ended - began) / MILLISECOND;
+        }
+    }
+    plan
 }
 
 pub fn with_faults(plan: &Plan, keeps: &dyn Fn(u32) -> bool) -> Plan {

@@ -1,0 +1,61 @@
+//! Names the settings that a real run can't follow as they were given.
+
+use shakedown_engine::faults::Kind;
+use shakedown_engine::plan::{Deployment, Plan, Simulation};
+use shakedown_engine::scenario::Scenario;
+use shakedown_engine::spec::RunSpec;
+use shakedown_results::plural;
+
+use crate::definition::Definition;
+use crate::plans;
+
+/// The conflicts between a system file and the options of a campaign.
+pub fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> {
+    let name = &definition.name;
+    let nodes = plans::nodes(definition, scenario);
+    let mut notes = Vec::new();
+
+    if scenario.nodes.is_none()
+        && let Some(stated) = definition.stated_nodes(&scenario.mode)
+        && stated != nodes
+    {
+        let limit = if stated < nodes { "least_nodes" } else { "most_nodes" };
+        notes.push(format!("{name} runs on {} instead of {stated}, because of `{limit}`", plural(nodes, "node")));
+    }
+
+    let mut left_out = plans::stated_kinds(definition, scenario).unwrap_or_default();
+    left_out.retain(|kind| !kind.is_felt_by(nodes));
+    if !left_out.is_empty() {
+        notes.push(format!("on {}, {name} runs without {}", plural(nodes, "node"), Kind::names(&left_out).join(", ")));
+    }
+
+    let stop_ms = plans::stop_ms(definition, scenario);
+    if stop_ms != scenario.stop_ms {
+        notes.push(format!("{name} runs for {stop_ms}ms instead of {}ms, which is twice `fault_ms`", scenario.stop_ms));
+    }
+
+    if definition.failover_ms > Some(0) && !definition.has_leader() {
+        notes.push(format!("`failover_ms` has no effect, because {name} has no `leader` command"));
+    }
+    notes
+}
+
+/// The settings of a plan of real processes that its run does not use.
+pub fn unused_settings(plan: &Plan) -> Vec<&'static str> {
+    let Ok(spec) = RunSpec::decode(plan) else { return Vec::new() };
+    let is_maelstrom = spec.origin.is_none();
+    let mut simulation = spec.simulation;
+    simulation.sigterm = None;
+
+    let settings = [
+        ("sync_ms", spec.sync_ms != [0, 0]),
+        ("branch", spec.branch.is_some()),
+        ("healed", spec.nodes.iter().any(|node| !spec.healed.contains(node))),
+        ("timeout_factor", spec.deployment.timeout_factor != 1),
+        ("shakedown:simulation", simulation != Simulation::default()),
+        ("shakedown:servers", !spec.servers.is_empty()),
+        ("latency_ms", is_maelstrom && spec.latency_ms != [0, 0]),
+        ("shakedown:deployment", is_maelstrom && spec.deployment != Deployment::default()),
+    ];
+    settings.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name).collect()
+}
