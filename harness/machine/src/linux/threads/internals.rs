@@ -12,7 +12,13 @@ fn wait_of(block: impl FnOnce() + Send + 'static) -> FirstWait {
     first_wait(Box::new(block)).expect("locks no longer block in `syscall(SYS_futex)`")
 }
 
+/// One test, because the second part locks a queue that the first may need.
 #[test]
+fn parking_lot_waits_as_the_scheduler_expects() {
+    a_lock_of_parking_lot_parks_in_a_thread_local_after_few_yields();
+    the_queues_of_parking_lot_wait_on_the_stack();
+}
+
 fn a_lock_of_parking_lot_parks_in_a_thread_local_after_few_yields() {
     let lock: &parking_lot::Mutex<()> = Box::leak(Box::default());
     let (held, (release, released)) = (lock.lock(), mpsc::channel::<()>());
@@ -28,7 +34,6 @@ fn a_lock_of_parking_lot_parks_in_a_thread_local_after_few_yields() {
     drop(release);
 }
 
-#[test]
 fn the_queues_of_parking_lot_wait_on_the_stack() {
     static KEY: u8 = 0;
     let key = &raw const KEY as usize;
