@@ -47,6 +47,8 @@ pub mod levels;
 pub mod linearizability;
 pub mod locks;
 #[doc(hidden)]
+pub mod looks;
+#[doc(hidden)]
 pub mod measure;
 pub mod model;
 #[doc(hidden)]

@@ -10,6 +10,7 @@
 use std::collections::HashSet;
 
 use shakedown_checkers::history::{EventPosition, EventType, NEVER, NemesisEvent};
+use shakedown_checkers::looks;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Value};
 
@@ -77,7 +78,8 @@ pub fn faults(history: &History) -> Vec<RecordedFault<'_>> {
 }
 
 fn actions(events: &[NemesisEvent]) -> Vec<Action<'_>> {
-    let mut events = events.iter().filter(|event| event.event_type != EventType::Fail).peekable();
+    let acts = |event: &&NemesisEvent| event.event_type != EventType::Fail && !looks::is_note(&event.function);
+    let mut events = events.iter().filter(acts).peekable();
     let action = || {
         let event = events.next()?;
         let result = events.next_if(|next| completes(next, event)).map(|completion| &completion.value);

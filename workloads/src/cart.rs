@@ -9,6 +9,7 @@ use shakedown_checkers::invariants::{Invariant, Options};
 use shakedown_checkers::{History, ModelName, Subject, Value};
 
 use crate::check::figures_of;
+use crate::final_state::EarlierReads;
 use crate::set::WRITES_KEPT;
 use crate::workload::{nodes_read_last, unique, unique_for_probe};
 use crate::{Check, FinalRead, Invocation, Outcome, Workload};
@@ -179,7 +180,7 @@ impl Workload for Cart {
     fn checks(&self) -> Vec<Check> {
         vec![
             Check::Levels(Subject::Objects(ModelName::Set)),
-            Check::invariant(WRITES_KEPT, Invariant::Set, Options::default()),
+            Check::invariant(WRITES_KEPT, Invariant::Set, Options::default()).on_each_final_answer(EarlierReads::Shown),
         ]
     }
 

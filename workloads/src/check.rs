@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{
     Budget, Claim, Consistency, History, Level, Model, Operation, OperationId, Outcome, Question, Rule, Subject,
-    Undecided, Value, Verdict, check, invariants, linearizability,
+    Undecided, Value, Verdict, check, invariants, linearizability, looks,
 };
+
+use crate::final_state::{self, EarlierReads, is_read};
 
 /// One check of the history of a run.
 #[derive(Clone)]
@@ -105,21 +106,20 @@ impl Check {
     /// Restricts the judge to the final state: for each key, it sees only the last successful read.
     #[must_use]
     pub fn in_the_end(self) -> Check {
-        self.map_judge(|judge| move |history: &History, budget: &Budget| judge_last_reads(&judge, history, budget, 0))
+        self.map_judge(|judge| move |history: &History, budget: &Budget| judge_last_reads(&judge, history, budget))
     }
 
     /// Restricts the judge to the final state, as read after all faults were healed. Earlier reads may be stale if the
-    /// mode allows it, and say nothing about the final state.
+    /// mode allows it, and say nothing about the final state. The judge sees one read of each key at a time, and must
+    /// accept the answers of all nodes.
     #[must_use]
     pub fn in_the_last_look(self) -> Check {
+        self.on_each_final_answer(EarlierReads::Hidden)
+    }
+
+    pub(crate) fn on_each_final_answer(self, earlier: EarlierReads) -> Check {
         self.map_judge(|judge| {
-            move |history: &History, budget: &Budget| {
-                let note = history.nemesis().iter().rfind(|event| event.function == LAST_LOOK);
-                match note.map(|note| note.position) {
-                    Some(from) => judge_last_reads(&judge, history, budget, from),
-                    None => unknown_verdict("the run ended before the final reads"),
-                }
-            }
+            move |history: &History, budget: &Budget| final_state::judge_each_answer(&judge, history, budget, earlier)
         })
     }
 
@@ -147,7 +147,7 @@ impl fmt::Debug for Check {
 }
 
 /// The function of the nemesis event that marks the beginning of the final reads in a history.
-pub const LAST_LOOK: &str = "last-look";
+pub const LAST_LOOK: &str = looks::LAST_LOOK;
 
 /// Judges the history of each key separately.
 fn judge_each_key(history: &History, question: &Question, budget: &Budget) -> Verdict {
@@ -181,12 +181,21 @@ fn restricted_to_key(history: &History, key: &Value) -> (History, Vec<OperationI
     (of_key, kept)
 }
 
-/// Judges a history reduced to the last successful read of each key after the given event.
-fn judge_last_reads(judge: &Judge, history: &History, budget: &Budget, from: EventPosition) -> Verdict {
-    let is_read = |o: &Operation<'_>| matches!(o.function(), "read" | "get");
-    let reads = history.operations().filter(|o| is_read(o) && o.outcome() == Outcome::Ok && o.invoked() >= from);
+/// Judges a history reduced to the last successful read of each key.
+fn judge_last_reads(judge: &Judge, history: &History, budget: &Budget) -> Verdict {
+    let reads = history.operations().filter(|operation| is_read(operation) && operation.outcome() == Outcome::Ok);
     let last: BTreeMap<Option<&Value>, OperationId> = reads.map(|read| (read.key(), read.id())).collect();
-    let is_kept = |o: &Operation<'_>| !is_read(o) || last.get(&o.key()) == Some(&o.id());
+
+    judge_part(judge, history, budget, &|one| !is_read(one) || last.get(&one.key()) == Some(&one.id()))
+}
+
+/// Judges some operations of a history.
+pub(crate) fn judge_part(
+    judge: &Judge,
+    history: &History,
+    budget: &Budget,
+    is_kept: &dyn Fn(&Operation<'_>) -> bool,
+) -> Verdict {
     let kept: Vec<OperationId> = history.operations().filter(is_kept).map(Operation::id).collect();
     with_original_ids(judge(&history.restricted_to(|id| kept.binary_search(&id).is_ok()), budget), &kept)
 }
@@ -217,7 +226,7 @@ pub(crate) fn with_original_ids(mut verdict: Verdict, kept: &[OperationId]) -> V
 }
 
 /// Returns the micro-operations of a transaction.
-fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     if let Value::List(items) = value { items } else { &[] }
 }
 
@@ -227,6 +236,6 @@ fn key_of(step: &Value) -> Option<&Value> {
 }
 
 /// Turns an error into an `unknown` verdict.
-fn unknown_verdict(error: impl fmt::Display) -> Verdict {
+pub(crate) fn unknown_verdict(error: impl fmt::Display) -> Verdict {
     Verdict::Unknown(Undecided { reason: error.to_string() })
 }

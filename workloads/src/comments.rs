@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use shakedown_checkers::{ModelName, Subject, Value};
 
+use crate::reader::numbers;
 use crate::registers::RegistersOperation;
 use crate::workload::{Rounds, nodes_read_last, unique, unique_for_probe};
-use crate::{Check, FinalRead, Invocation, Outcome, Registers, Workload};
+use crate::{Check, FinalRead, Invocation, Outcome, Reader, Registers, Workload};
 
 /// Clients post, comment on posts that they have seen, like comments that they have seen, and read threads from the
 /// like back to the post.
@@ -128,6 +129,15 @@ impl Workload for Comments {
             |thread, node: &String| FinalRead { operation: Planned::Read { thread, part: 0 }, at: Some(node.clone()) };
         let nodes = nodes_read_last(client, clients, nodes);
         nodes.flat_map(|node| (0..self.threads).map(move |thread| look(thread, node))).collect()
+    }
+
+    /// Reads the comments and the likes too.
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
+        let writes = reader.unread().filter(|operation| operation.function() == "write");
+        let keys = numbers(writes.filter_map(|write| write.key()));
+
+        let reads: Vec<_> = keys.iter().map(|key| Planned::Read { thread: key / PARTS, part: key % PARTS }).collect();
+        reader.share_of(&reads)
     }
 
     fn resolve(planned: &Planned, seen: &Memory) -> RegistersOperation {

@@ -9,11 +9,60 @@ use std::collections::BTreeMap;
 
 use shakedown_checkers::{
     Anomaly, Budget, Consistency, History, Level, ModelName, Operation, Outcome, Question, Subject, Undecided, Value,
-    Verdict,
+    Verdict, looks,
 };
 
-use crate::Check;
+use crate::check::{judge_part, unknown_verdict};
 use crate::set::WRITES_KEPT;
+use crate::{Check, Judge};
+
+/// The treatment of the reads before the last look.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum EarlierReads {
+    Hidden,
+    /// For judges that take the last read as the final state, and learn from the others which writes took effect.
+    Shown,
+}
+
+pub fn is_read(operation: &Operation<'_>) -> bool {
+    matches!(operation.function(), "read" | "get")
+}
+
+/// Judges the writes together with one final read of each key, until each distinct answer has had its turn.
+pub fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earlier: EarlierReads) -> Verdict {
+    let Some(look) = looks::last(history) else { return unknown_verdict("the run ended before the final reads") };
+    let answers = distinct_answers(history.operations().filter(|operation| look.contains(&operation.invoked())));
+
+    let mut verdict = Verdict::Valid;
+    for turn in 0..answers.values().map(Vec::len).max().unwrap_or(1) {
+        let is_kept = |operation: &Operation<'_>| {
+            if !is_read(operation) {
+                return operation.invoked() < look.end;
+            }
+            let Some(of_key) = answers.get(&operation.key()) else { return false };
+            let is_shown = earlier == EarlierReads::Shown && operation.invoked() < look.start;
+            is_shown || of_key[turn % of_key.len()].id() == operation.id()
+        };
+
+        match judge_part(judge, history, budget, &is_kept) {
+            Verdict::Valid => {}
+            invalid @ Verdict::Invalid(_) => return invalid,
+            unknown @ Verdict::Unknown(_) => verdict = unknown,
+        }
+    }
+    verdict
+}
+
+/// For each key, the last successful read with each result. Later reads come first.
+fn distinct_answers<'a>(look: impl Iterator<Item = Operation<'a>>) -> BTreeMap<Option<&'a Value>, Vec<Operation<'a>>> {
+    let mut answers: BTreeMap<Option<&Value>, Vec<Operation<'_>>> = BTreeMap::new();
+    for read in look.filter(|operation| is_read(operation) && operation.outcome() == Outcome::Ok) {
+        let of_key = answers.entry(read.key()).or_default();
+        of_key.retain(|other| other.result_id() != read.result_id());
+        of_key.insert(0, read);
+    }
+    answers
+}
 
 /// Checks that some order of the writes explains the final reads.
 pub fn explained_by_some_order(model: ModelName) -> Check {
@@ -25,7 +74,6 @@ pub fn explained_by_some_order(model: ModelName) -> Check {
 /// of a later read of the same key, and returns true if the read is consistent with the write.
 pub fn with_repeated_writes(is_consistent: fn(&Value, &Value) -> bool) -> Check {
     let judge = move |history: &History, _: &Budget| {
-        let is_read = |operation: &Operation<'_>| matches!(operation.function(), "read" | "get");
         let mut writes: BTreeMap<Option<&Value>, Vec<Operation<'_>>> = BTreeMap::new();
         for write in history.operations().filter(|o| !is_read(o) && o.outcome() == Outcome::Ok) {
             writes.entry(write.key()).or_default().push(write);
@@ -67,6 +115,13 @@ mod tests {
     use crate::Outcome::Ok;
     use crate::testing::Judged;
     use crate::{Append, Kv, append, kv};
+
+    #[test]
+    fn the_answer_of_each_node_counts() {
+        let write = (0, kv::KvOperation::Write { key: 3, value: 1 }, Ok(None));
+        let read = |process, value| (process, kv::KvOperation::Read { key: 3 }, Ok(value));
+        assert_eq!(Judged::of(&Kv::default(), &[write, read(1, None), read(2, Some(1))]).broken().len(), 1);
+    }
 
     #[test]
     fn a_write_missing_from_the_final_reads_is_lost() {

@@ -23,6 +23,7 @@ pub mod kv;
 pub mod long_fork;
 pub mod operations;
 mod parameters;
+mod reader;
 pub mod registers;
 pub mod requests;
 pub mod saga;
@@ -49,6 +50,8 @@ pub use long_fork::LongFork;
 pub use operations::Operations;
 #[doc(hidden)]
 pub use parameters::{SETTING_PREFIX, WRAPPED_PARAMETERS, own_parameters};
+#[doc(hidden)]
+pub use reader::Reader;
 pub use registers::{Registers, RegistersOperation};
 pub use requests::{RequestOperation, Requests};
 pub use saga::{Saga, SagaAnswer, SagaOperation};

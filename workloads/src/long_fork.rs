@@ -8,15 +8,19 @@ use shakedown_checkers::invariants::{Invariant, Options};
 use shakedown_checkers::transactions::Workload as Transactions;
 use shakedown_checkers::{Level, Rule, Subject, Value};
 
+use crate::reader::numbers;
 use crate::txn::{self, Found, Step, Transaction};
 use crate::workload::Rounds;
-use crate::{Check, FinalRead, Invocation, Workload};
+use crate::{Check, FinalRead, Invocation, Reader, Workload};
 
 /// The promise of snapshots that follow one order of commits. Parallel snapshot isolation does not give it.
 pub const NO_LONG_FORK: Rule = Rule {
     name: "no-long-fork",
     summary: "all reads see the writes in one order: if one read sees x without y, no other sees y without x",
 };
+
+/// Reading each group alone at every node would take longer than the rest of the run.
+const KEYS_PER_FINAL_READ: usize = 12;
 
 /// Each key is written once, by a transaction of its own. The keys of a group are read together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,6 +103,15 @@ impl Workload for LongFork {
     /// Each client reads the group of its first key. Otherwise, a run in which no other read succeeded could not be judged.
     fn last_look(&self, client: u32, _: u32, _: &[String]) -> Vec<FinalRead<Transaction>> {
         vec![FinalRead { operation: self.read(client % self.keys), at: None }]
+    }
+
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Transaction>> {
+        let keys = numbers(reader.unread().flat_map(|transaction| txn::written_keys(transaction.argument())));
+        let steps: Vec<Step> = keys.into_iter().map(Step::Read).collect();
+
+        let reads: Vec<_> =
+            steps.chunks(KEYS_PER_FINAL_READ).map(|steps| Transaction { steps: steps.into() }).collect();
+        reader.share_of(&reads)
     }
 
     fn resolve(planned: &Transaction, (): &()) -> Transaction {

@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 use shakedown_checkers::measure::time_figure;
 use shakedown_checkers::{Budget, History, Rule, Undecided, Value, Verdict};
 
-use crate::{Check, FinalRead, Invocation, Outcome, Workload};
+use crate::{Check, FinalRead, Invocation, Outcome, Reader, Workload, nodes_read_last};
 use calls::Log;
 
 pub use calls::{Call, Calls};
@@ -65,6 +65,8 @@ pub struct Operations<O, R> {
     probe: Drawing<O>,
     setup: Vec<O>,
     final_reads: Vec<O>,
+    /// The rules of [`Operations::finally`].
+    final_rules: Vec<Rule>,
     rules: Vec<(Rule, Judging<O, R>)>,
     goals: Vec<(Rule, Reaching<O, R>)>,
     /// The operations and results of one run. A history holds only their text.
@@ -73,9 +75,16 @@ pub struct Operations<O, R> {
 
 impl<O: Clone, R> Clone for Operations<O, R> {
     fn clone(&self) -> Self {
-        let Operations { draw, probe, setup, final_reads, rules, goals, log } = self;
-        let (draw, probe, setup, final_reads) = (draw.clone(), probe.clone(), setup.clone(), final_reads.clone());
-        Operations { draw, probe, setup, final_reads, rules: rules.clone(), goals: goals.clone(), log: log.clone() }
+        Operations {
+            draw: self.draw.clone(),
+            probe: self.probe.clone(),
+            setup: self.setup.clone(),
+            final_reads: self.final_reads.clone(),
+            final_rules: self.final_rules.clone(),
+            rules: self.rules.clone(),
+            goals: self.goals.clone(),
+            log: self.log.clone(),
+        }
     }
 }
 
@@ -83,8 +92,16 @@ impl<O: Debug + Serialize + Send + Sync + 'static, R: Debug + Send + Sync + 'sta
     /// Clients invoke the operations that this function draws. It must take all chance from the [`Draw`].
     pub fn new(draw: impl Fn(&mut Draw) -> O + Send + Sync + 'static) -> Self {
         let draw: Drawing<O> = Arc::new(draw);
-        let (setup, final_reads, rules, goals) = Default::default();
-        Operations { probe: draw.clone(), draw, setup, final_reads, rules, goals, log: Arc::default() }
+        Operations {
+            probe: draw.clone(),
+            draw,
+            setup: Vec::new(),
+            final_reads: Vec::new(),
+            final_rules: Vec::new(),
+            rules: Vec::new(),
+            goals: Vec::new(),
+            log: Arc::default(),
+        }
     }
 
     /// Sets operations that one client performs before all others start, and before any fault.
@@ -122,9 +139,11 @@ impl<O: Debug + Serialize + Send + Sync + 'static, R: Debug + Send + Sync + 'sta
         self.with_rule(rule, move |_, calls, _| rules::judge(rule, calls, &[], &holds))
     }
 
-    /// Adds a rule over the final state. When all faults are healed and the service was idle for a while, each client
-    /// performs the `reads`, which must not change the state. The rule is called for each client: with its reads, in this
-    /// order and all with a result, and with the calls before the final reads.
+    /// Adds a rule over the final state. When all faults are healed, the clients perform the `reads` at every node,
+    /// before and after the operations that show the recovery. The reads must not change the state.
+    ///
+    /// The rule is called for each client and node: with the reads, in this order and all with a result, and with the
+    /// earlier calls that are no final reads. While it fails, the reads are repeated for up to five seconds.
     #[must_use]
     pub fn finally(
         mut self,
@@ -132,10 +151,13 @@ impl<O: Debug + Serialize + Send + Sync + 'static, R: Debug + Send + Sync + 'sta
         reads: impl IntoIterator<Item = O>,
         holds: impl Fn(&Calls<'_, O, R>, &Calls<'_, O, R>) -> Result<(), String> + Send + Sync + 'static,
     ) -> Self {
-        let (rule, first) = (rule_of(rule), self.final_reads.len());
+        let rule = rule_of(rule);
+        self.final_rules.push(rule);
+
+        let first = self.final_reads.len();
         self.final_reads.extend(reads);
-        let own = first..self.final_reads.len();
-        self.with_rule(rule, move |history, calls, _| rules::judge_final(rule, history, calls, own.clone(), &holds))
+        let own: Vec<String> = self.final_reads[first..].iter().map(|read| format!("{read:?}")).collect();
+        self.with_rule(rule, move |history, calls, _| rules::judge_final(rule, history, calls, &own, &holds))
     }
 
     /// Adds the rule that the service acts as one copy of this state (linearizability). `step` performs an operation on
@@ -226,6 +248,21 @@ where
     fn last_look(&self, _: u32, clients: u32, _: &[String]) -> Vec<FinalRead<O>> {
         self.log.lock().unwrap_or_else(PoisonError::into_inner).clients = clients;
         self.final_reads.iter().map(|read| FinalRead { operation: read.clone(), at: None }).collect()
+    }
+
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<O>> {
+        let Reader { client, clients, nodes, .. } = reader;
+        let reads = self.last_look(client, clients, nodes);
+
+        let mut all = Vec::new();
+        for node in nodes_read_last(client, clients, nodes) {
+            all.extend(reads.iter().map(|read| FinalRead { at: Some(node.clone()), ..read.clone() }));
+        }
+        all
+    }
+
+    fn may_converge_to(&self, rule: Rule) -> bool {
+        self.final_rules.contains(&rule)
     }
 
     fn resolve(planned: &O, (): &()) -> O {

@@ -9,7 +9,7 @@ use shakedown_checkers::{ModelName, Subject, Value};
 use crate::final_state;
 use crate::set::WRITES_KEPT;
 use crate::workload::{final_reads_at_each, probed_key, unique, unique_for_probe};
-use crate::{Check, FinalRead, Invocation, Workload};
+use crate::{Check, FinalRead, Invocation, Reader, Workload};
 
 /// Clients read and write integers under a few keys. No value is written twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -124,6 +124,11 @@ impl Workload for Registers {
         let all = final_reads_at_each(client, clients, nodes, self.keys());
         all.map(|(node, key)| FinalRead { operation: RegistersOperation::Read { key }, at: Some(node.clone()) })
             .collect()
+    }
+
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<RegistersOperation>> {
+        let reads: Vec<_> = (0..self.keys()).map(|key| RegistersOperation::Read { key }).collect();
+        reader.share_of(&reads)
     }
 
     fn resolve(planned: &RegistersOperation, (): &()) -> RegistersOperation {

@@ -212,6 +212,10 @@ impl Workload for Requests {
         (client..written).step_by(clients as usize).map(look).collect()
     }
 
+    fn may_converge_to(&self, rule: Rule) -> bool {
+        rule == CHARGED_ONCE
+    }
+
     fn resolve(planned: &RequestOperation, (): &()) -> RequestOperation {
         *planned
     }

@@ -11,8 +11,9 @@ use shakedown_checkers::{
     Anomaly, Budget, History, Operation as Recorded, OperationId, Outcome, Rule, Undecided, Value, Verdict,
 };
 
+use crate::reader::numbers;
 use crate::workload::Rounds;
-use crate::{Check, FinalRead, Invocation, LAST_LOOK, Workload};
+use crate::{Check, FinalRead, Invocation, LAST_LOOK, Reader, Workload};
 
 /// The promise of a saga, in place of isolation.
 pub const SAGAS_WHOLE: Rule = Rule {
@@ -158,6 +159,16 @@ impl Workload for Saga {
     fn last_look(&self, client: u32, clients: u32, _: &[String]) -> Vec<FinalRead<SagaOperation>> {
         let look = |order| FinalRead { operation: SagaOperation::Look { order, last: true }, at: None };
         (client..self.orders).step_by(clients as usize).map(look).collect()
+    }
+
+    /// Each order is read by another client than the one that placed it. The services of a saga are no replicas of each
+    /// other, so the reads name no node.
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<SagaOperation>> {
+        let placed = reader.unread().filter(|operation| operation.function() == "place");
+        let orders = numbers(placed.filter_map(|place| place.key()));
+
+        let own = orders.into_iter().filter(|order| order % reader.clients == (reader.client + 1) % reader.clients);
+        own.map(|order| FinalRead { operation: SagaOperation::Look { order, last: true }, at: None }).collect()
     }
 
     fn resolve(planned: &SagaOperation, (): &()) -> SagaOperation {

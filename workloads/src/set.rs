@@ -89,14 +89,14 @@ impl Workload for Set {
     fn checks(&self) -> Vec<Check> {
         vec![
             Check::Levels(Subject::Objects(ModelName::Set)),
-            Check::invariant(WRITES_KEPT, Invariant::Set, Options::default()),
+            Check::invariant(WRITES_KEPT, Invariant::Set, Options::default()).in_the_last_look(),
         ]
     }
 
     /// A retried element may be listed twice.
     fn checks_with_repeats(&self) -> Vec<Check> {
         let kept = Check::invariant(WRITES_KEPT, Invariant::Set, Options { duplicates: true, ..Options::default() });
-        vec![Check::Levels(Subject::Objects(ModelName::Set)), kept]
+        vec![Check::Levels(Subject::Objects(ModelName::Set)), kept.in_the_last_look()]
     }
 
     fn figures(&self, history: &History) -> Vec<(&'static str, u64)> {

@@ -120,6 +120,10 @@ impl<O: Objects> Workload for Transactional<O> {
         nodes_read_last(client, clients, nodes).map(look).collect()
     }
 
+    fn may_converge_to(&self, _: Rule) -> bool {
+        false
+    }
+
     fn resolve(planned: &Transaction, (): &()) -> Transaction {
         planned.clone()
     }

@@ -42,6 +42,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_checkers::Value;
 
 use crate::Invocation;
+use crate::check::items;
 use crate::workload::{unique, unique_for_probe};
 
 /// One step of a transaction, on one key. A key always holds either a list or a register.
@@ -180,6 +181,14 @@ pub(crate) fn invocation(steps: &[Step]) -> Invocation {
 /// Returns the completion of a transaction, given the results of its steps, to record in the history.
 pub(crate) fn completion(steps: &[Step], found: &[Found]) -> Value {
     Value::List(steps.iter().enumerate().map(|(at, step)| step.shown(found.get(at))).collect())
+}
+
+/// The keys that a recorded transaction changes.
+pub(crate) fn written_keys(steps: &Value) -> impl Iterator<Item = &Value> {
+    items(steps).iter().filter_map(|step| match items(step) {
+        [Value::Text(kind), key, _] if &**kind != "r" => Some(key),
+        _ => None,
+    })
 }
 
 /// The number of keys and the amount of contention.

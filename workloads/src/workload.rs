@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shakedown_checkers::{History, Rule, Value};
 
-use crate::Check;
+use crate::{Check, Reader};
 
 /// The outcome of an operation as its client knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub struct FinalRead<P> {
     pub at: Option<String>,
 }
 
-/// The number of times that a client tries a final read. A failed read observes nothing.
+/// The least number of times that a client tries a final read. A failed read observes nothing.
 #[doc(hidden)]
 pub const FINAL_READ_ATTEMPTS: usize = 3;
 
@@ -172,16 +172,29 @@ pub trait Workload: Clone + Send + Sync + 'static {
     /// Generates the operations of one client. All random choices use `chance`.
     fn plan(&self, client: u32, clients: u32, operations: usize, chance: &mut impl Rng) -> Vec<Self::Planned>;
 
-    /// Operations that show whether the system has recovered: each client retries them after all faults are healed,
-    /// until all succeed. At least one must write. Use a different value in each attempt if a checker could confuse
-    /// equal ones.
+    /// Operations that show whether the system has recovered: after all faults are healed and everything has been
+    /// read, each client retries them until all succeed. At least one must write. Use a different value in each attempt
+    /// if a checker could confuse equal ones.
     fn probe(&self, client: u32, attempt: u32) -> Vec<Self::Planned>;
 
-    /// The final reads of one client, performed when all faults are healed and the system is idle. The clients together
-    /// should read every object at every node.
+    /// The final reads of one client, which must not change the state. The clients together should read every object
+    /// at every node. They do so when all faults are healed, and again after the [probes](Workload::probe).
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Self::Planned>> {
         let _ = (client, clients, nodes);
         Vec::new()
+    }
+
+    /// Replaces [`Workload::last_look`], except in stored plans that do not read before their probes.
+    #[doc(hidden)]
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Self::Planned>> {
+        self.last_look(reader.client, reader.clients, reader.nodes)
+    }
+
+    /// False if a rule is not about the final state, so that waiting can't satisfy it.
+    #[doc(hidden)]
+    fn may_converge_to(&self, rule: Rule) -> bool {
+        let _ = rule;
+        true
     }
 
     /// Turns a planned operation into a concrete one.

@@ -122,6 +122,21 @@ impl HistoryBuilder {
         &self.history
     }
 
+    /// The history so far, in a state that checkers can judge.
+    #[doc(hidden)]
+    pub fn for_checking(&mut self) -> &History {
+        self.history.sort_errors();
+        &self.history
+    }
+
+    /// Changes the function of all nemesis events that have the old one.
+    #[doc(hidden)]
+    pub fn rename_notes(&mut self, old: &str, new: &str) {
+        for note in self.history.nemesis.iter_mut().filter(|note| note.function == old) {
+            note.function = new.to_owned();
+        }
+    }
+
     /// Discards all events, but keeps interned values and functions.
     #[doc(hidden)]
     pub fn without_events(self) -> HistoryBuilder {

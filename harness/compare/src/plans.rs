@@ -94,6 +94,8 @@ impl Replanned for LoadTest<'_> {
         let origin = Origin::of(&usual);
         let mut plan = Plan {
             name: format!("{}-{}-{}-{seed}-lose-{failure}-compared", usual.system, usual.mode, usual.workload),
+            // The new parameters have no settings yet, so the plan must not look like a stored one.
+            hash: String::new(),
             parameters,
             latency_ms: setting.latency_ms(),
             sync_ms: setting.sync_ms,

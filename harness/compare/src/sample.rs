@@ -3,11 +3,12 @@
 use std::ops::Range;
 
 use shakedown_checkers::freshness::Writes;
+use shakedown_checkers::looks;
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::faults::FaultKind;
 use shakedown_engine::plan::{Deployment, Plan};
-use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::runner::{Execution, MILLISECOND};
 use shakedown_results::RunRecord;
 use shakedown_system::Mechanism;
 
@@ -48,6 +49,16 @@ pub struct Sample {
     pub leader: Option<String>,
 }
 
+/// The writes that the final reads miss. The probes overwrite some keys, so the look before them counts too.
+fn lost(writes: &Writes, execution: &Execution) -> Option<usize> {
+    let history = &execution.history;
+    let before_probes = looks::before_probes(history).and_then(|look| {
+        let until_probes = history.restricted_to(|id| history.operation(id).invoked() < look.end);
+        Writes::of(&until_probes).lost(look.start)
+    });
+    writes.lost(execution.quiet?).max(before_probes)
+}
+
 impl Sample {
     pub fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
         let JudgedRun { plan, record, execution } = judged;
@@ -64,7 +75,7 @@ impl Sample {
             Some(Request { region, is_in_minority: minority[region], staleness, ..request })
         };
 
-        let seen_lost = writes.as_ref().and_then(|writes| writes.lost(execution.quiet?)).map(|lost| lost as u64);
+        let seen_lost = writes.as_ref().and_then(|writes| lost(writes, execution)).map(|lost| lost as u64);
         let leader = leader(judged, test).map(|node| match (&test.setting.regions, deployment.region_of(node)) {
             (Some(_), Some(region)) => deployment.regions[region].name.clone(),
             _ => node.to_owned(),

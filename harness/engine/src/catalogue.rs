@@ -11,6 +11,7 @@ use shakedown_results::{RunRecord, terminal};
 use shakedown_system::{Design, ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
+use crate::ending::FinalState;
 use crate::faults::Need;
 use crate::plan::{Plan, PlanError, invalid_at};
 use crate::reproduce::{Exact, Reproducer};
@@ -389,6 +390,8 @@ where
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {
         let spec = RunSpec::of(&plan)?;
         let subject = self.subject_of(&spec)?;
+        // These verdicts belong to the history and the mode that the run had.
+        execution.before_probes.clear();
         execution.observe(&spec, self.source.build(spec.mode, spec.defect).invariants());
 
         let record = self.record(&spec, &plan.content_hash(), &subject, &mut execution);
@@ -413,7 +416,8 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
 
         let mut execution = self.conditions.isolate(&spec, &|| {
             let system = self.source.build(spec.mode, spec.defect);
-            runner::run_with(&spec, &subject.workload, system, &self.conditions.supervisor, options)
+            let state = FinalState::of(&subject.mode, &subject.workload);
+            runner::run_with(&spec, &subject.workload, state, system, &self.conditions.supervisor, options)
         })?;
 
         let record = self.record(&spec, options.plan_hash, &subject, &mut execution);

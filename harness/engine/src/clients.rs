@@ -1,6 +1,8 @@
 //! The clients of a run. Each invokes its planned operations one at a time and records the outcomes.
 
 mod commands;
+mod inspector;
+mod looks;
 mod pace;
 mod run;
 
@@ -10,8 +12,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use shakedown_checkers::Value;
-use shakedown_checkers::history::{Event, EventPosition, EventType, HistoryBuilder, Process};
-use shakedown_workloads::{LAST_LOOK, Workload};
+use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
+use shakedown_workloads::Workload;
 use tokio::sync::Notify;
 
 use crate::plan::PlanError;
@@ -20,8 +22,11 @@ use crate::simulation::host_context;
 use crate::spec::RunSpec;
 use crate::untyped::{AnyClient, Planned};
 use commands::Commands;
+use looks::Looks;
 
 pub(crate) use commands::FaultCommand;
+pub use inspector::{Inspector, Visits};
+pub use looks::Unread;
 pub use pace::{InvokedStep, Pace};
 pub use run::ClientRun;
 
@@ -32,7 +37,11 @@ pub enum Phase {
     Setup,
     /// Clients invoke their operations while faults occur.
     Faults,
-    /// All faults have ended. Each client retries until an operation succeeds.
+    /// All faults have ended. Open operations complete.
+    Healed,
+    /// Clients read every object before anything is written again.
+    FirstReads,
+    /// Each client retries its probe until it succeeds.
     Recovery,
     /// No client is active.
     Quiet,
@@ -45,8 +54,7 @@ pub struct Shared {
     pub phase: Cell<Phase>,
     /// The last phase that each client has finished.
     finished: Vec<Cell<Option<Phase>>>,
-    /// Set when a client completes one of its final reads. The runner resets it.
-    pub has_seen: Cell<bool>,
+    looks: Looks,
     /// The number of `churn` faults so far. Each makes all clients open new sessions.
     pub churns: Cell<u32>,
     /// Number of additional copies of each operation of an open load.
@@ -83,7 +91,7 @@ impl Shared {
         Shared {
             phase: Cell::new(Phase::Setup),
             finished: vec![Cell::new(None); clients as usize],
-            has_seen: Cell::new(false),
+            looks: Looks::default(),
             churns: Cell::new(0),
             more: Cell::new(0),
             commands: Commands::default(),
@@ -137,13 +145,6 @@ impl Shared {
         self.phase.set(phase);
         self.all_rest.set(phase == Phase::Quiet && self.all_finished(Phase::Recovery));
         self.entered.notify_waiters();
-    }
-
-    /// Marks the beginning of the final reads in the history. Returns the position of their first event.
-    pub fn begin_final_reads(&self) -> EventPosition {
-        self.note(LAST_LOOK.to_owned(), "all clients");
-        self.enter(Phase::FinalReads);
-        self.history.borrow().next_position()
     }
 
     pub fn all_finished(&self, phase: Phase) -> bool {
@@ -219,18 +220,20 @@ pub struct Task {
     pub operations: Vec<Step>,
     /// The nodes that take part in the final reads.
     pub nodes: Arc<[String]>,
+    pub visits: Visits,
 }
 
-/// Runs one client through all phases. Returns it, so that the runner can read more.
-pub async fn client(shared: Rc<Shared>, task: Task, begin: impl Fn() -> Box<dyn AnyClient>) -> ClientRun {
-    let Task { host, number, operations, nodes } = task;
-    let mut client = ClientRun::new(shared, host, number, begin());
+/// Creates a client of the system. If a node is given, that is its home.
+pub type Connect = Box<dyn Fn(Option<&str>) -> Box<dyn AnyClient>>;
+
+/// Runs one client through the setup and its planned operations. Returns it for the ending.
+pub async fn client(shared: Rc<Shared>, task: Task, connect: Connect) -> Inspector {
+    let Task { host, number, operations, nodes, visits } = task;
+    let mut client = ClientRun::new(shared, host, number, connect(None));
 
     client.set_up().await;
-    client = client.run_plan(operations, &begin).await;
-    client.await_recovery().await;
-    client.final_reads(&nodes).await;
-    client
+    client = client.run_plan(operations, &|| connect(None)).await;
+    Inspector::new(client, nodes, visits, connect)
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub use proof::proved;
 
 /// The search budget for one run. It is deterministic, and much larger than valid histories of this size need. It also
 /// limits bytes, because a single state can be large, such as the content of a shopping cart.
-const BUDGET: Budget = Budget { bytes: Some(64 << 20), ..Budget::of_configurations(3_000_000) };
+pub(crate) const BUDGET: Budget = Budget { bytes: Some(64 << 20), ..Budget::of_configurations(3_000_000) };
 
 /// Invariants of built-in systems that break before clients can notice. For example, a node has forgotten its vote, but
 /// no other candidate has asked for it yet. A later violation is more informative, so it is reported before these.
@@ -57,8 +57,11 @@ pub fn judge_hashed<W: Workload>(
     execution: &Execution,
 ) -> RunRecord {
     let figures = workload.figures(&execution.history);
-    let checks = if mode.repeats { workload.checks_with_repeats() } else { workload.checks() };
-    record(spec, plan_hash, mode, Judgement::of(&checks, execution), &figures, execution)
+    record(spec, plan_hash, mode, Judgement::of(&checks_of(mode, workload), execution), &figures, execution)
+}
+
+pub(crate) fn checks_of<W: Workload>(mode: &ModeInfo, workload: &W) -> Vec<Check> {
+    if mode.repeats { workload.checks_with_repeats() } else { workload.checks() }
 }
 
 /// Builds the record of a run, independently of the workload's type.
@@ -175,17 +178,25 @@ impl Decision {
             }
         }
 
-        let [ok, ..] = execution.history.outcomes();
-        if ok == 0 && verdict == VerdictWord::Valid {
+        if verdict == VerdictWord::Valid
+            && let Some(reason) = missing_evidence(execution)
+        {
             verdict = VerdictWord::Unknown;
             claims.iter_mut().for_each(|claim| claim.verdict = VerdictWord::Unknown);
-            undecided = Some("no operation succeeded: nothing was checked".to_owned());
+            undecided = Some(reason);
         }
 
         if anomalies.iter().any(|anomaly| anomaly.claimed) {
             verdict = VerdictWord::Invalid;
         }
         Decision { verdict, claims, undecided }
+    }
+}
+
+fn missing_evidence(execution: &Execution) -> Option<String> {
+    match execution.history.outcomes() {
+        [0, ..] => Some("no operation succeeded: nothing was checked".to_owned()),
+        _ => execution.unread.as_ref().map(ToString::to_string),
     }
 }
 
@@ -243,7 +254,18 @@ impl Judgement {
                 }
             }
         }
+
+        for (claim, verdict) in &execution.before_probes {
+            judged.add_earlier(*claim, verdict);
+        }
         judged
+    }
+
+    /// Adds a violation that the probes may have repaired.
+    fn add_earlier(&mut self, claim: Claim, verdict: &Verdict) {
+        for (_, later) in self.claims.iter_mut().filter(|(judged, _)| *judged == claim) {
+            *later = verdict.clone();
+        }
     }
 
     /// The verdict on a claim. Combines the checks of the workload, the levels and the system's invariants, and returns

@@ -7,6 +7,7 @@
 //!            plan.json ─┘       ├── simulation   hosts, network, disks, traces
 //!                               ├── nemesis      starts and ends each fault of the plan
 //!                               ├── operator     sends the commands of faults, such as membership changes
+//!                               ├── ending       reads everything after the faults, then writes
 //!                               └── clients      invoke the planned operations and record the outcomes
 //! ```
 //!
@@ -35,6 +36,8 @@ pub mod chance;
 pub mod clients;
 #[doc(hidden)]
 pub mod determinism;
+#[doc(hidden)]
+pub mod ending;
 #[doc(hidden)]
 pub mod experiments;
 #[doc(hidden)]

@@ -5,6 +5,7 @@
 //! that a plan can be read without knowing its workload.
 
 mod deployment;
+mod ending;
 mod regions;
 mod settings;
 mod simulation;
@@ -77,7 +78,7 @@ pub struct Plan {
     pub sync_ms: [u64; 2],
     /// The time at which clients stop invoking operations, in milliseconds.
     pub stop_ms: u64,
-    /// The time that the cluster has to answer again after healing, in milliseconds.
+    /// The time that the cluster has to answer again after healing, and to converge, in milliseconds.
     pub recovery_ms: u64,
     /// The idle time before the final reads, in milliseconds. 0 skips the final reads.
     pub quiet_ms: u64,
@@ -251,11 +252,13 @@ impl Plan {
     /// Turns a plan of schema 1 into one of schema 2, which added `name`, `version`, `hash` and `parameters`. Without
     /// parameters, a workload uses its defaults.
     fn migrated(self) -> Plan {
-        Plan { schema: PLAN_SCHEMA.to_owned(), ..self }.sealed()
+        let plan = Plan { schema: PLAN_SCHEMA.to_owned(), ..self };
+        Plan { hash: plan.content_hash(), ..plan }
     }
 
     /// Updates the hash, so that the plan no longer counts as edited.
-    pub fn sealed(self) -> Plan {
+    pub fn sealed(mut self) -> Plan {
+        self.record_ending();
         let hash = self.content_hash();
         Plan { hash, ..self }
     }

@@ -7,6 +7,7 @@ mod execution;
 mod exits;
 mod hosts;
 mod observers;
+mod outage;
 mod phases;
 mod processes;
 mod trace_file;
@@ -19,13 +20,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use shakedown_checkers::history::EventPosition;
 use shakedown_results::Phases;
 use shakedown_system::System;
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::chance::Seed;
 use crate::clients::{Phase, Shared, Step, steps_of};
+use crate::ending::{Ended, FinalState};
 use crate::faults::{CLIENTS, Need, Runner};
 use crate::nemesis::Nemesis;
 use crate::plan::{Network, Plan, PlanError, Simulation, invalid_at};
@@ -60,7 +61,8 @@ pub fn host_name(nodes: &[String], host: Host) -> &str {
     nodes.get(host).map_or(CLIENTS, String::as_str)
 }
 
-/// Runs a plan against a system. The plan must be [valid](Plan::validate).
+/// Runs a plan against a system. The plan must be [valid](Plan::validate). Nothing is claimed, so the run does not wait
+/// for convergence.
 ///
 /// # Errors
 /// If the workload does not know an operation of the plan.
@@ -71,7 +73,7 @@ where
     S::Client: Invoke<W>,
 {
     let options = Options { plan_hash: &plan.content_hash(), traces: None, depth: None };
-    run_with(&RunSpec::decode(plan)?, workload, system, &Supervisor::default(), options)
+    run_with(&RunSpec::decode(plan)?, workload, FinalState::default(), system, &Supervisor::default(), options)
 }
 
 /// The way in which the processes of the system's own nodes are started.
@@ -97,6 +99,7 @@ pub(crate) struct Options<'a> {
 pub(crate) fn run_with<S, W>(
     spec: &RunSpec,
     workload: &W,
+    state: FinalState,
     system: S,
     supervisor: &Supervisor,
     options: Options<'_>,
@@ -109,29 +112,28 @@ where
     let operations = steps_of::<W>(spec)?;
     let system = Rc::new(system);
     let begin = untyped::client_factory(Rc::clone(&system), workload.clone());
-    let load = Load { operations, begin, has_setup: !workload.setup().is_empty() };
+    let timetable = Timetable::of(spec, !workload.setup().is_empty(), state);
 
-    execute(spec, load, &(system as _), supervisor, options)
+    execute(spec, Load { operations, begin }, timetable, &(system as _), supervisor, options)
 }
 
 /// The clients of a run, without the type of its workload.
 struct Load {
     operations: Vec<Vec<Step>>,
     begin: Begin,
-    has_setup: bool,
 }
 
 /// Executes a plan, independently of the types of system and workload.
 fn execute(
     spec: &RunSpec,
     load: Load,
+    timetable: Timetable,
     cluster: &Rc<dyn Cluster>,
     supervisor: &Supervisor,
     options: Options<'_>,
 ) -> Result<Execution, PlanError> {
     check_simulated(spec, &**cluster)?;
 
-    let timetable = Timetable::of(spec, load.has_setup);
     let planned = load.operations.iter().map(Vec::len).sum();
     let (mut run, driver) = Run::start(spec, load, cluster, supervisor, options);
     run.reserve_for(planned);
@@ -140,11 +142,11 @@ fn execute(
     }
 
     let all_phases = async move { (run.through_all_phases(timetable).await, run) };
-    let ((phases, quiet), run) = match driver {
+    let ((phases, ended), run) = match driver {
         Some(driver) => driver.complete(all_phases),
         None => engine::at_once(all_phases),
     };
-    Ok(run.finish(phases, quiet, &**cluster))
+    Ok(run.finish(phases, ended, &**cluster))
 }
 
 /// Refuses what the simulation cannot do.
@@ -401,7 +403,7 @@ impl Run {
         }
     }
 
-    fn finish(mut self, phases: Phases, quiet: Option<EventPosition>, cluster: &dyn Cluster) -> Execution {
+    fn finish(mut self, phases: Phases, ended: Ended, cluster: &dyn Cluster) -> Execution {
         let tap = self.take_content(cluster);
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
@@ -422,7 +424,9 @@ impl Run {
             figures: self.observers.figures(),
             faults: self.nemesis.records(),
             phases,
-            quiet,
+            quiet: self.shared.last_look(),
+            before_probes: ended.allowed,
+            unread: ended.unread,
             messages: self.fabric.counts,
             passages: self.fabric.passages,
             spans: spans::take(),

@@ -44,6 +44,8 @@ pub struct RunSpec<'p> {
     pub stop_ms: u64,
     pub recovery_ms: u64,
     pub quiet_ms: u64,
+    /// False for stored plans whose simulated runs begin their ending with the probes.
+    pub reads_first: bool,
 
     pub deployment: Deployment,
     pub simulation: Simulation,
@@ -96,6 +98,7 @@ impl<'p> RunSpec<'p> {
             stop_ms: plan.stop_ms,
             recovery_ms: plan.recovery_ms,
             quiet_ms: plan.quiet_ms,
+            reads_first: plan.reads_first()?,
             deployment: plan.setting(Setting::Deployment)?.unwrap_or_default(),
             simulation: plan.setting(Setting::Simulation)?.unwrap_or_default(),
             servers: plan.setting(Setting::Servers)?.unwrap_or_default(),

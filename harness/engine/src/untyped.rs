@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use shakedown_checkers::Value;
 use shakedown_system::{Client, Command, Failure, Invariant, Local, MessageSummary, Node, Recovery, System};
-use shakedown_workloads::{FinalRead, Invocation, Invoke, Outcome, Workload};
+use shakedown_workloads::{FinalRead, Invocation, Invoke, Outcome, Reader, Workload};
 
 use crate::simulation::current::current_operation;
 
@@ -89,6 +89,8 @@ pub trait AnyClient {
     fn probe(&self, client: u32, attempt: u32) -> Vec<Planned>;
     /// See [`Workload::last_look`].
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>>;
+    /// See [`Workload::complete_look`].
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>>;
     /// Opens a new session: replaces the client of the system and clears the state of the workload.
     fn open_session(&mut self);
     /// Chooses the next operation. Returns its form in the history.
@@ -131,6 +133,10 @@ fn untyped<P: 'static>(planned: Vec<P>) -> Vec<Planned> {
     planned.into_iter().map(|planned| Box::new(planned) as Planned).collect()
 }
 
+fn untyped_reads<P: 'static>(reads: Vec<FinalRead<P>>) -> Vec<FinalRead<Planned>> {
+    reads.into_iter().map(|read| FinalRead { operation: Box::new(read.operation) as Planned, at: read.at }).collect()
+}
+
 impl<C: Invoke<W>, W: Workload> AnyClient for TypedClient<C, W> {
     fn has_open_load(&self) -> bool {
         self.workload.open_load().is_some()
@@ -145,8 +151,11 @@ impl<C: Invoke<W>, W: Workload> AnyClient for TypedClient<C, W> {
     }
 
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>> {
-        let looks = self.workload.last_look(client, clients, nodes).into_iter();
-        looks.map(|FinalRead { operation, at }| FinalRead { operation: Box::new(operation) as Planned, at }).collect()
+        untyped_reads(self.workload.last_look(client, clients, nodes))
+    }
+
+    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
+        untyped_reads(self.workload.complete_look(reader))
     }
 
     fn open_session(&mut self) {

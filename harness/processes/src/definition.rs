@@ -14,6 +14,7 @@ use toml::Spanned;
 
 use crate::included::INCLUDED;
 use crate::plans::{Origin, all_kinds};
+use crate::terms::RECOVERS;
 use crate::workloads::checks::RULES;
 pub use placeholders::{Address, Placeholders};
 
@@ -40,6 +41,7 @@ pub struct Definition {
     pub(crate) failover_ms: Option<u64>,
     pub(crate) ready_ms: u64,
     pub(crate) quiet_ms: u64,
+    pub(crate) converge_ms: Option<u64>,
     pub(crate) refuses_root: bool,
     pub(crate) prepare: Vec<Words>,
     pub(crate) node: Node,
@@ -70,6 +72,7 @@ impl Default for Definition {
             failover_ms: None,
             ready_ms: 60_000,
             quiet_ms: 800,
+            converge_ms: None,
             refuses_root: false,
             prepare: Vec::new(),
             node: Node::default(),
@@ -126,6 +129,7 @@ pub struct Mode {
     pub summary: String,
     claims: Vec<String>,
     variables: Table,
+    pub may_block: bool,
     pub nodes: Option<usize>,
     pub faults: Option<Vec<String>>,
 }
@@ -189,7 +193,7 @@ impl Definition {
 
     /// The claims of a mode, with those of `--claim`.
     pub(crate) fn claims(&self, mode: &Mode) -> Result<Vec<Claim>, String> {
-        let rules = [WRITES_KEPT].into_iter().chain(RULES).map(Claim::Rule);
+        let rules = [WRITES_KEPT, RECOVERS].into_iter().chain(RULES).map(Claim::Rule);
         let known: Vec<Claim> = Level::ALL.iter().copied().map(Claim::Level).chain(rules).collect();
         let names: Vec<&str> = known.iter().map(|claim| claim.name()).collect();
         let added = self.origin.claims.iter().filter(|name| !mode.claims.contains(name));
@@ -227,6 +231,7 @@ impl Definition {
             ("failover_ms", 0, self.failover_ms),
             ("ready_ms", 10, Some(self.ready_ms)),
             ("quiet_ms", 10, Some(self.quiet_ms)),
+            ("converge_ms", 0, self.converge_ms),
             ("timeout_ms", 10, Some(self.client.timeout_ms)),
         ];
         for (key, least, time) in times {

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shakedown_engine::clients::{self, ClientRun, Phase, Task};
+use shakedown_engine::clients::{self, Inspector, Phase, Task, Visits};
 use shakedown_engine::nemesis::Action;
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::spec::RunSpec;
@@ -19,6 +19,7 @@ use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};
 
 use crate::session::{Clients, Session, Transport};
+use crate::terms::Terms;
 pub use recorder::{Recorder, on_own_thread, until};
 
 /// A problem of the nodes or of the machine, in words for the user.
@@ -37,6 +38,11 @@ pub trait Nodes {
     /// Delivers the messages that are due. The driver calls this every millisecond.
     fn deliver(&self);
 
+    /// The nodes that a client reaches only in another session.
+    fn beyond_session_of(&self, _client: u32) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The longest time without progress after the faults.
     fn patience(&self) -> Duration;
 
@@ -52,6 +58,7 @@ pub struct Driver<'a> {
     pub recorder: &'a Recorder,
     pub nodes: &'a dyn Nodes,
     pub clients: &'a Arc<dyn Clients>,
+    pub terms: &'a Terms,
 }
 
 impl Driver<'_> {
@@ -94,13 +101,18 @@ impl Driver<'_> {
             number,
             operations,
             nodes: Arc::clone(&nodes),
+            visits: Visits { nodes: self.nodes.beyond_session_of(number), are_optional: false },
         });
         Ok(tasks.collect())
     }
 
-    fn spawn(&self, task: Task) -> JoinHandle<ClientRun> {
+    fn spawn(&self, task: Task) -> JoinHandle<Inspector> {
         let session = Session { transport: self.nodes.transport(), client: task.number };
         let workload = Arc::clone(self.clients);
-        spawn_local(clients::client(Rc::clone(&self.recorder.clients), task, move || workload.open(session.clone())))
+        spawn_local(clients::client(
+            Rc::clone(&self.recorder.clients),
+            task,
+            Box::new(move |_| workload.open(session.clone())),
+        ))
     }
 }

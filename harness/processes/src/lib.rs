@@ -29,6 +29,7 @@ mod reduce;
 mod repeat;
 mod session;
 mod starter;
+mod terms;
 mod workloads;
 
 pub use cluster::{missing_namespaces, serve_if_keeper};

@@ -9,6 +9,7 @@ use crate::definition::Definition;
 use crate::further_load::FurtherLoad;
 use crate::pairing::Ran;
 use crate::session::Clients;
+use crate::terms::Terms;
 
 const REFUSAL: &str = "runs of real processes need Linux or macOS";
 
@@ -24,6 +25,6 @@ pub fn check(_: &Definition, _: &RunSpec, _: &[Kind]) -> Result<(), String> {
     Err(REFUSAL.to_owned())
 }
 
-pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>, _: Option<FurtherLoad>) -> Ran {
+pub fn execute(_: &Definition, _: &RunSpec, _: &Arc<dyn Clients>, _: Option<FurtherLoad>, _: &Terms) -> Ran {
     unreachable!("`check` refuses every plan")
 }

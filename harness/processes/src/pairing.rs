@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use shakedown_checkers::Claim;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::ending::FinalState;
 use shakedown_engine::faults::{Kind, Runner};
 use shakedown_engine::judge::{judge_hashed, judged_claims};
 use shakedown_engine::plan::{Plan, PlanError};
@@ -27,6 +28,7 @@ use crate::further_load::FurtherLoad;
 use crate::overload::{self, Load};
 use crate::repeat::Sampling;
 use crate::session::{Clients, Served};
+use crate::terms::{RECOVERS, Recovery, Terms};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
 use crate::{notes, plans};
 
@@ -108,11 +110,27 @@ impl Definition {
         };
         let modes = self.modes().map(|(name, mode)| {
             let mut claims = self.claims(mode).unwrap_or_default();
-            claims.retain(|claim| judged_claims(&[*claim], checks, &[]).contains(claim));
+            let has_others = claims != [RECOVERS.into()];
+            claims.retain(|claim| judged_claims(&[*claim], checks, &[RECOVERS.into()]).contains(claim));
+            // Every workload can judge the recovery, so that alone is no reason to run one.
+            if has_others && claims == [RECOVERS.into()] {
+                claims.clear();
+            }
             ModeInfo { name: name.to_owned(), summary: mode.summary.clone(), claims, ..usual.clone() }
         });
         let modes = modes.filter(|mode| !mode.claims.is_empty()).collect();
         SystemInfo { name: self.name.clone(), summary: self.summary.clone(), modes, defects: Vec::new() }
+    }
+
+    fn terms(&self, spec: &RunSpec, mode: &ModeInfo, state: FinalState) -> Terms {
+        let recovery = if mode.claims.contains(&RECOVERS.into()) {
+            Recovery::Claimed
+        } else if self.mode(spec.mode).is_some_and(|mode| mode.may_block) {
+            Recovery::NotExpected
+        } else {
+            Recovery::Expected
+        };
+        Terms { state: state.awaiting_agreement(), convergence_ms: self.converge_ms, recovery, ..Terms::default() }
     }
 
     fn invalid(&self, problem: String) -> PlanError {
@@ -194,7 +212,10 @@ impl<W: Served> Pairing for RealPair<W> {
             waits.serve_ms = 0;
         }
 
-        let ran = cluster::execute(definition, &spec, &clients, further.clone());
+        let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload));
+        let mut ran = cluster::execute(definition, &spec, &clients, further.clone(), &terms);
+        // The ending judges this claim.
+        ran.execution.judged_inside.push(RECOVERS.into());
         if let Some(further) = further {
             plan = further.record_in(plan, &ran.execution.invoked_steps);
         }

@@ -80,7 +80,7 @@ pub trait Served: Workload {
     -> Outcome<Self::Value>;
 
     /// Further final reads, which depend on what earlier ones return. They are repeated until the deadline at most.
-    async fn read_the_rest(&self, _clients: &mut [ClientRun], _deadline: Instant) {}
+    async fn read_the_rest(&self, _clients: &mut [&mut ClientRun], _deadline: Instant) {}
 }
 
 /// Workloads in which each operation is one request.
@@ -104,7 +104,7 @@ pub trait Clients: Send + Sync {
     fn open(&self, session: Session) -> Box<dyn AnyClient>;
 
     /// See [`Served::read_the_rest`].
-    fn finish_reading<'a>(&'a self, clients: &'a mut [ClientRun], deadline: Instant) -> Local<'a, ()>;
+    fn finish_reading<'a>(&'a self, clients: &'a mut [&mut ClientRun], deadline: Instant) -> Local<'a, ()>;
 }
 
 impl<W: Served> Clients for W {
@@ -126,7 +126,7 @@ impl<W: Served> Clients for W {
         any_client(self.clone(), Box::new(move || caller.clone()))
     }
 
-    fn finish_reading<'a>(&'a self, clients: &'a mut [ClientRun], deadline: Instant) -> Local<'a, ()> {
+    fn finish_reading<'a>(&'a self, clients: &'a mut [&mut ClientRun], deadline: Instant) -> Local<'a, ()> {
         Box::pin(self.read_the_rest(clients, deadline))
     }
 }

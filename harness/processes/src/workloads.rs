@@ -213,7 +213,7 @@ impl Served for MaelstromWorkload {
         }
     }
 
-    async fn read_the_rest(&self, clients: &mut [ClientRun], deadline: Instant) {
+    async fn read_the_rest(&self, clients: &mut [&mut ClientRun], deadline: Instant) {
         logs::poll_unseen(self, clients, deadline).await;
     }
 }

@@ -127,7 +127,7 @@ pub trait System: 'static {
     }
 
     /// Executes an administrative command. If a command that ends a fault fails, such as `add` after `remove`, it is
-    /// retried once after all nodes are healed and have recovered. The failed attempt may have taken effect.
+    /// retried a few times after all nodes are healed. The failed attempt may have taken effect.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         drop(client);
         std::future::ready(Err(format!("unsupported command: {}", command.name).into()))

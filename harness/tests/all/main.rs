@@ -12,6 +12,7 @@ mod command_line;
 mod custom_workloads;
 mod defect_search;
 mod determinism;
+mod ending;
 mod everyday;
 mod examples;
 mod experiments;

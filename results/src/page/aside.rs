@@ -170,7 +170,7 @@ fn recovery(record: &RunRecord) -> Fact {
         }
         _ if !record.recovered => "no".to_owned(),
         Some(recovered) => {
-            format!("{} s after the faults ended", seconds(recovered.saturating_sub(record.phases.healed)))
+            format!("within {} s after the faults ended", seconds(recovered.saturating_sub(record.phases.healed)))
         }
         None => "yes".to_owned(),
     };

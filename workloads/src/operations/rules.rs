@@ -1,13 +1,13 @@
 //! Judges a run by a closure over its calls, and finds the calls that show a violation.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
-use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use shakedown_checkers::{Anomaly, History, Rule, Verdict};
+use shakedown_checkers::{Anomaly, History, Rule, Verdict, looks};
 
 use super::{Call, Calls, unknown};
-use crate::{FINAL_READ_ATTEMPTS as ATTEMPTS, LAST_LOOK, Outcome};
+use crate::Outcome;
 
 /// Applies a rule. The proof of a violation consists of the calls that the error needs, and of those in `also`.
 pub fn judge<O, R>(
@@ -45,50 +45,64 @@ fn needed<'a, O, R>(calls: &Calls<'a, O, R>, fails: impl Fn(&Calls<'a, O, R>) ->
     kept
 }
 
-/// Applies a rule to each client's final reads at these positions, and to the calls before all final reads.
+/// Applies a rule to the final reads of each client at each of its nodes. `own` has the rule's reads as `Debug` prints
+/// them.
 pub fn judge_final<O: Debug, R>(
     rule: Rule,
     history: &History,
     calls: &Calls<'_, O, R>,
-    own: Range<usize>,
+    own: &[String],
     holds: &impl Fn(&Calls<'_, O, R>, &Calls<'_, O, R>) -> Result<(), String>,
 ) -> Verdict {
-    let note = history.nemesis().iter().rfind(|event| event.function == LAST_LOOK);
-    let Some(note) = note.filter(|_| calls.clients > 0) else { return unknown("the run ended before the final reads") };
-    let (before, after) = calls.all.split_at(calls.all.partition_point(|call| call.events.0 < note.position));
-    let mut verdict = Verdict::Valid;
+    let looks = looks::all(history);
+    let Some(last) = looks.last() else { return unknown("the run ended before the final reads") };
+
+    let mut earlier: Vec<_> = calls.iter().take_while(|call| call.events.0 < last.start).collect();
+    earlier.retain(|call| !looks.iter().any(|look| look.contains(&call.events.0)));
+    let earlier = calls.with(earlier);
+
+    let mut verdict = if calls.clients == 0 { unknown("the run ended before the final reads") } else { Verdict::Valid };
     for client in 0..calls.clients {
-        let attempts: Vec<_> = after.iter().copied().filter(|call| call.process % calls.clients == client).collect();
-        let reads = last_attempts(&attempts);
-        let Some(reads) = reads.get(own.clone()) else { return unknown("the run ended during the final reads") };
-        let of_client = match reads.iter().find(|read| read.result().is_none()) {
-            Some(Call { operation, outcome: Outcome::Fail(why) | Outcome::Info(why), .. }) => {
-                unknown(format!("the final read {operation:?} for `{}` did not succeed: {why}", rule.summary))
+        let is_attempt =
+            |call: &Call<'_, O, R>| last.contains(&call.events.0) && call.process % calls.clients == client;
+        let attempts: Vec<_> = calls.iter().filter(is_attempt).collect();
+        let sets = complete_sets(&attempts, own);
+        if sets.is_empty() {
+            verdict = unknown(why_incomplete(rule, &attempts));
+        }
+
+        for reads in sets {
+            match judge(rule, &earlier, &reads, &|earlier: &Calls<'_, O, R>| holds(&calls.with(reads.clone()), earlier))
+            {
+                Verdict::Valid => {}
+                invalid @ Verdict::Invalid(_) => return invalid,
+                unknown @ Verdict::Unknown(_) => verdict = unknown,
             }
-            _ => {
-                let holds = |earlier: &Calls<'_, O, R>| holds(&calls.with(reads.to_vec()), earlier);
-                judge(rule, &calls.with(before.to_vec()), reads, &holds)
-            }
-        };
-        match of_client {
-            Verdict::Valid => {}
-            Verdict::Invalid(_) => return of_client,
-            Verdict::Unknown(_) => verdict = of_client,
         }
     }
     verdict
 }
 
-/// A client performs its final reads in order, each until it succeeds or has no attempt left.
-fn last_attempts<'a, O, R>(mut calls: &[Call<'a, O, R>]) -> Vec<Call<'a, O, R>> {
-    let mut last = Vec::new();
-    while !calls.is_empty() {
-        let most = ATTEMPTS.min(calls.len());
-        let at = calls[..most].iter().position(|call| call.result().is_some()).unwrap_or(most - 1);
-        last.push(calls[at]);
-        calls = &calls[at + 1..];
+/// Groups the successful attempts into sets that have each of the `wanted` reads, in that order.
+fn complete_sets<'a, O: Debug, R>(attempts: &[Call<'a, O, R>], wanted: &[String]) -> Vec<Vec<Call<'a, O, R>>> {
+    if wanted.is_empty() {
+        return vec![Vec::new()];
     }
-    last
+
+    let mut answers: BTreeMap<String, VecDeque<Call<'a, O, R>>> = BTreeMap::new();
+    for call in attempts.iter().filter(|call| call.result().is_some()) {
+        answers.entry(format!("{:?}", call.operation)).or_default().push_back(*call);
+    }
+    std::iter::from_fn(|| wanted.iter().map(|read| answers.get_mut(read)?.pop_front()).collect()).collect()
+}
+
+fn why_incomplete<O: Debug, R>(rule: Rule, attempts: &[Call<'_, O, R>]) -> String {
+    for call in attempts.iter().rev().filter(|call| call.completed.is_some()) {
+        if let Outcome::Fail(why) | Outcome::Info(why) = call.outcome {
+            return format!("the final read {:?} for `{}` did not succeed: {why}", call.operation, rule.summary);
+        }
+    }
+    "the run ended during the final reads".to_owned()
 }
 
 /// The time, in nanoseconds, from which the completed calls reach a goal. Returns `None` if those of the whole run don't.

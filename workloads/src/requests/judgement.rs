@@ -7,10 +7,9 @@ use std::time::Duration;
 use shakedown_checkers::requests::{
     Attempt, AttemptOutcome, IsolationOptions, Judgement, RecoveryOptions, Trigger, isolated, recovers,
 };
-use shakedown_checkers::{Anomaly, History, Operation, OperationId, Outcome, Undecided, Value, Verdict};
+use shakedown_checkers::{Anomaly, History, Operation, OperationId, Outcome, Undecided, Value, Verdict, looks};
 
 use super::{Class, REFUSED};
-use crate::LAST_LOOK;
 
 /// The requests of a history while its load lasted. Each request is one attempt: the history does not show the retries
 /// of its client.
@@ -24,7 +23,7 @@ pub(super) struct Load {
 
 impl Load {
     pub fn of(history: &History) -> Load {
-        let is_end = |function: &str| matches!(function, "heal" | LAST_LOOK);
+        let is_end = |function: &str| function == "heal" || looks::is_note(function);
         let notes = history.nemesis();
         let until = notes.iter().find(|note| is_end(&note.function)).map_or(u32::MAX, |note| note.position);
         let requests = history.operations().filter(|one| one.function() == "request" && one.invoked() < until);
@@ -119,8 +118,9 @@ pub(super) fn judge_charges(history: &History) -> Verdict {
     }
     let mut was_read = false;
     let mut anomalies: Vec<Anomaly> = Vec::new();
-    for (key, Account { writes, balance }) in accounts {
+    for (key, Account { mut writes, balance }) in accounts {
         let Some((read, Value::Int(balance))) = balance.map(|read| (read, read.result())) else { continue };
+        writes.retain(|write| write.invoked() < read.completed());
         was_read |= !writes.is_empty();
         let count = |outcome| writes.iter().filter(|write| write.outcome() == outcome).count() as i64;
         let (answered, unknown) = (count(Outcome::Ok), count(Outcome::Info));

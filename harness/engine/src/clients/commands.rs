@@ -64,7 +64,7 @@ impl Commands {
 
     /// True if the operator must keep running: a command is pending, or one may still be queued.
     pub fn are_expected(&self, phase: Phase) -> bool {
-        let may_repeat = phase == Phase::Recovery && !self.failed.borrow().is_empty();
-        phase < Phase::Recovery || may_repeat || self.first_pending().is_some()
+        let may_repeat = phase <= Phase::Recovery && !self.failed.borrow().is_empty();
+        phase < Phase::Healed || may_repeat || self.first_pending().is_some()
     }
 }

@@ -24,7 +24,7 @@ pub struct ClientRun {
     process: u32,
     /// The value of `Shared::churns` when this client last opened a new session for it.
     churns: u32,
-    system_client: Box<dyn AnyClient>,
+    pub(super) system_client: Box<dyn AnyClient>,
 }
 
 /// One client of the plan. Under an open load, several [`ClientRun`]s share its operations.
@@ -86,21 +86,22 @@ impl ClientRun {
 
         for attempt in 0.. {
             let probe = self.system_client.probe(self.seat.number, attempt);
-            if self.phase() != Phase::Recovery || self.perform_with_pause(&probe).await {
+            if self.phase() != Phase::Recovery || self.perform_with_pause(&probe, None).await {
                 break;
             }
         }
         self.finish(Phase::Recovery);
     }
 
-    pub(super) async fn final_reads(&mut self, nodes: &[String]) {
+    /// The final reads of a plan that does not read first.
+    pub(super) async fn read_once(&mut self, nodes: &[String]) {
         self.wait_for(Phase::FinalReads).await;
 
         let reads = self.system_client.last_look(self.seat.number, self.seat.shared.clients, nodes);
         for FinalRead { operation, at } in reads {
             for _ in 0..FINAL_READ_ATTEMPTS {
                 if self.perform(&operation, at.as_deref()).await {
-                    self.seat.shared.has_seen.set(true);
+                    self.seat.shared.note_progress();
                     break;
                 }
             }
@@ -151,17 +152,17 @@ impl ClientRun {
 
     async fn retry_during(&mut self, phase: Phase, operation: &Planned) {
         while self.phase() == phase {
-            if self.perform_with_pause(std::slice::from_ref(operation)).await {
+            if self.perform_with_pause(std::slice::from_ref(operation), None).await {
                 return;
             }
         }
     }
 
     /// Invokes operations in order until one does not succeed. Returns true if all succeeded.
-    async fn perform_with_pause(&mut self, operations: &[Planned]) -> bool {
+    pub(super) async fn perform_with_pause(&mut self, operations: &[Planned], at: Option<&str>) -> bool {
         let begun = host_context::now();
         for operation in operations {
-            if self.perform(operation, None).await {
+            if self.perform(operation, at).await {
                 continue;
             }
 

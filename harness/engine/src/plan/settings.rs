@@ -12,6 +12,7 @@ use super::{Plan, PlanError, invalid_at, offered};
 #[derive(Clone, Copy)]
 pub(crate) enum Setting {
     Deployment,
+    Ending,
     Faults,
     Processes,
     Servers,
@@ -20,8 +21,9 @@ pub(crate) enum Setting {
 }
 
 impl Setting {
-    const ALL: [Setting; 6] = [
+    const ALL: [Setting; 7] = [
         Setting::Deployment,
+        Setting::Ending,
         Setting::Faults,
         Setting::Processes,
         Setting::Servers,
@@ -32,6 +34,7 @@ impl Setting {
     fn key(self) -> &'static str {
         match self {
             Setting::Deployment => DEPLOYMENT_KEY,
+            Setting::Ending => "shakedown:ending",
             Setting::Faults => "shakedown:faults",
             Setting::Processes => "shakedown:processes",
             Setting::Servers => "shakedown:servers",

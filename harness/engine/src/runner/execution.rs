@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
-use shakedown_checkers::{Claim, History};
+use shakedown_checkers::{Claim, History, Verdict};
 use shakedown_results::explanation::Explanation;
 use shakedown_results::{AnomalyRecord, FaultRecord, Messages, Phases, TraceLine};
 use shakedown_system::{Glossary, Invariant};
@@ -15,7 +15,8 @@ use super::observers::Observers;
 use super::trace_file::TraceFile;
 use super::trace_line::Line;
 use super::{Passage, TraceEvent};
-use crate::clients::InvokedStep;
+use crate::clients::{InvokedStep, Unread};
+use crate::ending::Ended;
 use crate::plan::Plan;
 use crate::simulation::spans::Span;
 use crate::simulation::tap::Tap;
@@ -42,8 +43,12 @@ pub struct Execution {
     pub figures: Vec<(&'static str, u64)>,
     /// The times at which the phases of the run began.
     pub phases: Phases,
-    /// The first event after the idle phase, if the run reached it.
+    /// The first event of the last round of final reads, if the run reached one.
     pub quiet: Option<EventPosition>,
+    /// The unclaimed rules that were broken before the probes wrote.
+    pub(crate) before_probes: Vec<(Claim, Verdict)>,
+    /// A final read whose absence rules out a pass.
+    pub(crate) unread: Option<Unread>,
     /// The steps of the plan that were invoked, in order. Only real runs record them.
     #[doc(hidden)]
     pub invoked_steps: Vec<InvokedStep>,
@@ -89,6 +94,8 @@ impl Execution {
             unexercised: Vec::new(),
             figures: Vec::new(),
             quiet: None,
+            before_probes: Vec::new(),
+            unread: None,
             invoked_steps: Vec::new(),
             messages: Messages::default(),
             passages: Vec::new(),
@@ -99,6 +106,13 @@ impl Execution {
             tap: None,
             explanation: None,
         }
+    }
+
+    /// Adds what the ending of a real run has found.
+    #[doc(hidden)]
+    pub fn record_ending(&mut self, ended: Ended) {
+        self.before_probes = ended.allowed;
+        self.unread = ended.unread;
     }
 
     /// The whole trace.

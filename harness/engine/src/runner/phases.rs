@@ -1,64 +1,62 @@
-//! The phases of a run: setup, faults, recovery, idle phase and final reads.
+//! The phases of a simulated run: setup, faults, and the steps of the [ending](crate::ending).
 
-use shakedown_checkers::history::EventPosition;
-use shakedown_results::Phases;
-use shakedown_results::plural;
+use shakedown_results::{Phases, plural};
 
-use super::{Run, landmarks, unanswered};
-use crate::clients::Phase;
-use crate::simulation::host::LinkRules;
+use super::Run;
+use crate::clients::{Phase, Shared};
+use crate::ending::{Ended, Ending, FinalState, NO_RECOVERY, Steps};
 use crate::spec::RunSpec;
 
-/// The final reads end when no client has completed one for this time, in milliseconds.
+/// In a plan that does not read first, the final reads end when none has succeeded for this time.
 const FINAL_READS_MS: u64 = 10_000;
 
 /// The part of a plan that decides when each phase ends.
 pub(super) struct Timetable {
     has_setup: bool,
     stop_ms: u64,
-    recovery_ms: u64,
-    quiet_ms: u64,
-    final_reads_ms: u64,
     healed: Vec<String>,
+    ending: Ending,
+    reads_first: bool,
+    final_reads_ms: u64,
 }
 
 impl Timetable {
-    pub fn of(spec: &RunSpec, has_setup: bool) -> Timetable {
-        let RunSpec { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
-        let final_reads_ms = FINAL_READS_MS * u64::from(spec.deployment.timeout_factor);
-        Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, final_reads_ms, healed: spec.healed.to_vec() }
+    pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Timetable {
+        let RunSpec { stop_ms, recovery_ms, quiet_ms, reads_first, .. } = *spec;
+        Timetable {
+            has_setup,
+            stop_ms,
+            healed: spec.healed.to_vec(),
+            ending: Ending { state, quiet_ms, recovery_ms, convergence_ms: recovery_ms },
+            reads_first,
+            final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),
+        }
     }
 }
 
 impl Run {
-    /// Returns the times of the phases, and the position of the first event after the idle phase.
-    pub(super) async fn through_all_phases(&mut self, timetable: Timetable) -> (Phases, Option<EventPosition>) {
-        let Timetable { has_setup, stop_ms, recovery_ms, quiet_ms, final_reads_ms, ref healed } = timetable;
-        if has_setup {
-            self.set_up(recovery_ms).await;
+    pub(super) async fn through_all_phases(&mut self, timetable: Timetable) -> (Phases, Ended) {
+        if timetable.has_setup {
+            self.set_up(timetable.ending.recovery_ms).await;
         }
 
         let begun = self.time();
         self.shared.enter(Phase::Faults);
         // Faults end when the clients stop, because a fault has no visible effect on an idle cluster.
-        self.advance_until(stop_ms, Run::all_done).await;
-        let actions = self.nemesis.heal(healed, self.step);
+        self.advance_until(timetable.stop_ms, Run::all_done).await;
+        let actions = self.nemesis.heal(&timetable.healed, self.step);
         self.perform(actions);
-        let healed_at = self.time();
+        let healed = self.time();
 
-        let recovered = self.recover(healed, recovery_ms).await;
-        if recovered.is_some() && healed.len() == self.nodes.len() {
-            self.end_remaining_faults(recovery_ms).await;
-        }
+        let heals_all = timetable.healed.len() == self.nodes.len();
+        let mut steps = HealedRun { run: self, timetable: &timetable, heals_all, recovered: None };
+        let ended = steps.end().await;
 
-        let rests = (recovered.is_some() || self.may_block) && !self.broken && quiet_ms > 0;
-        let quiet = if rests { Some(self.rest_and_read(quiet_ms, final_reads_ms).await) } else { None };
-
-        let phases = Phases { begun, healed: healed_at, recovered, ended: self.time() };
-        if recovered.is_some() && quiet.is_some() && !self.broken && healed.len() == self.nodes.len() {
+        let phases = Phases { begun, healed, recovered: steps.recovered, ended: self.time() };
+        if phases.recovered.is_some() && self.shared.last_look().is_some() && !self.broken && heals_all {
             self.observers.finish(phases.ended, &mut self.findings);
         }
-        (phases, quiet)
+        (phases, ended)
     }
 
     /// Advances to a step, unless the simulation fails or `is_over` becomes true.
@@ -78,61 +76,8 @@ impl Run {
         }
     }
 
-    /// Returns the time at which the cluster answered all clients again.
-    async fn recover(&mut self, healed: &[String], limit_ms: u64) -> Option<u64> {
-        // Operations in progress complete first.
-        self.shared.enter(Phase::Recovery);
-        self.shared.last_error.take();
-        self.advance_until(self.step + limit_ms, |run| run.has_recovered(healed)).await;
-        if self.has_recovered(healed) {
-            return Some(self.time());
-        }
-        if !self.broken && !self.may_block {
-            self.find("no-recovery", self.describe_missing_recovery(limit_ms));
-        }
-        None
-    }
-
-    /// Repeats the commands that failed to end their fault, and waits up to `limit_ms` for each. Otherwise, a removed
-    /// node could answer the final reads from outside the cluster.
-    async fn end_remaining_faults(&mut self, limit_ms: u64) {
-        let end = self.step + limit_ms * self.shared.commands.repeat_failed() as u64;
-        self.advance_until(end, |run| run.shared.commands.first_pending().is_none()).await;
-    }
-
-    /// Sends no requests for a while, then lets all clients read. Returns the position of the first event after the
-    /// idle phase.
-    ///
-    /// A fault may have delayed messages by seconds, and replicas may differ until these arrive. The idle phase
-    /// therefore lasts until some time after the last of them.
-    async fn rest_and_read(&mut self, quiet_ms: u64, final_reads_ms: u64) -> EventPosition {
-        self.shared.enter(Phase::Quiet);
-        let last_arrival = self.mailboxes.last_arrival().unwrap_or(0);
-        self.advance_until((self.step + quiet_ms).max(last_arrival + quiet_ms / 2), |_| false).await;
-
-        let quiet = self.shared.begin_final_reads();
-        self.await_final_reads(final_reads_ms).await;
-        quiet
-    }
-
-    async fn await_final_reads(&mut self, limit_ms: u64) {
-        // In a system that may block, clients can still be in earlier phases. Each such phase that ends counts in place
-        // of one client's final reads. The histories of stored runs end by this rule.
-        let overdue = self.open_phases() - self.clients;
-
-        let mut until = self.step + limit_ms;
-        while !self.broken && self.step < until && self.open_phases() > overdue {
-            self.advance().await;
-            if self.shared.has_seen.take() {
-                until = self.step + limit_ms;
-            }
-        }
-
-        let left = self.shared.unfinished(Phase::FinalReads);
-        if !self.broken && !self.may_block && left > 0 {
-            let all = plural(self.clients, "client");
-            self.find("no-recovery", format!("{left} of {all} did not complete the final reads"));
-        }
+    fn all_done(&self) -> bool {
+        self.shared.all_finished(self.shared.phase.get())
     }
 
     /// The number of phases that the clients together have yet to finish.
@@ -140,60 +85,145 @@ impl Run {
         [Phase::Faults, Phase::Recovery, Phase::FinalReads].into_iter().map(|phase| self.shared.unfinished(phase)).sum()
     }
 
-    /// True if every client has received an answer. If all nodes are healed, pending operator requests must have
-    /// completed too.
-    fn has_recovered(&self, healed: &[String]) -> bool {
-        let waits = healed.len() == self.nodes.len() && self.shared.commands.first_pending().is_some();
-        self.shared.all_finished(Phase::Recovery) && !waits
+    fn must_recover(&self) -> bool {
+        !self.broken && !self.may_block
     }
+}
 
-    fn all_done(&self) -> bool {
-        self.shared.all_finished(self.shared.phase.get())
-    }
+struct HealedRun<'a> {
+    run: &'a mut Run,
+    timetable: &'a Timetable,
+    heals_all: bool,
+    /// The time at which the cluster served all clients again.
+    recovered: Option<u64>,
+}
 
-    fn describe_missing_recovery(&self, recovery_ms: u64) -> String {
-        let waiting = self.shared.unfinished(Phase::Recovery);
-        let missing = match self.shared.commands.first_pending() {
-            Some(command) if waiting == 0 => format!("the operator request `{command}` did not complete"),
-            _ => format!("{waiting} of {} completed no request", plural(self.clients, "client")),
-        };
-
-        let seconds = recovery_ms as f64 / 1000.0;
-        let nodes = (0..self.nodes.len()).map(|host| self.describe_node(host)).collect::<Vec<_>>().join(", ");
-
-        let since = self.step.saturating_sub(recovery_ms);
-        let waits = unanswered::describe(&self.fabric.passages, since, &self.nodes);
-        let waits = waits.map(|waits| format!("; {waits}")).unwrap_or_default();
-
-        let error = self.shared.last_error.borrow();
-        let error = error.as_ref().map(|error| format!("; the last error was: {error}")).unwrap_or_default();
-        format!("{missing} within {seconds:.1} s after healing ({nodes}){waits}{error}{}", self.last_complaint())
-    }
-
-    /// For example, `n1 leader in term 3`.
-    fn describe_node(&self, host: usize) -> String {
-        let name = &self.nodes[host];
-        if self.nemesis.is_down(host) {
-            return format!("{name} down");
+impl HealedRun<'_> {
+    async fn end(&mut self) -> Ended {
+        let Ending { quiet_ms, recovery_ms, .. } = self.timetable.ending;
+        if self.timetable.reads_first && quiet_ms > 0 {
+            return self.read_first().await;
         }
 
-        let mut events = landmarks(self.trace_file.as_ref(), &self.trace);
-        let last = events.rfind(|event| event.host == host && event.event == "role");
-        let Some(role) = last.and_then(|event| event.text("role")) else { return format!("{name} up") };
+        if self.probe(recovery_ms).await && quiet_ms > 0 {
+            self.settle().await;
+            self.read_once().await;
+        }
+        Ended::default()
+    }
 
-        for word in ["term", "epoch"] {
-            if let Some(number) = last.and_then(|event| event.number(word)) {
-                return format!("{name} {role} in {word} {number}");
+    async fn read_first(&mut self) -> Ended {
+        let ending = &self.timetable.ending;
+        self.run.shared.enter(Phase::Healed);
+        if !self.await_clients(Phase::Faults, ending.recovery_ms).await && !self.run.may_block || self.run.broken {
+            return Ended::default();
+        }
+
+        let mut ended = ending.perform(self).await;
+        if ended.skipped_probes {
+            self.recovered = Some(self.run.time());
+        } else if self.run.shared.phase.get() == Phase::Recovery && self.recovered.is_some() {
+            // Invariants judge the final state of an idle cluster.
+            self.settle().await;
+        }
+
+        if !self.run.must_recover() || self.recovered.is_none() {
+            ended.unread = None;
+        }
+        if let Some(unread) = ended.unread.take_if(|unread| unread.is_read_elsewhere || unread.error.is_none()) {
+            let seconds = ending.recovery_ms as f64 / 1e3;
+            self.run.find(NO_RECOVERY, format!("for {seconds:.1} s after healing, {unread}"));
+        }
+        ended
+    }
+
+    /// Waits until all clients have finished a phase. If all nodes are healed, pending operator requests must complete
+    /// too.
+    async fn await_clients(&mut self, phase: Phase, limit_ms: u64) -> bool {
+        let HealedRun { ref mut run, heals_all, .. } = *self;
+        let is_done =
+            |run: &Run| run.shared.all_finished(phase) && !(heals_all && run.shared.commands.first_pending().is_some());
+
+        run.advance_until(run.step + limit_ms, is_done).await;
+        if !is_done(run) && run.must_recover() {
+            let sentence = run.describe_missing_recovery(phase, self.timetable.ending.recovery_ms);
+            run.find(NO_RECOVERY, sentence);
+        }
+        is_done(run)
+    }
+
+    /// Repeats the commands that failed to end their fault. Otherwise, a removed node could answer reads from outside
+    /// the cluster.
+    async fn end_remaining_faults(&mut self) {
+        if self.heals_all {
+            let commands = self.run.shared.commands.repeat_failed() as u64;
+            let end = self.run.step + commands * self.timetable.ending.recovery_ms;
+            self.run.advance_until(end, |run| run.shared.commands.first_pending().is_none()).await;
+        }
+    }
+
+    /// The final reads of a plan that does not read first.
+    async fn read_once(&mut self) {
+        let run = &mut *self.run;
+        run.shared.begin_look(self.timetable.final_reads_ms);
+
+        // In a system that may block, clients can still be in earlier phases. Each such phase that ends counts in place
+        // of one client's final reads. The histories of stored runs end by this rule.
+        let overdue = run.open_phases() - run.clients;
+        run.advance_until(u64::MAX, |run| run.open_phases() <= overdue || run.shared.is_look_over()).await;
+
+        let left = run.shared.unfinished(Phase::FinalReads);
+        if run.must_recover() && left > 0 {
+            let all = plural(run.clients, "client");
+            run.find(NO_RECOVERY, format!("{left} of {all} did not complete the final reads"));
+        }
+    }
+}
+
+impl Steps for HealedRun<'_> {
+    fn shared(&self) -> &Shared {
+        &self.run.shared
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.run.step
+    }
+
+    async fn settle(&mut self) {
+        let Ending { quiet_ms, ref state, .. } = self.timetable.ending;
+        if self.run.shared.phase.get() == Phase::Recovery {
+            self.run.shared.enter(Phase::Quiet);
+        } else {
+            self.end_remaining_faults().await;
+            if state.is_immediate() {
+                return;
             }
         }
-        format!("{name} {role}")
+
+        // A fault may have delayed messages by seconds, and replicas may differ until these arrive.
+        let last_arrival = self.run.mailboxes.last_arrival().unwrap_or(0);
+        self.run.advance_until((self.run.step + quiet_ms).max(last_arrival + quiet_ms / 2), |_| false).await;
     }
 
-    /// The last warning of a node, or the error with which it ended. It may tell why the node does not serve.
-    fn last_complaint(&self) -> String {
-        let of_nodes = self.trace.iter().rev().filter(|event| event.host < self.nodes.len());
-        let mut complaints = of_nodes.filter(|event| matches!(event.event, "log" | "stopped"));
-        let last = complaints.find_map(|event| Some((&self.nodes[event.host], event.text("message")?)));
-        last.map(|(node, message)| format!("; the last error of {node} was: {message}")).unwrap_or_default()
+    async fn pause(&mut self, milliseconds: u64) -> bool {
+        if self.run.shared.phase.get() < Phase::Recovery {
+            self.end_remaining_faults().await;
+        }
+        self.run.advance_until(self.run.step + milliseconds, |_| false).await;
+        !self.run.broken
+    }
+
+    async fn look(&mut self) {
+        self.run.shared.begin_look(self.timetable.ending.recovery_ms);
+        self.run.advance_until(u64::MAX, |run| run.shared.is_look_over()).await;
+    }
+
+    async fn probe(&mut self, limit_ms: u64) -> bool {
+        self.run.shared.begin_probes();
+        if self.await_clients(Phase::Recovery, limit_ms).await {
+            self.recovered = Some(self.run.time());
+            self.end_remaining_faults().await;
+        }
+        (self.recovered.is_some() || self.run.may_block) && !self.run.broken
     }
 }

@@ -9,7 +9,7 @@ use shakedown_system::{Client, Clock, Disk, Local, Node, SeededRng};
 use super::Supervisor;
 use super::hosts::{Machine, clock};
 use crate::chance::Seed;
-use crate::clients::{self, Shared, Step, Task};
+use crate::clients::{self, Connect, Shared, Step, Task, Visits};
 use crate::faults::Need;
 use crate::operator;
 use crate::simulation::disk::SimulatedDisk;
@@ -79,7 +79,7 @@ impl Processes {
         let needs_operator = spec.has_fault_that_needs(Need::Operator) || spec.has_fault_that_needs(Need::Versions);
 
         let mut processes: Vec<Process> = Vec::new();
-        for (host, tasks) in (self.nodes.len()..).zip(self.distribute(spec, operations)) {
+        for (host, tasks) in (self.nodes.len()..).zip(self.distribute(spec, operations, &routes)) {
             let clients = Rc::new(ClientHost {
                 run: self.clone(),
                 host,
@@ -88,6 +88,8 @@ impl Processes {
                 shared: Rc::clone(shared),
                 begin: Rc::clone(begin),
                 has_operator: host == self.nodes.len() && self.cluster.has_operator() && needs_operator,
+                own_nodes: own_nodes.len(),
+                reads_first: spec.reads_first,
                 tasks: RefCell::new(tasks),
             });
             processes.push(Box::new(move || clients.start()));
@@ -96,16 +98,30 @@ impl Processes {
     }
 
     /// Spreads the clients over their hosts, round-robin.
-    fn distribute(&self, spec: &RunSpec, operations: Vec<Vec<Step>>) -> Vec<Vec<Task>> {
+    fn distribute(&self, spec: &RunSpec, operations: Vec<Vec<Step>>, routes: &[Route]) -> Vec<Vec<Task>> {
         // Stand-ins take no part in the final reads.
         let stand_ins = self.cluster.stand_ins();
         let healed: Arc<[String]> = spec.healed.iter().filter(|node| !stand_ins.contains(node)).cloned().collect();
+
+        // Many clients contact only their home, so a node that is nobody's home needs a session of its own.
+        let own_nodes = spec.own_nodes(&stand_ins);
+        let mut visits = Visits { nodes: healed.to_vec(), are_optional: true };
+        for (client, route) in routes.iter().enumerate() {
+            let home = route.as_ref().map_or(client % own_nodes.len().max(1), |route| route[0]);
+            visits.nodes.retain(|node| *node != spec.nodes[home]);
+        }
 
         let first = self.nodes.len();
         let mut of_hosts: Vec<Vec<Task>> = (first..self.hosts.len()).map(|_| Vec::new()).collect();
         for (number, operations) in (0..).zip(operations) {
             let nth = number as usize % of_hosts.len();
-            of_hosts[nth].push(Task { host: first + nth, number, operations, nodes: Arc::clone(&healed) });
+            of_hosts[nth].push(Task {
+                host: first + nth,
+                number,
+                operations,
+                nodes: Arc::clone(&healed),
+                visits: visits.clone(),
+            });
         }
         of_hosts
     }
@@ -191,6 +207,9 @@ struct ClientHost {
     shared: Rc<Shared>,
     begin: Begin,
     has_operator: bool,
+    /// The number of nodes without the stand-ins.
+    own_nodes: usize,
+    reads_first: bool,
     /// Empty after the start. Clients never restart.
     tasks: RefCell<Vec<Task>>,
 }
@@ -215,11 +234,21 @@ impl ClientHost {
         let sessions = Rc::new(Sessions { host: Rc::clone(self), client: task.number, opened: Cell::new(0) });
         let begin = Rc::clone(&self.begin);
 
-        let client = clients::client(Rc::clone(&self.shared), task, move || {
+        let connect: Connect = Box::new(move |home| {
             let sessions = Rc::clone(&sessions);
-            begin(Box::new(move || sessions.open()))
+            let route = home.and_then(|home| sessions.host.route_from(home));
+            begin(Box::new(move || sessions.open(route.clone())))
         });
-        tokio::task::spawn_local(host_context::run_on(self.host, async move { drop(client.await) }));
+
+        let client = clients::client(Rc::clone(&self.shared), task, connect);
+        let reads_first = self.reads_first;
+        let all_phases = async move { client.await.follow_phases(reads_first).await };
+        tokio::task::spawn_local(host_context::run_on(self.host, all_phases));
+    }
+
+    fn route_from(&self, home: &str) -> Route {
+        let first = self.run.nodes.iter().position(|node| **node == *home)?;
+        Some((first..self.own_nodes).chain(0..first).collect())
     }
 
     fn context(&self, client: u32, session: u32, stream: &str) -> Client {
@@ -239,12 +268,15 @@ struct Sessions {
 }
 
 impl Sessions {
-    fn open(&self) -> Client {
+    /// Without a `route`, the session takes the usual one of its client.
+    fn open(&self, route: Route) -> Client {
         let session = self.opened.replace(self.opened.get() + 1);
         let stream = match session {
             0 => format!("client-run/{}", self.client),
             _ => format!("client-run/{}/{session}", self.client),
         };
-        self.host.context(self.client, session, &stream)
+
+        let client = self.host.context(self.client, session, &stream);
+        if route.is_some() { client.with_route(route) } else { client }
     }
 }

@@ -80,7 +80,7 @@ impl ClientPool {
         }
     }
 
-    fn home(&self, client: u32) -> usize {
+    pub fn home(&self, client: u32) -> usize {
         self.routes.borrow()[client as usize][0]
     }
 
@@ -166,11 +166,9 @@ impl ClientPool {
             // The guarantees of a session end with its node.
             self.recorder.clients.churns.update(|churns| churns + 1);
         }
-        // After the faults, failed operations are repeated at once.
-        match self.recorder.clients.phase.get() {
-            Phase::Recovery => sleep(self.timeout / 5).await,
-            Phase::FinalReads => sleep(self.timeout).await,
-            _ => {}
+        // Failed probes are repeated at once.
+        if self.recorder.clients.phase.get() == Phase::Recovery {
+            sleep(self.timeout / 5).await;
         }
         Ok(())
     }

@@ -28,6 +28,7 @@ use crate::driver::{Driver, Error, Nodes, Recorder, doubts, on_own_thread};
 use crate::further_load::FurtherLoad;
 use crate::pairing::Ran;
 use crate::session::{Clients, Transport};
+use crate::terms::Terms;
 
 /// The nodes that have read a wrong clock, each with the time at which that clock was set again.
 type Misled = Vec<(usize, u64)>;
@@ -38,6 +39,7 @@ pub fn execute(
     spec: &RunSpec,
     clients: &Arc<dyn Clients>,
     further: Option<FurtherLoad>,
+    terms: &Terms,
 ) -> Ran {
     let (mut ran, misled) = on_own_thread(|| {
         let mut shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
@@ -48,7 +50,8 @@ pub fn execute(
         }
 
         let recorder = Rc::new(Recorder::new(spec, shared));
-        let misled = drive(definition, spec, clients, &recorder).inspect_err(|error| recorder.abort(error.to_string()));
+        let misled =
+            drive(definition, spec, clients, terms, &recorder).inspect_err(|error| recorder.abort(error.to_string()));
 
         let mut ran = recorder.finish();
         ran.facts.waited = recorder.nemesis.borrow().waited();
@@ -62,7 +65,7 @@ pub fn execute(
         }
     }
 
-    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, spec.clients.len() as u32));
+    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution));
     ran
 }
 
@@ -70,6 +73,7 @@ fn drive(
     definition: &Definition,
     spec: &RunSpec,
     clients: &Arc<dyn Clients>,
+    terms: &Terms,
     recorder: &Rc<Recorder>,
 ) -> Result<Misled, Error> {
     recipe::check(definition, spec, &spec.faults.iter().map(|fault| fault.kind()).collect::<Vec<_>>())?;
@@ -81,7 +85,7 @@ fn drive(
     let mut hosts = Hosts::open(spec, definition.refuses_root)?;
     recorder.block_on(async {
         let servers = Servers::new(definition, spec, recorder, &mut hosts)?;
-        Driver { spec, recorder, nodes: &servers, clients }.run().await?;
+        Driver { spec, recorder, nodes: &servers, clients, terms }.run().await?;
         Ok(servers.misled.take())
     })?
 }
@@ -220,6 +224,15 @@ impl Nodes for Servers<'_> {
 
     fn deliver(&self) {
         self.router.flush();
+    }
+
+    /// Each process of the client program belongs to one node. Under an open load, clients change their node.
+    fn beyond_session_of(&self, client: u32) -> Vec<String> {
+        let mut nodes = self.spec.nodes.to_vec();
+        if !self.spec.deployment.open_load {
+            nodes.remove(self.pool.home(client));
+        }
+        nodes
     }
 
     fn patience(&self) -> Duration {

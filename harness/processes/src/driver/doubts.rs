@@ -1,21 +1,15 @@
 //! Decides whether a real run has tested enough to count as a pass.
 
-use std::collections::BTreeMap;
-
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_engine::runner::Execution;
 use shakedown_results::visible;
-use shakedown_workloads::FINAL_READ_ATTEMPTS;
 
 /// This many successes are enough even if they are less than a tenth, as when most transactions conflict.
 const ENOUGH: usize = 50;
 
 /// The first reason why a run of servers shows too little.
-pub fn first(execution: &Execution, clients: u32) -> Option<String> {
-    few_succeeded(execution)
-        .or_else(|| ineffective(execution))
-        .or_else(|| unread(execution, clients))
-        .or_else(|| undisturbed(execution))
+pub fn first(execution: &Execution) -> Option<String> {
+    few_succeeded(execution).or_else(|| ineffective(execution)).or_else(|| undisturbed(execution))
 }
 
 fn few_succeeded(execution: &Execution) -> Option<String> {
@@ -81,26 +75,6 @@ fn only_reads(operation: &Operation<'_>) -> bool {
 fn last_error(operations: &[Operation<'_>]) -> String {
     let error = operations.iter().rev().find_map(|operation| operation.error());
     error.map(|error| visible(&format!("; the last error was: {error}"))).unwrap_or_default()
-}
-
-/// A client gives up a final read after several failures in a row.
-pub fn unread(execution: &Execution, clients: u32) -> Option<String> {
-    let Some(quiet) = execution.quiet else { return Some("the run has no final reads".to_owned()) };
-
-    let mut failures: BTreeMap<u32, usize> = BTreeMap::new();
-    for read in execution.history.operations().filter(|operation| operation.invoked() >= quiet) {
-        // Other clients repeat a failed poll, and the check reports messages that nobody got.
-        if matches!(read.function(), "assign" | "poll") {
-            continue;
-        }
-
-        let failures = failures.entry(read.process() % clients).or_default();
-        *failures = if read.outcome() == Outcome::Ok { 0 } else { *failures + 1 };
-        if *failures == FINAL_READ_ATTEMPTS {
-            return Some(format!("a final read failed {FINAL_READ_ATTEMPTS} times{}", last_error(&[read])));
-        }
-    }
-    None
 }
 
 fn undisturbed(execution: &Execution) -> Option<String> {

@@ -1,77 +1,162 @@
-//! The ending of every real run: heal, wait for the recovery, let the nodes settle, and read.
+//! The steps of the [ending](shakedown_engine::ending) on real nodes, and the verdict on their recovery.
 
 use std::time::Duration;
 
-use shakedown_engine::clients::{ClientRun, Phase};
+use futures_util::future::{join_all, try_join_all};
+use shakedown_checkers::{Claim, Outcome};
+use shakedown_engine::clients::{ClientRun, Inspector, Phase, Shared, Unread};
+use shakedown_engine::ending::{Ending, NO_RECOVERY, Steps};
+use shakedown_engine::runner::{Finding, MILLISECOND};
+use shakedown_engine::spec::RunSpec;
 use shakedown_results::visible;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::{Driver, Error, until};
+use crate::terms::{RECOVERS, Recovery, Terms};
+
+/// The default time to converge, once messages flow again.
+const CONVERGENCE_MS: u64 = 10_000;
+/// The longest pause of Linux between two retransmissions (`TCP_RTO_MAX`).
+const LONGEST_RETRANSMISSION_MS: u64 = 120_000;
 
 impl Driver<'_> {
     /// An error is the reason why the run can't count as a pass.
-    pub(super) async fn end(&self, clients: Vec<JoinHandle<ClientRun>>) -> Result<(), Error> {
+    pub(super) async fn end(&self, clients: Vec<JoinHandle<Inspector>>) -> Result<(), Error> {
         self.recorder.heal(|action| self.nodes.perform(action));
+        self.recorder.clients.enter(Phase::Healed);
 
         // A node that exits from now on is not started again.
         let findings = &self.recorder.findings;
         let exits = findings.borrow().len();
         tokio::select! {
-            finished = self.recover_and_read(clients) => finished,
+            finished = self.read_and_probe(clients) => finished,
             () = until(|| findings.borrow().len() > exits) => Err("a node exited after the faults".into()),
         }
     }
 
-    async fn recover_and_read(&self, clients: Vec<JoinHandle<ClientRun>>) -> Result<(), Error> {
-        self.await_recovery().await?;
+    async fn read_and_probe(&self, clients: Vec<JoinHandle<Inspector>>) -> Result<(), Error> {
+        self.nodes.await_ready().await.map_err(|problem| self.outage(problem.to_string()))?;
+        // Each request has a time limit.
+        let clients = try_join_all(clients).await?;
 
-        let deadline = Instant::now() + Duration::from_millis(self.spec.recovery_ms);
-        self.recorder.clients.enter(Phase::Quiet);
-        self.nodes.settle(deadline).await;
+        let RunSpec { quiet_ms, recovery_ms, .. } = *self.spec;
+        let Terms { ref state, convergence_ms, followers_may_refuse_reads, .. } = *self.terms;
+        let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
+        let mut steps = HealedNodes { driver: self, clients, deadline: Instant::now(), problem: None };
+        let mut ended =
+            Ending { state: state.clone(), quiet_ms, recovery_ms, convergence_ms }.perform(&mut steps).await;
 
-        self.final_reads().await?;
-        self.read_the_rest(clients, deadline).await
-    }
+        let is_excused = |unread: &Unread| unread.is_read_elsewhere && followers_may_refuse_reads;
+        let unread = ended.unread.take().filter(|unread| !is_excused(unread));
+        self.recorder.ended.set(ended);
 
-    /// Waits until all nodes are ready, and each client has completed its open operation and the workload's probe.
-    async fn await_recovery(&self) -> Result<(), Error> {
-        let shared = &self.recorder.clients;
-        let limit = self.nodes.patience();
-        let deadline = Instant::now() + limit;
-
-        shared.enter(Phase::Recovery);
-        self.nodes.await_ready().await?;
-        if timeout_at(deadline, until(|| shared.all_finished(Phase::Recovery))).await.is_err() {
-            let error = visible(&shared.last_error.take().unwrap_or_default());
-            let problem = format!("not every client could write within {limit:?} after the faults");
-            return Err(format!("{problem}; the last error was: {error}").into());
+        let limit = Duration::from_millis(recovery_ms);
+        if let Some(problem) =
+            unread.map(|unread| format!("for {limit:?} after the faults, {unread}")).or(steps.problem)
+        {
+            return Err(self.outage(problem));
         }
-
-        self.recorder.phases.borrow_mut().recovered = Some(self.recorder.now());
+        self.recorder.phases.borrow_mut().recovered.get_or_insert(self.recorder.now());
         Ok(())
     }
 
-    async fn final_reads(&self) -> Result<(), Error> {
-        let shared = &self.recorder.clients;
-        let limit = self.nodes.patience();
-
-        self.recorder.begin_final_reads();
-        while !shared.all_finished(Phase::FinalReads) {
-            let progress = until(|| shared.has_seen.take() || shared.all_finished(Phase::FinalReads));
-            timeout(limit, progress).await.map_err(|_| format!("no final read succeeded for {limit:?}"))?;
+    /// The time for which TCP may stay silent after the healing. It doubles its pause after each loss, so the pause can
+    /// be as long as the time in which packets were lost.
+    fn retransmission_ms(&self) -> u64 {
+        if self.recorder.packets.get().lost == 0 {
+            return 0;
         }
-        Ok(())
+        LONGEST_RETRANSMISSION_MS.min(self.recorder.phases.borrow().healed / MILLISECOND)
     }
 
-    async fn read_the_rest(&self, tasks: Vec<JoinHandle<ClientRun>>, deadline: Instant) -> Result<(), Error> {
-        let mut clients = Vec::new();
-        for task in tasks {
-            clients.push(task.await?);
+    /// Records that the system does not serve, as a failure if the terms forbid that.
+    fn outage(&self, problem: String) -> Error {
+        self.recorder.phases.borrow_mut().recovered = None;
+
+        let (claim, sentence) = match self.terms.recovery {
+            Recovery::Claimed => (Some(Claim::Rule(RECOVERS)), problem.clone()),
+            Recovery::Expected if self.has_stopped_serving() => {
+                (None, format!("all nodes are ready, but no request succeeds any more: {problem}"))
+            }
+            Recovery::Expected | Recovery::NotExpected => return problem.into(),
+        };
+        self.recorder.findings.borrow_mut().push(Finding {
+            name: NO_RECOVERY,
+            claim,
+            sentence,
+            at: self.recorder.now(),
+        });
+        problem.into()
+    }
+
+    /// True if requests succeeded before the healing, but no read and no probe did after it.
+    fn has_stopped_serving(&self) -> bool {
+        let shared = &self.recorder.clients;
+        let history = shared.history.borrow();
+        let last_success = history.so_far().operations().filter(|operation| operation.outcome() == Outcome::Ok).last();
+
+        let healed = Some(self.recorder.phases.borrow().healed);
+        shared.last_look().is_some() && last_success.is_some_and(|last| last.invoked_at() < healed)
+    }
+}
+
+struct HealedNodes<'a> {
+    driver: &'a Driver<'a>,
+    clients: Vec<Inspector>,
+    /// The end of the time for nodes and workloads that wait for convergence in their own way.
+    deadline: Instant,
+    /// The first step that did not end in time.
+    problem: Option<String>,
+}
+
+impl Steps for HealedNodes<'_> {
+    fn shared(&self) -> &Shared {
+        &self.driver.recorder.clients
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.driver.recorder.now() / MILLISECOND
+    }
+
+    async fn settle(&mut self) {
+        self.deadline = Instant::now() + Duration::from_millis(self.driver.spec.recovery_ms);
+        self.driver.nodes.settle(self.deadline).await;
+    }
+
+    async fn pause(&mut self, milliseconds: u64) -> bool {
+        sleep(Duration::from_millis(milliseconds)).await;
+        self.problem.is_none()
+    }
+
+    async fn look(&mut self) {
+        self.shared().begin_look(self.driver.spec.recovery_ms);
+        join_all(self.clients.iter_mut().map(Inspector::look)).await;
+
+        let limit = self.deadline.max(Instant::now()) + self.driver.nodes.patience();
+        let mut clients: Vec<&mut ClientRun> = self.clients.iter_mut().map(|inspector| &mut inspector.client).collect();
+        if timeout_at(limit, self.driver.clients.finish_reading(&mut clients, self.deadline)).await.is_err() {
+            self.problem = Some("the final reads do not end".to_owned());
+        }
+    }
+
+    async fn probe(&mut self, limit_ms: u64) -> bool {
+        // A step that was cut off has left operations open.
+        if self.problem.is_some() || !self.clients.iter().any(Inspector::has_probe) {
+            return false;
         }
 
-        let limit = deadline.max(Instant::now()) + self.nodes.patience();
-        let reads = self.clients.finish_reading(&mut clients, deadline);
-        timeout_at(limit, reads).await.map_err(|_| "the final reads do not end".into())
+        let recorder = self.driver.recorder;
+        let limit = Duration::from_millis(limit_ms);
+        recorder.clients.begin_probes();
+        if timeout(limit, join_all(self.clients.iter_mut().map(Inspector::probe_in_turn))).await.is_err() {
+            let error = visible(&recorder.clients.last_error.take().unwrap_or_default());
+            let problem = format!("for {limit:?} after the faults, a client could write at no node");
+            self.problem = Some(format!("{problem}; the last error was: {error}"));
+            return false;
+        }
+
+        recorder.phases.borrow_mut().recovered = Some(recorder.now());
+        true
     }
 }

@@ -7,9 +7,9 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::clients::Shared;
+use shakedown_engine::ending::Ended;
 use shakedown_engine::faults::DiskLoss;
 use shakedown_engine::nemesis::{Action, Nemesis};
 use shakedown_engine::runner::{Execution, Finding, MILLISECOND, TraceEvent};
@@ -43,7 +43,7 @@ pub struct Recorder {
     pub phases: RefCell<Phases>,
     /// The millisecond that the nemesis handles next.
     pub step: Cell<u64>,
-    quiet: Cell<Option<EventPosition>>,
+    pub ended: Cell<Ended>,
     launched: Instant,
     monitor: Cell<Option<Monitor>>,
 }
@@ -65,7 +65,7 @@ impl Recorder {
             unfinished: Cell::new(None),
             phases: RefCell::default(),
             step: Cell::new(0),
-            quiet: Cell::new(None),
+            ended: Cell::default(),
             launched,
             monitor: Cell::new(Some(Monitor::start(launched))),
         }
@@ -150,14 +150,12 @@ impl Recorder {
         Some(action)
     }
 
-    pub fn begin_final_reads(&self) {
-        self.quiet.set(Some(self.clients.begin_final_reads()));
-    }
-
     /// The recording. An aborted run has the reason as its doubt.
     pub fn finish(&self) -> Ran {
         let mut execution = Execution::of(self.clients.history.take().finish(), self.trace.take(), self.phases.take());
-        (execution.quiet, execution.messages) = (self.quiet.get(), self.packets.get());
+        execution.quiet = self.clients.last_look();
+        execution.record_ending(self.ended.take());
+        execution.messages = self.packets.get();
         (execution.findings, execution.faults) = (self.findings.take(), self.nemesis.borrow().records());
         execution.invoked_steps = self.clients.take_steps();
         execution.invoked_steps.shared_sort_by_key(|step| step.index);

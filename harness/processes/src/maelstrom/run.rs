@@ -27,9 +27,10 @@ use super::options::Options;
 use super::store::NET_FIGURES;
 use super::transport::MessageTransport;
 use crate::cluster::{Host, Program, Site};
-use crate::driver::{Driver, Error, Nodes, Recorder, doubts, on_own_thread, until};
+use crate::driver::{Driver, Error, Nodes, Recorder, on_own_thread, until};
 use crate::pairing::Ran;
 use crate::session::{Clients, Served, Session, Transport};
+use crate::terms::Terms;
 use crate::workloads::checks::never_succeeded;
 use crate::workloads::{MaelstromWorkload, Operation, Request, WorkloadKind};
 
@@ -53,7 +54,7 @@ pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) 
 
         let mut ran = recorder.finish();
         if ran.doubt.is_none() {
-            ran.doubt = doubts::unread(&ran.execution, clients).or_else(|| never_succeeded(&ran.execution.history));
+            ran.doubt = never_succeeded(&ran.execution.history);
         }
 
         let mut state = network.state.take();
@@ -86,8 +87,9 @@ fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) ->
     let transport = Rc::new(MessageTransport::new(network, &nodes));
     let cluster = MaelstromNodes { network, spec, workload, nodes: &nodes, transport };
     let clients: Arc<dyn Clients> = Arc::new(workload.clone());
+    let terms = &Terms { followers_may_refuse_reads: !options.workload.converges(), ..Terms::default() };
     recorder.block_on(async {
-        let ended = Driver { spec, recorder, nodes: &cluster, clients: &clients }.run().await;
+        let ended = Driver { spec, recorder, nodes: &cluster, clients: &clients, terms }.run().await;
         nodes.iter().for_each(|node| node.kill());
         ended
     })??;

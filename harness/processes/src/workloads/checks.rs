@@ -109,7 +109,7 @@ fn available(history: &History, share: f64) -> Verdict {
 
 /// The successful reads after the recovery.
 pub fn final_reads(history: &History) -> Vec<Operation<'_>> {
-    let from = history.nemesis().iter().find(|note| note.function == LAST_LOOK).map(|note| note.position);
+    let from = history.nemesis().iter().rfind(|note| note.function == LAST_LOOK).map(|note| note.position);
     history.operations().filter(|read| is_ok(read) && from.is_some_and(|from| read.invoked() > from)).collect()
 }
 

@@ -66,7 +66,7 @@ pub async fn commit(session: &Session, node: Option<&str>, poll: Answer) -> Outc
 }
 
 /// Polls the logs with acknowledged messages that nobody has seen. Each round asks other nodes, and all get their turn.
-pub async fn poll_unseen(workload: &MaelstromWorkload, clients: &mut [ClientRun], deadline: Instant) {
+pub async fn poll_unseen(workload: &MaelstromWorkload, clients: &mut [&mut ClientRun], deadline: Instant) {
     let count = clients.len();
     for round in 0.. {
         let unseen = workload.ledger().unseen_logs();

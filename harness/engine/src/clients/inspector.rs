@@ -1,0 +1,176 @@
+//! A client after its planned operations: it reads its share of each look, and probes the recovery.
+
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use shakedown_checkers::Outcome;
+use shakedown_workloads::{FINAL_READ_ATTEMPTS, FinalRead, Reader};
+use tokio::time::sleep;
+
+use super::looks::Progress;
+use super::{ClientRun, Connect, Phase, Shared};
+use crate::untyped::Planned;
+
+/// The pause after failed reads doubles from the first of these times to the second.
+const PAUSE_MS: [u64; 2] = [10, 250];
+
+/// The nodes at which a client opens a session of its own, instead of sending its usual session there.
+#[derive(Clone, Default)]
+pub struct Visits {
+    pub nodes: Vec<String>,
+    /// True if these nodes need not serve clients. After a few failures, the usual session takes over.
+    pub are_optional: bool,
+}
+
+/// The reads that one client has yet to perform at one node.
+struct Queue {
+    progress: Progress,
+    reads: VecDeque<Planned>,
+    /// The failed attempts at the first read.
+    failures: usize,
+}
+
+/// A client in the ending of a run.
+pub struct Inspector {
+    pub client: ClientRun,
+    nodes: Arc<[String]>,
+    visits: Visits,
+    /// The session for each node of `visits`, once it was needed.
+    visitors: Vec<Option<ClientRun>>,
+    connect: Connect,
+}
+
+impl Inspector {
+    pub(super) fn new(client: ClientRun, nodes: Arc<[String]>, visits: Visits, connect: Connect) -> Inspector {
+        Inspector { client, nodes, visitors: visits.nodes.iter().map(|_| None).collect(), visits, connect }
+    }
+
+    /// Takes part in the looks and the probes as the runner announces them. Never returns if the plan reads first.
+    pub async fn follow_phases(&mut self, reads_first: bool) {
+        if !reads_first {
+            self.client.await_recovery().await;
+            self.client.read_once(&self.nodes).await;
+            return;
+        }
+
+        let shared = Rc::clone(&self.client.seat.shared);
+        let mut looks = 0;
+        let mut has_probed = false;
+        loop {
+            if shared.is_looking() && shared.looks.count.get() > looks {
+                looks = shared.looks.count.get();
+                self.look().await;
+            } else if shared.phase.get() == Phase::Recovery && !has_probed {
+                has_probed = true;
+                self.client.await_recovery().await;
+            } else {
+                shared.entered.notified().await;
+            }
+        }
+    }
+
+    /// Performs this client's reads of the current look. Failed reads are retried while the look lasts.
+    pub async fn look(&mut self) {
+        let shared = Rc::clone(&self.client.seat.shared);
+        let look = shared.looks.count.get();
+        let mut queues = self.queues(&shared);
+        shared.report(look, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
+
+        let [mut pause_ms, longest_ms] = PAUSE_MS;
+        loop {
+            for nth in 0..queues.len() {
+                self.read_until_failure(&mut queues[nth], look).await;
+                shared.report(look, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
+            }
+            if queues.iter().all(|queue| queue.progress.is_done) || !shared.lasts(look) {
+                return;
+            }
+
+            sleep(Duration::from_millis(pause_ms)).await;
+            pause_ms = longest_ms.min(2 * pause_ms);
+        }
+    }
+
+    fn queues(&self, shared: &Shared) -> Vec<Queue> {
+        let history = shared.history.borrow();
+        let client = self.client.seat.number;
+        let reader = Reader { client, clients: shared.clients, nodes: &self.nodes, history: history.so_far() };
+
+        let mut queues: Vec<Queue> = Vec::new();
+        for FinalRead { operation, at } in self.client.system_client.complete_look(reader) {
+            match queues.iter_mut().find(|queue| queue.progress.node == at) {
+                Some(queue) => queue.reads.push_back(operation),
+                None => queues.push(Queue {
+                    progress: Progress { node: at, is_done: false, error: None },
+                    reads: [operation].into(),
+                    failures: 0,
+                }),
+            }
+        }
+        queues
+    }
+
+    async fn read_until_failure(&mut self, queue: &mut Queue, look: u32) {
+        let shared = Rc::clone(&self.client.seat.shared);
+        let node = queue.progress.node.as_deref();
+
+        while let Some(read) = queue.reads.front() {
+            if !shared.lasts(look) {
+                return;
+            }
+
+            let gives_up_visit = self.visits.are_optional && queue.failures >= FINAL_READ_ATTEMPTS;
+            let session = if gives_up_visit { &mut self.client } else { self.session_at(node) };
+            if !session.perform(read, node).await {
+                queue.failures += 1;
+                queue.progress.error = shared.last_error.borrow().clone();
+                if queue.failures <= FINAL_READ_ATTEMPTS || !self.may_be_missing(read) {
+                    return;
+                }
+            }
+
+            shared.note_progress();
+            queue.reads.pop_front();
+            queue.failures = 0;
+        }
+        queue.progress.is_done = true;
+    }
+
+    /// True if no operation on the read's key ever succeeded. A store may refuse to read such a key.
+    fn may_be_missing(&mut self, read: &Planned) -> bool {
+        let Some(key) = self.client.system_client.resolve(read).key else { return false };
+        let history = self.client.seat.shared.history.borrow();
+
+        let mut succeeded =
+            history.so_far().operations().filter(|operation| operation.outcome() == Outcome::Ok).peekable();
+        succeeded.peek().is_some() && succeeded.all(|operation| operation.key().is_some_and(|other| *other != key))
+    }
+
+    pub fn has_probe(&self) -> bool {
+        !self.client.system_client.probe(self.client.seat.number, 0).is_empty()
+    }
+
+    /// Repeats the workload's probe until it succeeds. Followers may refuse writes, so each attempt asks the next node.
+    pub async fn probe_in_turn(&mut self) {
+        let number = self.client.seat.number;
+        let nodes = Arc::clone(&self.nodes);
+
+        for attempt in 0.. {
+            let probe = self.client.system_client.probe(number, attempt);
+            let node = Some(nodes[(number + attempt) as usize % nodes.len()].as_str());
+            if self.session_at(node).perform_with_pause(&probe, node).await {
+                return;
+            }
+        }
+    }
+
+    fn session_at(&mut self, node: Option<&str>) -> &mut ClientRun {
+        match self.visits.nodes.iter().position(|visited| Some(visited.as_str()) == node) {
+            Some(nth) => self.visitors[nth]
+                .get_or_insert_with(|| ClientRun::on(Rc::clone(&self.client.seat), (self.connect)(node))),
+            None => &mut self.client,
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! The demands on a real system after its faults.
+
+use shakedown_checkers::Rule;
+use shakedown_engine::ending::FinalState;
+
+pub const RECOVERS: Rule =
+    Rule { name: "recovers", summary: "after the faults, every node answers reads again, and writes succeed" };
+
+#[derive(Default)]
+pub struct Terms {
+    pub state: FinalState,
+    /// The time for which the final reads repeat until they show that state. The default depends on the faults.
+    pub convergence_ms: Option<u64>,
+    pub recovery: Recovery,
+    /// True if one node that answers all its final reads is enough.
+    pub followers_may_refuse_reads: bool,
+}
+
+/// The outages after the faults that fail a run. The others leave it undecided.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Recovery {
+    /// Any, because the mode claims [`RECOVERS`].
+    Claimed,
+    /// Only an outage in which all nodes are ready, and none answers any request.
+    Expected,
+    #[default]
+    NotExpected,
+}
