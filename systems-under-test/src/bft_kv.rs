@@ -35,6 +35,7 @@ use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
 use crate::parts::boxed::boxed;
+use crate::parts::catch_up::CatchUp;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::{MOST_NODES, NodeId};
@@ -214,6 +215,7 @@ impl System for BftKv {
             Box::<OfCorrectNodes<invariants::Agreement>>::default(),
             Box::<OfCorrectNodes<invariants::Validity>>::default(),
             Box::<OfCorrectNodes<invariants::CommitsKept>>::default(),
+            Box::<CatchUp>::default(),
         ]
     }
 }

@@ -5,6 +5,7 @@ pub mod asker;
 pub(crate) mod boxed;
 pub(crate) mod by_node;
 pub(crate) mod bytewise;
+pub(crate) mod catch_up;
 pub mod cells;
 pub(crate) mod checksum;
 pub(crate) mod defects;

@@ -26,6 +26,7 @@ use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
 use crate::parts::boxed::boxed;
+use crate::parts::catch_up::CatchUp;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
@@ -204,6 +205,7 @@ impl System for PaxosKv {
             Box::<OfTrustingNodes<AppliesInOrder>>::default(),
             Box::<OfTrustingNodes<CurrentReads>>::default(),
             Box::<OfTrustingNodes<PersistentState>>::default(),
+            Box::<CatchUp>::default(),
         ]
     }
 }

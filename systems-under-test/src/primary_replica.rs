@@ -41,6 +41,7 @@ use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
 use crate::parts::boxed::boxed;
+use crate::parts::catch_up::CatchUp;
 use crate::parts::defects::defects;
 use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
@@ -244,6 +245,7 @@ impl System for PrimaryReplica {
             Box::<LogMatching>::default(),
             Box::<Staleness>::default(),
             Box::new(Losses::new(Losses::rule(self.policy), self.policy)),
+            Box::<CatchUp>::default(),
         ];
         if self.policy.has_lease() {
             invariants.push(Box::<OnePrimary>::default());

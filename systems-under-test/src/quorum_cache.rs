@@ -54,6 +54,7 @@ pub mod operation;
 pub mod operator;
 pub mod quorums;
 pub mod record;
+mod refills;
 pub mod replica;
 pub mod replicas;
 pub mod ring;
@@ -359,6 +360,9 @@ impl System for QuorumCache {
             let Settings { writes, stamps, .. } = self.settings;
             let stable = stable_answers::StableAnswers::new(writes, stamps == Stamps::Quorum);
             invariants.push(Box::new(stable.with_copies(self.copies())));
+        }
+        if self.tolerates_lost_disks() {
+            invariants.push(Box::<refills::Refills>::default());
         }
         // By the stamps of other modes, a new write may be older than a collected tombstone.
         if self.settings.stamps == Stamps::Quorum {

@@ -8,8 +8,9 @@
 //!   replication    the log: consistency check, conflicts, commitment (§5.3, §5.4.2)
 //!   progress       the leader's view of each follower: probe, replicate or snapshot; pipelining (thesis §10.2)
 //!   snapshot       log compaction; snapshots in pieces for followers that need them (figure 13; thesis §5.1)
-//!   configuration  membership changes, one node at a time or by joint consensus; learners; a machine with an empty
-//!                  disk rejoins under its old name (thesis §4.1 to §4.3, with the correction of 2015)
+//!   configuration  membership changes, one node at a time or by joint consensus; learners (thesis §4.1 to §4.3, with
+//!                  the correction of 2015)
+//!   incarnation    a machine with an empty disk rejoins under its old name; messages from and to its predecessors
 //!   transfer       leadership transfer (thesis §3.10)
 //!   reads          linearizable reads without log entries, by heartbeat rounds or by a lease, which counts from the
 //!                  sending of the confirmed round (thesis §6.4, §6.4.1)
@@ -37,6 +38,7 @@ use serde::Serialize;
 mod bug;
 mod configuration;
 mod election;
+mod incarnation;
 mod log;
 mod message;
 mod output;
@@ -47,6 +49,7 @@ mod snapshot;
 mod term;
 mod transfer;
 
+pub(crate) use bug::AddedBug;
 pub use bug::Bug;
 pub use configuration::{Change, Configuration, Refusal};
 pub use log::{Log, Place};
@@ -177,6 +180,7 @@ pub struct Raft<C> {
     time: Time,
     chance: Unhashed<Chance>,
     bug: Option<Bug>,
+    added_bug: Option<AddedBug>,
 }
 
 /// The random choices of a process.
@@ -229,9 +233,15 @@ impl<C: Command> Raft<C> {
             time,
             chance: Unhashed(Chance { timeouts: Xoshiro256PlusPlus::seed_from_u64(seed), is_eager: seed % 3 == 2 }),
             bug,
+            added_bug: None,
         };
         raft.reset_election_timer();
         raft
+    }
+
+    /// Plants a defect that [`Start::bug`] cannot name.
+    pub(crate) fn with_added_bug(self, added_bug: Option<AddedBug>) -> Raft<C> {
+        Raft { added_bug, ..self }
     }
 
     /// The current term.
@@ -317,7 +327,7 @@ impl<C: Command> Raft<C> {
     /// Handles a message from another node.
     pub fn receive(&mut self, from: NodeId, message: Message<C>, time: Time, out: &mut Vec<Output<C>>) {
         self.time = time;
-        if self.is_joining && !self.is_admitted_by(&message.body, out) {
+        if !self.screen(from, &message.body, out) {
             return;
         }
         if message.term > self.state.term && !self.accept_term(from, &message, out) {
@@ -337,9 +347,8 @@ impl<C: Command> Raft<C> {
                 let is_bound = self.lease && !transfer && self.has_live_leader();
                 self.answer_vote_request(from, is_current && !is_bound, (last_term, last_index), out);
             }
-            Body::Vote { granted, life } if is_current && granted => self.count_vote(from, life, out),
+            Body::Vote { granted, .. } if is_current && granted => self.count_vote(from, out),
             Body::PreVote { .. } | Body::Vote { .. } => {}
-            Body::Append { life, .. } | Body::InstallSnapshot { life, .. } if life != self.state.life => {}
             Body::Append { .. } | Body::InstallSnapshot { .. } if !is_current => {
                 // The newer term in the response deposes the sender.
                 let first = self.log.last_index() + 1;
@@ -357,17 +366,16 @@ impl<C: Command> Raft<C> {
                     self.send(from, body, out);
                 }
             }
-            Body::Matched { index, round, life } if is_current => self.append_accepted(from, index, round, life, out),
-            Body::Conflict { term, first, round, life } if is_current => {
-                self.append_rejected(from, (term, first), round, life, out);
+            Body::Matched { index, round, .. } if is_current => self.append_accepted(from, index, round, out),
+            Body::Conflict { term, first, round, .. } if is_current => {
+                self.append_rejected(from, (term, first), round, out);
             }
-            Body::SnapshotWants { index, offset, round, life } if is_current => {
-                self.send_next_piece(from, (index, offset), round, life, out);
+            Body::SnapshotWants { index, offset, round, .. } if is_current => {
+                self.send_next_piece(from, (index, offset), round, out);
             }
             Body::Matched { .. } | Body::Conflict { .. } | Body::SnapshotWants { .. } => {}
             Body::TimeoutNow if is_current => self.take_over(out),
-            Body::TimeoutNow => {}
-            Body::Join { life } => self.admit(from, life, out),
+            Body::TimeoutNow | Body::Join { .. } => {}
             Body::AskReadIndex { id } => self.read_for(from, id),
             Body::ReadIndex { id, index } => self.decide_forwarded_read(id, index),
         }
@@ -381,25 +389,6 @@ impl<C: Command> Raft<C> {
 
     fn send(&self, to: NodeId, body: Body<C>, out: &mut Vec<Output<C>>) {
         out.push(Output::Send(to, Message { term: self.state.term, body }));
-    }
-
-    /// Returns true if a message admits this node, whose disk was empty.
-    fn is_admitted_by(&mut self, body: &Body<C>, out: &mut Vec<Output<C>>) -> bool {
-        let (Body::Append { life, .. } | Body::InstallSnapshot { life, .. }) = body else { return false };
-        if *life != self.state.life {
-            return false;
-        }
-        self.is_joining = false;
-        self.persist_state(out);
-        out.push(Output::Tell(self.state.term, RaftEvent::Joined));
-        true
-    }
-
-    fn ask_to_join(&mut self, out: &mut Vec<Output<C>>) {
-        let life = self.state.life;
-        for peer in self.configuration().members().into_iter().filter(|peer| *peer != self.me) {
-            self.send(peer, Body::Join { life }, out);
-        }
     }
 }
 

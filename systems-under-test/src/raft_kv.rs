@@ -38,16 +38,17 @@ use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
 use crate::parts::boxed::boxed;
+use crate::parts::catch_up::CatchUp;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
-    Client, Command, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes,
+    Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, MessageSummary,
+    Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use crate::parts::packet;
 use crate::parts::twins::OfTrustingNodes;
-use crate::raft::{self, Body, NodeId};
+use crate::raft::{self, AddedBug, Body, NodeId};
 
 pub use crate::parts::store::client::PORT;
 pub use crate::parts::store::{call, client, machine, storage};
@@ -115,6 +116,7 @@ impl Settings {
 pub struct RaftKv {
     settings: Settings,
     bug: Option<Bug>,
+    added_bug: Option<AddedBug>,
 }
 
 const LINEARIZABLE: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(invariants::WRITES_KEPT)];
@@ -198,7 +200,16 @@ impl SystemWithModes for RaftKv {
     const ROLLOUT_DEFECTS: &'static [&'static str] = defects::OF_ROLLOUTS;
 
     fn new(mode: Settings, bug: Option<Bug>) -> RaftKv {
-        RaftKv { settings: mode, bug }
+        RaftKv { settings: mode, bug, added_bug: None }
+    }
+
+    fn added_defects() -> Vec<DefectInfo> {
+        defects::ADDED.iter().map(|defect| defect.info).collect()
+    }
+
+    fn with_added_defect(self, name: &str) -> RaftKv {
+        let defect = defects::ADDED.iter().find(|defect| defect.info.name == name);
+        RaftKv { added_bug: defect.map(|defect| defect.bug), ..self }
     }
 }
 
@@ -207,7 +218,7 @@ impl System for RaftKv {
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
         let settings = Settings { version: node.version, ..self.settings };
-        boxed(node::serve(node, settings, self.bug))
+        boxed(node::serve_with(node, settings, self.bug, self.added_bug))
     }
 
     fn client(&self, client: Client) -> RaftKvClient {
@@ -282,6 +293,9 @@ impl System for RaftKv {
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        // A leader never sends the entries again that a follower has acknowledged.
+        let catch_up = if self.settings.lazy_sync { CatchUp::unless("lost-power") } else { CatchUp::default() };
+
         vec![
             Box::<invariants::ElectionSafety>::default(),
             Box::<invariants::Votes>::default(),
@@ -295,6 +309,7 @@ impl System for RaftKv {
             Box::<OfTrustingNodes<invariants::CurrentReads>>::default(),
             Box::<OfTrustingNodes<invariants::PersistentState>>::default(),
             Box::<invariants::FeaturesKnown>::default(),
+            Box::new(catch_up),
         ]
     }
 }

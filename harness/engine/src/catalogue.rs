@@ -209,8 +209,7 @@ impl<F: SystemWithModes> Source for OfFamily<F> {
 
     fn build(&self, mode: &str, defect: Option<&str>) -> F {
         let mode = F::MODES.iter().find(|known| known.name == mode).unwrap_or(&F::MODES[0]);
-        let defect = F::DEFECTS.iter().find(|known| Some(known.info.name) == defect);
-        F::new(mode.value, defect.map(|defect| defect.bug))
+        F::with_defect_named(mode.value, defect)
     }
 }
 

@@ -127,6 +127,19 @@ pub trait Explored {
     /// The kind of a message, as used in the names of faults.
     fn kind(&self, message: &Self::Message) -> &'static str;
 
+    /// The operator's request to hand the leadership to a node, if the system has one. All nodes receive it.
+    fn transfer_request(&self, to: u8) -> Option<Self::Message> {
+        let _ = to;
+        None
+    }
+
+    /// The index up to which a node knows a replicated log to be committed. After a lost disk, all nodes must reach the
+    /// same index.
+    fn committed(&self, node: &Self::Node) -> u64 {
+        let _ = node;
+        0
+    }
+
     /// Checks the joint state of all nodes. Returns a description of the violation, if there is one.
     fn broken(&self, nodes: &[&Self::Node]) -> Option<String> {
         let _ = nodes;

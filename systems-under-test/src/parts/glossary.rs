@@ -35,6 +35,10 @@ pub const ELECTIONS: &[(&str, &str)] = &[
     ("leader-stepped-down", "stepped down as leader of term {term}"),
 ];
 
+pub const CATCH_UP: Meaning =
+    Meaning::new("catch-up", "Node left behind", "the cluster has one copy fewer, and tolerates fewer failures")
+        .with_rule("every node must catch up once the faults have ended");
+
 /// Invariants of replicated logs.
 pub const LOG_INVARIANTS: &[Meaning] = &[
     Meaning::new("election-safety", "Two leaders", "both accept writes, and those of one of them are lost")
@@ -59,4 +63,5 @@ pub const LOG_INVARIANTS: &[Meaning] = &[
         .with_rule("all nodes must apply the same entries in the same order"),
     Meaning::new("applies-in-order", "Entry left out", "the entry that was left out is missing on this node only"),
     Meaning::new("prefix-reads", "Read of a wrong state", "the client saw a state that never existed"),
+    CATCH_UP,
 ];

@@ -21,12 +21,14 @@
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 
+use crate::parts::process::Process;
+
 use super::ring::NodeId;
 
 /// An epoch of a node. Later epochs compare as greater.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Epoch {
-    /// The number of disks that the node is known to have lost, and a random number that distinguishes two machines
+    /// A number that grows with each disk that the node loses, and a random number that distinguishes two machines
     /// replacing the same one. Zeros for the first disk.
     disk: (u32, u32),
     /// The number of earlier epochs on this disk.
@@ -93,6 +95,13 @@ impl Epochs {
     /// Starts the next epoch of a node.
     pub fn advance(&mut self, node: NodeId) {
         self.latest.entry(node).or_default().nth += 1;
+    }
+
+    /// Orders the next disk of a new machine after those of all its predecessors, which it cannot know. Otherwise, a late
+    /// message of a predecessor could pass for a newer disk, and make this machine discard its data.
+    pub(super) fn skip_earlier_machines(&mut self, process: Process) {
+        let own = self.latest.entry(process.node).or_default();
+        own.disk.0 = own.disk.0.max(process.first_number());
     }
 
     /// Starts the first epoch on an empty disk, after all known epochs of the node. `random` distinguishes the machine

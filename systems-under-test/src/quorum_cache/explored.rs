@@ -60,7 +60,7 @@ impl Explored for QuorumCache {
             bug: self.bug,
         };
         let mut out = Vec::new();
-        let server = Server::new(start, time(begin.clocks), &mut out);
+        let server = Server::numbered(start, begin.start, super::COPIES, time(begin.clocks), &mut out);
         send(out, sent);
         server
     }

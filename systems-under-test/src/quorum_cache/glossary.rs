@@ -2,7 +2,7 @@
 
 use shakedown_system::{Glossary, Meaning};
 
-use crate::parts::glossary::DISK;
+use crate::parts::glossary::{CATCH_UP, DISK};
 
 const EVENTS: &[(&str, &str)] = &[
     ("cache-hit", "answered a read of key {key} from its cache"),
@@ -19,6 +19,7 @@ const EVENTS: &[(&str, &str)] = &[
 ];
 
 const INVARIANTS: &[Meaning] = &[
+    CATCH_UP,
     Meaning::new(
         "stable-answers",
         "Answered too early",

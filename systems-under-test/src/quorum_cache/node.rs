@@ -54,7 +54,7 @@ pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Op
         bug,
     };
     let mut out = Vec::new();
-    let server = Server::with_copies(start, copies, time_of(&node), &mut out);
+    let server = Server::numbered(start, node.start, copies, time_of(&node), &mut out);
     if is_new {
         // The state becomes durable together with the first segment. Otherwise a node that has lost its data could crash
         // in between, and restart as a new one.

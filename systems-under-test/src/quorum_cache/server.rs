@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
+use crate::parts::process::Process;
 use crate::system::Address;
 
 use super::cache::{Fill, NearCache, TTL};
@@ -122,6 +123,11 @@ impl Server {
 
     /// Like [`Server::new`], with this many replicas of each key.
     pub fn with_copies(start: Start, copies: usize, time: Time, out: &mut Vec<Output>) -> Server {
+        Server::numbered(start, 0, copies, time, out)
+    }
+
+    /// Like [`Server::with_copies`], for the `nth` start of the node on any of its machines.
+    pub(super) fn numbered(start: Start, nth: u32, copies: usize, time: Time, out: &mut Vec<Output>) -> Server {
         let Start { me, nodes, records, is_replaced, life, settings, bug } = start;
         let is_new = records.is_empty();
         let is_first = is_new && !is_replaced;
@@ -171,6 +177,7 @@ impl Server {
         };
         server.apply_view(time);
         if is_replaced {
+            server.epochs.skip_earlier_machines(Process { node: me, start: nth });
             server.discard_data(out);
         } else if is_new {
             out.push(Output::Write(server.all()));
@@ -200,6 +207,7 @@ impl Server {
             _ => self.mint.replace_actor(Actor { node: self.me, life: self.epochs.of(self.me).disk() }),
         }
         out.push(Output::Write(self.all()));
+        self.report_if_refilled(out);
     }
 
     /// The state that must be on the disk, as a single record.

@@ -125,7 +125,7 @@ impl Configuration {
         if members.voters.is_empty() { self.clone() } else { members }
     }
 
-    fn without(&self, node: NodeId) -> Configuration {
+    pub(super) fn without(&self, node: NodeId) -> Configuration {
         let mut smaller = self.clone();
         smaller.voters.remove(&node);
         smaller.learners.remove(&node);
@@ -186,26 +186,7 @@ impl<C: Command> Raft<C> {
         self.begin_change(next, out)
     }
 
-    /// Admits a member that has a new machine with an empty disk. It loses its vote, since it has forgotten its votes
-    /// and entries, and becomes a learner. A removed node is not admitted: only an operator can add it again.
-    pub(super) fn admit(&mut self, node: NodeId, life: Life, out: &mut Vec<Output<C>>) {
-        let current = self.configuration();
-        if !current.is_member(node) || current.life(node) == life {
-            return;
-        }
-        let mut next = current.without(node);
-        next.learners.insert(node);
-        next.lives.insert(node, life);
-        // While another change is in progress this one is refused, and the machine asks again.
-        if !next.voters.is_empty() && self.begin_change(next, out).is_ok() {
-            let fresh = super::Progress::unknown(self.log.last_index() + 1, self.time.now);
-            if let Role::Leader { progress, .. } = &mut self.role {
-                progress.insert(node, fresh);
-            }
-        }
-    }
-
-    fn begin_change(&mut self, next: Configuration, out: &mut Vec<Output<C>>) -> Result<(), Refusal> {
+    pub(super) fn begin_change(&mut self, next: Configuration, out: &mut Vec<Output<C>>) -> Result<(), Refusal> {
         let Role::Leader { transfer, .. } = &self.role else { return Err(Refusal::NotLeader) };
         if transfer.is_some() || self.configuration_index() > self.commit || self.configuration().is_joint() {
             return Err(Refusal::Busy);

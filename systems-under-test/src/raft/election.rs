@@ -7,8 +7,7 @@ use litemap::LiteMap;
 use rand::RngExt;
 
 use super::{
-    Body, Bug, Command, ELECTION_TIMEOUT, HEARTBEAT, Index, Life, NodeId, Output, Payload, Raft, RaftEvent, Reads,
-    Role, Term,
+    Body, Bug, Command, ELECTION_TIMEOUT, HEARTBEAT, Index, NodeId, Output, Payload, Raft, RaftEvent, Reads, Role, Term,
 };
 
 impl<C: Command> Raft<C> {
@@ -17,7 +16,7 @@ impl<C: Command> Raft<C> {
     /// another has no vote until the configuration lists its own incarnation.
     pub(super) fn may_stand(&self) -> bool {
         let current = self.configuration();
-        if current.life(self.me) != self.state.life {
+        if !self.is_listed() {
             return false;
         }
         current.is_voter(self.me) || !current.is_member(self.me) && self.configuration_index() > self.commit
@@ -128,12 +127,7 @@ impl<C: Command> Raft<C> {
         answer
     }
 
-    /// Counts a vote. A vote from an incarnation that the configuration does not list is ignored, as that machine may
-    /// have lost its disk since.
-    pub(super) fn count_vote(&mut self, voter: NodeId, life: Life, out: &mut Vec<Output<C>>) {
-        if self.configuration().life(voter) != life {
-            return;
-        }
+    pub(super) fn count_vote(&mut self, voter: NodeId, out: &mut Vec<Output<C>>) {
         let Role::Candidate { is_pre_vote: false, voters, replies, .. } = &mut self.role else { return };
         *replies += 1;
         voters.insert(voter);

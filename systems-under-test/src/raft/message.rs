@@ -13,9 +13,8 @@ pub type Term = u64;
 /// The index of a log entry, from 1. 0 is before the first entry.
 pub type Index = u64;
 
-/// The incarnation of a machine, which distinguishes it from earlier machines of the same name. The first has 0; later
-/// ones draw a random number when they start with an empty disk. Messages to or from an earlier incarnation are
-/// ignored.
+/// The incarnation of a machine, which distinguishes it from earlier machines of the same name. The first has 0, and
+/// each later one a greater number.
 pub type Life = u64;
 
 /// A log entry.

@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use super::progress::{BATCH, BATCH_BYTES, Flow, Progress};
-use super::{Body, Bug, Command, Entry, Index, Life, NodeId, Output, Payload, Raft, RaftEvent, Role, Term};
+use super::{Body, Bug, Command, Entry, Index, NodeId, Output, Payload, Raft, RaftEvent, Role, Term};
 
 impl<C: Command> Raft<C> {
     /// Appends a command to the log and returns its index. Returns `None` if this node is not the leader or is
@@ -180,25 +180,17 @@ impl<C: Command> Raft<C> {
         self.send(peer, Body::Append { previous_index, previous_term, entries, commit: self.commit, round, life }, out);
     }
 
-    /// Records a response and returns the follower's state. Returns `None` if the response is from an earlier
-    /// incarnation.
-    pub(super) fn record_response(&mut self, peer: NodeId, round: u64, life: Life) -> Option<&mut Progress> {
-        let (now, known) = (self.time.now, self.configuration().life(peer));
+    /// Records a response and returns the follower's state.
+    pub(super) fn record_response(&mut self, peer: NodeId, round: u64) -> Option<&mut Progress> {
+        let now = self.time.now;
         let Role::Leader { progress, .. } = &mut self.role else { return None };
-        let it = progress.get_mut(&peer).filter(|_| known == life)?;
+        let it = progress.get_mut(&peer)?;
         it.heard(round, now);
         Some(it)
     }
 
-    pub(super) fn append_accepted(
-        &mut self,
-        peer: NodeId,
-        index: Index,
-        round: u64,
-        life: Life,
-        out: &mut Vec<Output<C>>,
-    ) {
-        let Some(it) = self.record_response(peer, round, life) else { return };
+    pub(super) fn append_accepted(&mut self, peer: NodeId, index: Index, round: u64, out: &mut Vec<Output<C>>) {
+        let Some(it) = self.record_response(peer, round) else { return };
         it.matches(index);
         self.extend_lease();
         self.advance_commit(out);
@@ -214,11 +206,10 @@ impl<C: Command> Raft<C> {
         peer: NodeId,
         (term, first): (Option<Term>, Index),
         round: u64,
-        life: Life,
         out: &mut Vec<Output<C>>,
     ) {
         let behind_term = term.and_then(|term| self.log.last_of_term(term)).map(|last| last + 1);
-        let Some(it) = self.record_response(peer, round, life) else { return };
+        let Some(it) = self.record_response(peer, round) else { return };
         let moved = it.probes(behind_term.unwrap_or(first));
         self.extend_lease();
         if moved {

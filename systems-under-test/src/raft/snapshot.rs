@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use super::progress::Flow;
 use super::{
-    Body, Bug, Command, HEARTBEAT, Index, Life, Log, NodeId, Output, Place, Raft, RaftEvent, Role, Snapshot,
-    SnapshotHead,
+    Body, Bug, Command, HEARTBEAT, Index, Log, NodeId, Output, Place, Raft, RaftEvent, Role, Snapshot, SnapshotHead,
 };
 
 /// The size of a snapshot piece in bytes. A UDP datagram carries at most 65,507.
@@ -93,10 +92,9 @@ impl<C: Command> Raft<C> {
         peer: NodeId,
         (index, wanted): (Index, u64),
         round: u64,
-        life: Life,
         out: &mut Vec<Output<C>>,
     ) {
-        let Some(it) = self.record_response(peer, round, life) else { return };
+        let Some(it) = self.record_response(peer, round) else { return };
         match &mut it.flow {
             Flow::Snapshot(snapshot, offset) if snapshot.index == index && *offset != wanted => *offset = wanted,
             _ => return,

@@ -2,7 +2,8 @@
 
 use crate::parts::defects::defects;
 use crate::parts::{journal, store};
-use crate::raft;
+use crate::raft::{self, AddedBug};
+use crate::system::{Defect, DefectInfo};
 
 /// Declares the defects, and maps those of the protocol, the store or the journal to their names there.
 macro_rules! defects_of_parts {
@@ -123,6 +124,30 @@ defects_of_parts! {
         "the new version corrects the list of members in its own files, but an old member's snapshot brings the error back" ("etcd#20793");
 }
 
+/// The defects that are newer than [`Bug`], which is released and gains no variant.
+pub(super) const ADDED: &[Defect<AddedBug>] = &[
+    Defect {
+        bug: AddedBug::LateTimeoutNow,
+        info: DefectInfo {
+            name: "late-timeout-now",
+            wrong: "a machine with an empty disk obeys a late order to take over, meant for the one that it replaced",
+            source: "found in this system",
+            mode: "log",
+            difficulty: 5,
+        },
+    },
+    Defect {
+        bug: AddedBug::LateJoin,
+        info: DefectInfo {
+            name: "late-join",
+            wrong: "a late request for admission from a lost machine shuts out the one that replaced it",
+            source: "found in this system",
+            mode: "log",
+            difficulty: 5,
+        },
+    },
+];
+
 /// The defects that show only while the version changes.
 pub const OF_ROLLOUTS: &[&str] = &[
     "flag-reused",
@@ -140,11 +165,11 @@ mod tests {
 
     #[test]
     fn every_defect_names_an_existing_mode() {
-        for defect in LIST {
-            let modes = <crate::RaftKv as crate::system::SystemWithModes>::MODES;
-            assert!(modes.iter().any(|mode| mode.name == defect.info.mode), "{}", defect.info.name);
+        let system = crate::system::SystemInfo::of_family::<crate::RaftKv>();
+        for defect in &system.defects {
+            assert!(system.mode(defect.mode).is_some(), "{}", defect.name);
         }
-        assert_eq!(LIST.len(), 45);
+        assert_eq!(system.defects.len(), 47);
         assert!(OF_ROLLOUTS.iter().all(|name| LIST.iter().any(|defect| defect.info.name == *name)));
     }
 }

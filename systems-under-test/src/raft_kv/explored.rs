@@ -13,7 +13,7 @@ use crate::raft::{self, HardState, Index, Term};
 use crate::system::explored::{Begin, Clocks, Explored, Input, Messages, Party};
 
 use super::RaftKv;
-use super::message::Packet;
+use super::message::{Ask, Packet};
 use super::server::{Output, Server};
 use super::startup::{Process, Startup};
 
@@ -74,10 +74,11 @@ impl Explored for RaftKv {
             seed += 1;
             seed
         };
-        let Startup { start, is_new, .. } = Startup::new(found, process, self.settings, self.bug, chance);
+        let Startup { start, is_new, .. } =
+            Startup::new(found, process, self.settings, self.bug, chance).numbered(start);
         let state = disk.and_then(|disk| disk.state).or(is_new.then(HardState::default));
         let mut out = Vec::new();
-        let server = Server::new(start, self.settings, self.bug, time(clocks), &mut out);
+        let server = Server::new(start, self.settings, self.bug, time(clocks), &mut out).with_added_bug(self.added_bug);
         let mut node = Node { server, state };
         self.carry_out(&mut node, out, clocks, sent);
         node
@@ -92,6 +93,7 @@ impl Explored for RaftKv {
             Input::Message(from, Packet::Request(request)) => {
                 node.server.request(address(from), request.clone(), time, &mut out);
             }
+            Input::Message(_, Packet::Ask(number, ask)) => _ = node.server.operate(*number, ask, &mut out),
             Input::Message(..) => {}
             Input::Timer => node.server.tick(time, &mut out),
         }
@@ -110,8 +112,16 @@ impl Explored for RaftKv {
         message.kind().unwrap_or("message")
     }
 
-    /// Checks that a term has at most one leader (§5.2) and that nodes agree on all entries that both consider
-    /// committed (§5.4.3).
+    fn transfer_request(&self, to: u8) -> Option<Packet> {
+        Some(Packet::Ask(0, Ask::Transfer(to)))
+    }
+
+    fn committed(&self, node: &Node) -> u64 {
+        node.server.raft().commit()
+    }
+
+    /// Checks that a term has at most one leader (§5.2), that nodes agree on all entries that both consider committed,
+    /// and that leaders have these entries (§5.4.3).
     fn broken(&self, nodes: &[&Node]) -> Option<String> {
         let mut leaders: BTreeMap<Term, usize> = BTreeMap::new();
         for (at, node) in nodes.iter().enumerate() {
@@ -133,6 +143,19 @@ impl Explored for RaftKv {
                 }
             }
         }
-        None
+        leaders.into_values().find_map(|leader| incomplete_log(nodes, leader))
     }
+}
+
+/// Describes a leader whose log ends before an entry that was committed in its term or earlier.
+fn incomplete_log(nodes: &[&Node], leader: usize) -> Option<String> {
+    let raft = nodes[leader].server.raft();
+    let end = raft.log().last_index();
+
+    let not_newer = nodes.iter().map(|node| node.server.raft()).filter(|other| other.term() <= raft.term());
+    let committed = not_newer.map(raft::Raft::commit).max()?;
+
+    (end < committed).then(|| {
+        format!("n{} leads with a log that ends at index {end}, although index {committed} was committed", leader + 1)
+    })
 }

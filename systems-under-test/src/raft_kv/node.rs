@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::parts::alarm::Alarm;
 use crate::parts::journal::Corruption;
 use crate::parts::{journal, packet};
-use crate::raft::{self, Body, HardState, Index, Life, Message, NodeId, Term, Time};
+use crate::raft::{self, AddedBug, Body, HardState, Index, Life, Message, NodeId, Term, Time};
 use crate::system::{Address, Failure, Node, Socket};
 
 use super::defects::Bug;
@@ -29,6 +29,15 @@ const NEEDS_VERSION_2: [&str; 2] = ["needs-version-2", "needs-version-2-copy"];
 
 /// Runs a node until its process dies.
 pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
+    serve_with(node, settings, bug, None).await
+}
+
+pub(super) async fn serve_with(
+    node: Node,
+    settings: Settings,
+    bug: Option<Bug>,
+    added_bug: Option<AddedBug>,
+) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
     if settings.version == 1 && node.disk.list().iter().any(|name| NEEDS_VERSION_2.contains(&name.as_str())) {
         return Err("this disk needs version 2".into());
@@ -46,7 +55,8 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
     }
     let process =
         Process { me: node.number() as NodeId, nodes: node.cluster.len() as NodeId, is_replacement: node.has_new_disk };
-    let Startup { start, is_new, defect_bit } = Startup::new(found, process, settings, bug, || node.chance.next_u64());
+    let Startup { start, is_new, defect_bit } =
+        Startup::new(found, process, settings, bug, || node.chance.next_u64()).numbered(node.start);
     if defect_bit {
         tracing::info!(event = "defect-bit");
     }
@@ -62,7 +72,7 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
         tracing::info!(event = "recovered-from-disk", entries = end, term, base, chain, vote, life);
     }
     let mut out = Vec::new();
-    let server = Server::new(start, settings, bug, time_of(&node), &mut out);
+    let server = Server::new(start, settings, bug, time_of(&node), &mut out).with_added_bug(added_bug);
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
     let lazy = settings.lazy_sync || bug == Some(Bug::AckBeforeSync);
     Driver { node, socket, storage, server, peers, life, lazy, bug, lazy_sync: None, voted: None, acknowledged: 0 }

@@ -4,7 +4,7 @@ mod versions;
 
 use std::collections::BTreeMap;
 
-use crate::raft::{self, Body, Change, Index, NodeId, Payload, Raft, Refusal, Start, Term, Time};
+use crate::raft::{self, AddedBug, Body, Change, Index, NodeId, Payload, Raft, Refusal, Start, Term, Time};
 use crate::system::Address;
 
 use super::defects::Bug;
@@ -137,6 +137,10 @@ impl Server {
         }
         server.restore(out);
         server
+    }
+
+    pub(super) fn with_added_bug(self, bug: Option<AddedBug>) -> Server {
+        Server { raft: self.raft.with_added_bug(bug), ..self }
     }
 
     /// The consensus module.

@@ -60,6 +60,16 @@ impl Startup {
         };
         Startup { start, is_new: found.state.is_none() && !is_joining, defect_bit: has_lost_its_disk && !is_joining }
     }
+
+    /// Orders a new incarnation after all earlier ones, by the number of this start of the node. An empty disk cannot
+    /// provide that order, and a leader needs it to tell a late request for admission from a new one.
+    pub fn numbered(mut self, start: u32) -> Startup {
+        if self.start.is_joining {
+            let random = self.start.state.life >> 32;
+            self.start.state.life = u64::from(start) << 32 | random;
+        }
+        self
+    }
 }
 
 #[cfg(test)]

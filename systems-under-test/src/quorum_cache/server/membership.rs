@@ -48,7 +48,10 @@ impl Server {
             self.discard_data(out);
         }
         let members = self.view.all();
-        self.lacking.retain(|(node, _)| members.contains(node));
+        if !self.lacking.is_empty() {
+            self.lacking.retain(|(node, _)| members.contains(node));
+            self.report_if_refilled(out);
+        }
         out.push(Output::Write(Record::Lacking(self.lacking.clone())));
         self.redirect_hints(time, out);
         self.delete_foreign_keys(out);
@@ -178,6 +181,10 @@ impl Server {
             self.join(key, cell, true, time, out);
         }
         out.push(Output::Write(Record::Lacking(self.lacking.clone())));
+        self.report_if_refilled(out);
+    }
+
+    pub(super) fn report_if_refilled(&self, out: &mut Vec<Output>) {
         if self.lacking.is_empty() {
             out.push(Output::Tell(CacheEvent::Refilled));
         }

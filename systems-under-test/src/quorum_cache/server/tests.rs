@@ -351,3 +351,24 @@ fn a_process_that_discards_its_data_twice_gives_no_identifier_twice() {
     elements.sort_unstable();
     assert_eq!(elements, [1, 2]);
 }
+
+#[test]
+fn late_messages_of_a_lost_machine_do_not_make_its_successor_discard_its_data() {
+    let replace = |cluster: &mut Cluster, nth, life| {
+        let settings = cluster.settings;
+        let start = Start { me: 2, nodes: 3, records: Vec::new(), is_replaced: true, life, settings, bug: None };
+        cluster.servers[2] = Server::numbered(start, nth, 3, cluster.time, &mut Vec::new());
+    };
+    let mut cluster = Cluster::new(3, "abd");
+    replace(&mut cluster, 2, 99);
+    cluster.run(1);
+    let late = std::mem::take(&mut cluster.under_way);
+    assert!(late.iter().any(|(from, ..)| *from == 2));
+
+    replace(&mut cluster, 3, 7);
+    cluster.run(200);
+    cluster.under_way.extend(late);
+    cluster.run(200);
+
+    assert_eq!(cluster.told.iter().filter(|told| **told == (2, CacheEvent::Refilled)).count(), 1);
+}

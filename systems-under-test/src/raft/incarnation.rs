@@ -1,0 +1,166 @@
+//! Incarnations: a machine with an empty disk replaces another of the same name, whose messages may still arrive.
+//! Every message passes [`Raft::screen`] before it can change the term, the vote or the log.
+//!
+//! ```text
+//!   Append, InstallSnapshot                 must name this incarnation
+//!   Vote, Matched, Conflict, SnapshotWants  must come from the incarnation that the configuration lists
+//!   Join                                    admits only a later incarnation than the listed one
+//!   TimeoutNow                              is obeyed only if the configuration lists this incarnation
+//!   AskPreVote, PreVote                     promise nothing
+//!   RequestVote                             may win a vote for the sender's successor. That one stands only after its
+//!                                           admission has committed, so its log is the newer of the two
+//!   AskReadIndex, ReadIndex                 carry an id that no other process uses
+//! ```
+
+use super::{AddedBug, Body, Command, Life, NodeId, Output, Progress, Raft, RaftEvent, Role};
+
+impl<C: Command> Raft<C> {
+    /// Handles admissions, and returns true if the rest of the protocol may see the message.
+    pub(super) fn screen(&mut self, from: NodeId, body: &Body<C>, out: &mut Vec<Output<C>>) -> bool {
+        match *body {
+            Body::Append { life, .. } | Body::InstallSnapshot { life, .. } => self.accept_leader(from, life, out),
+            _ if self.is_joining => false,
+            Body::Vote { life, .. }
+            | Body::Matched { life, .. }
+            | Body::Conflict { life, .. }
+            | Body::SnapshotWants { life, .. } => life == self.configuration().life(from),
+            Body::Join { life } if life != self.configuration().life(from) => {
+                self.admit(from, life, out);
+                false
+            }
+            Body::TimeoutNow => self.is_listed() || self.triggers(AddedBug::LateTimeoutNow, out),
+            Body::Join { .. }
+            | Body::AskPreVote { .. }
+            | Body::PreVote { .. }
+            | Body::RequestVote { .. }
+            | Body::AskReadIndex { .. }
+            | Body::ReadIndex { .. } => true,
+        }
+    }
+
+    /// Returns true if the configuration lists this incarnation. Until then, its vote belongs to an earlier machine.
+    pub(super) fn is_listed(&self) -> bool {
+        self.configuration().life(self.me) == self.state.life
+    }
+
+    pub(super) fn ask_to_join(&self, out: &mut Vec<Output<C>>) {
+        let life = self.state.life;
+        for peer in self.configuration().members().into_iter().filter(|peer| *peer != self.me) {
+            self.send(peer, Body::Join { life }, out);
+        }
+    }
+
+    /// Returns true if a leader addresses this incarnation. The first such message admits a machine with an empty disk.
+    fn accept_leader(&mut self, leader: NodeId, addressed: Life, out: &mut Vec<Output<C>>) -> bool {
+        let life = self.state.life;
+        if addressed != life {
+            // The admission may have been truncated. The part of the log that has arrived may list neither this node
+            // nor the leader as a member, so the timer alone would never ask the leader.
+            if !self.is_joining && !self.may_stand() {
+                self.send(leader, Body::Join { life }, out);
+            }
+            return false;
+        }
+
+        if self.is_joining {
+            self.is_joining = false;
+            self.persist_state(out);
+            out.push(Output::Tell(self.state.term, RaftEvent::Joined));
+        }
+        true
+    }
+
+    /// Admits a member that has a new machine with an empty disk. It loses its vote, since it has forgotten its votes
+    /// and entries, and becomes a learner. A removed node is not admitted: only an operator can add it again.
+    fn admit(&mut self, node: NodeId, life: Life, out: &mut Vec<Output<C>>) {
+        let current = self.configuration();
+        if !self.leads() || !current.is_member(node) {
+            return;
+        }
+        if life < current.life(node) && !self.triggers(AddedBug::LateJoin, out) {
+            return;
+        }
+
+        let mut next = current.without(node);
+        next.learners.insert(node);
+        next.lives.insert(node, life);
+
+        // While another change is in progress this one is refused, and the machine asks again.
+        if !next.voters.is_empty() && self.begin_change(next, out).is_ok() {
+            let fresh = Progress::unknown(self.log.last_index() + 1, self.time.now);
+            if let Role::Leader { progress, .. } = &mut self.role {
+                progress.insert(node, fresh);
+            }
+        }
+    }
+
+    /// Returns true if this defect is planted, and reports that it takes effect.
+    fn triggers(&self, bug: AddedBug, out: &mut Vec<Output<C>>) -> bool {
+        let is_planted = self.added_bug == Some(bug);
+        if is_planted {
+            out.push(Output::Tell(self.state.term, RaftEvent::DefectBit));
+        }
+        is_planted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::test_node::*;
+    use super::super::{HardState, Start, Time};
+    use super::*;
+
+    /// Node 0 in incarnation 77, admitted in term 5, but still without entries.
+    fn admitted() -> Node {
+        let state = HardState { term: 5, vote: None, life: 77 };
+        Raft::new(Start { state, ..start(0, 5, &[]) }, Time::default())
+    }
+
+    fn commit(leader: &mut Node) {
+        let end = leader.log().last_index();
+        leader.synced(end, &mut Vec::new());
+        deliver(leader, 1, 5, matched(end, 0));
+    }
+
+    /// A leader that has committed the admission of node 2 in incarnation 77.
+    fn leader() -> Node {
+        let mut raft = elected(&[]);
+        commit(&mut raft);
+        deliver(&mut raft, 2, 0, Body::Join { life: 77 });
+        commit(&mut raft);
+        raft
+    }
+
+    #[test]
+    fn a_new_machine_does_not_take_over_for_its_predecessor() {
+        for (bug, term) in [(None, 5), (Some(AddedBug::LateTimeoutNow), 6)] {
+            let mut raft = admitted().with_added_bug(bug);
+            deliver(&mut raft, 1, 5, Body::TimeoutNow);
+            assert_eq!(raft.term(), term, "{bug:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_later_incarnation_replaces_the_listed_one() {
+        for (bug, life, listed) in [(None, 76, 77), (None, 0, 77), (None, 78, 78), (Some(AddedBug::LateJoin), 76, 76)] {
+            let mut raft = leader().with_added_bug(bug);
+            deliver(&mut raft, 2, 0, Body::Join { life });
+            assert_eq!(raft.configuration().life(2), listed, "{bug:?}");
+        }
+    }
+
+    #[test]
+    fn the_term_of_an_earlier_incarnation_deposes_no_leader() {
+        let mut raft = leader();
+        assert_eq!(deliver(&mut raft, 2, 9, Body::Conflict { term: None, first: 1, round: 0, life: 0 }), []);
+        assert!(raft.leads());
+    }
+
+    #[test]
+    fn a_machine_asks_again_if_the_leader_does_not_know_of_its_admission() {
+        let mut raft = admitted();
+        let out = deliver(&mut raft, 1, 6, append((0, 0), &[6], 0));
+        assert_eq!(answer(&out), Some(&Body::Join { life: 77 }));
+        assert_eq!(raft.log().last_index(), 0);
+    }
+}
