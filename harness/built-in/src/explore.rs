@@ -18,6 +18,7 @@
 //!   delay are one case.
 //! - A crash during a step is a crash before it, or after it with its messages lost.
 //! - The first client of a node may do anything, a later one only reads, and the last operation is a read.
+//! - Only one node loses its disk, though it may do so repeatedly.
 //! - Claims about the end of a run, such as `eventual`, are not judged.
 
 mod course;
@@ -42,8 +43,8 @@ use shakedown_systems::{
 use shakedown_workloads::Invoke;
 
 use scope::{SCOPES, Scope, Variant};
-use search::{Coverage, Found, Judges, begun, falling_behind, search};
-use world::World;
+use search::{Coverage, Found, Judges, await_first_commit, begun, falling_behind, search, warm_up};
+use world::{Move, World};
 
 /// A system that can be explored.
 pub trait Explorer: Sync {
@@ -102,8 +103,7 @@ where
 {
     fn system_in(mode: &str, defect: Option<&str>) -> (F, &'static [Claim]) {
         let mode = F::MODES.iter().find(|known| known.name == mode).unwrap_or(&F::MODES[0]);
-        let defect = F::DEFECTS.iter().find(|known| Some(known.info.name) == defect);
-        (F::new(mode.value, defect.map(|defect| defect.bug)), mode.claims)
+        (F::with_defect_named(mode.value, defect), mode.claims)
     }
 
     /// The scope with as many nodes as the mode needs.
@@ -113,7 +113,15 @@ where
     }
 
     fn beginning(system: &F, scope: &Scope, Variant { seed, slow, .. }: Variant) -> World<F> {
-        let mut world = begun(system, World::new(system, scope.nodes, 2 * scope.nodes, seed), 1);
+        let mut world = World::new(system, scope.nodes, 2 * scope.nodes, seed);
+        if scope.bounds.has_absent_node {
+            world.make(system, Move::Isolate(scope.nodes - 1));
+            await_first_commit(system, &mut world);
+        } else {
+            warm_up(system, &mut world);
+        }
+
+        let mut world = begun(system, world, 1);
         if let Some((slow, bound)) = slow {
             world.drift(slow, bound);
         }

@@ -21,6 +21,8 @@ fn defects_that_need_an_exact_order_are_found() {
     for (system, mode, defect, summary) in [
         ("raft-kv", "read-index", "read-ids-reused", "one late message and one restart"),
         ("raft-kv", "lease", "lease-on-old-time", "one node cut off while timers fire"),
+        ("raft-kv", "log", "late-join", "a disk lost twice, and a late message or copy"),
+        ("raft-kv", "log", "late-timeout-now", "a bare majority, a transfer, a lost disk, two late messages"),
         ("quorum-cache", "abd", "late-store-revives", "one late message that outlives a long wait"),
         ("quorum-cache", "abd", "ack-of-lost-disk", "two late messages and a lost disk"),
         ("saga", "backward", "compensates-empty", "one late message and one restart"),
@@ -59,6 +61,15 @@ fn a_small_scope_is_explored_completely_without_violations() {
         let coverage = explore(system, mode, None, scope, 1_000_000);
         assert!(coverage.found.is_none(), "{mode}: {:?}", coverage.found);
         assert!(coverage.is_complete && coverage.worlds > 100, "{mode}: {} states", coverage.worlds);
+    }
+}
+
+#[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
+fn late_messages_do_not_harm_a_machine_that_replaced_another() {
+    for scope in SCOPES.iter().filter(|scope| scope.bounds.must_catch_up) {
+        let coverage = explore("raft-kv", "log", None, scope, 1_000_000);
+        assert!(coverage.found.is_none() && coverage.is_complete, "{}: {coverage:?}", scope.summary);
     }
 }
 

@@ -40,6 +40,12 @@ pub enum Move {
     Tick,
     /// Lets so much time pass that every timeout fires. Delayed messages stay delayed.
     Wait,
+    /// The operator asks for a transfer of the leadership to a node.
+    Transfer(u8),
+    /// Lets time pass until a node sends a message. It saves the many single timers before a new machine acts.
+    Await(u8),
+    /// Lets time pass until all nodes have caught up. It is a violation if they do not.
+    CatchUp,
 }
 
 /// The possible next moves, each with the remaining bounds and its number of disturbances.
@@ -64,6 +70,8 @@ pub fn moves<E: Explored>(
         add_operations(&mut all, system, world, left, (nodes, clients));
         add_isolation(&mut all, world, left, nodes);
         add_timers(&mut all, world, left);
+        add_transfers(&mut all, left, nodes);
+        add_readmission(&mut all, world, left);
     }
     all
 }
@@ -133,7 +141,27 @@ fn add_restarts<E: Explored>(all: &mut Vec<(Move, Bounds, usize)>, world: &World
     if left.replaced > 0 {
         // Losing a disk matters even if no message is delayed: the node sends other messages afterwards.
         let less = Bounds { replaced: left.replaced - 1, ..less };
-        all.extend((0..nodes).map(|node| (Move::Replace(node), less, 1)));
+        let frail = world.replaced().map_or(0..nodes, |node| node..node + 1);
+        all.extend(frail.map(|node| (Move::Replace(node), less, 1)));
+    }
+}
+
+fn add_transfers(all: &mut Vec<(Move, Bounds, usize)>, left: Bounds, nodes: u8) {
+    if left.transfers > 0 {
+        let less = Bounds { transfers: left.transfers - 1, ..left };
+        all.extend((0..nodes).map(|node| (Move::Transfer(node), less, 1)));
+    }
+}
+
+/// A machine with a new disk rejoins step by step, so that late messages can arrive in between.
+fn add_readmission<E: Explored>(all: &mut Vec<(Move, Bounds, usize)>, world: &World<E>, left: Bounds) {
+    let Some(node) = world.replaced() else { return };
+
+    if left.awaits > 0 && world.isolated() != Some(node) {
+        all.push((Move::Await(node), Bounds { awaits: left.awaits - 1, ..left }, 0));
+    }
+    if left.must_catch_up && world.isolated().is_none() && world.held().is_empty() {
+        all.push((Move::CatchUp, Bounds::default(), 0));
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 use shakedown_engine::faults::{
-    CLIENTS, ClockDrift, ClockJump, Crash, FaultKind, Kill, LateMessage, Partition, Pause, Wipe,
+    CLIENTS, ClockDrift, ClockJump, Crash, FaultKind, Kill, LateMessage, Partition, Pause, Transfer, Wipe,
 };
 use shakedown_engine::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use shakedown_system::explored::{Explored, Party};
@@ -72,9 +72,20 @@ pub fn write<E: Explored>(
 ) -> Result<(), serde_json::Error> {
     let mut clients: Vec<Scripted> = plan.clients.iter().map(|_| (0, ClientPlan { operations: Vec::new() })).collect();
     clients[0] = (first_ended_ms, plan.clients[0].clone());
-    let mut script = Script { nodes: &plan.nodes, now: BEGINS_MS, faults: Vec::new(), late: Vec::new(), clients };
+    let mut script = Script {
+        nodes: &plan.nodes,
+        now: BEGINS_MS,
+        awaited_since: None,
+        faults: Vec::new(),
+        late: Vec::new(),
+        clients,
+    };
     if let Some((slow, bound)) = found.variant.slow {
         script.add_drift(slow, bound);
+    }
+    if let Some(node) = world.isolated() {
+        let sides = vec![vec![plan.nodes[usize::from(node)].clone()]];
+        script.faults.push(fault_at(0, LASTING_MS, FaultKind::Partition(Partition { sides })));
     }
     for step in &found.moves {
         let before = world.time();
@@ -107,6 +118,8 @@ struct Script<'a> {
     nodes: &'a [String],
     /// In milliseconds.
     now: u64,
+    /// The start of the previous move, if that was [`Move::Await`].
+    awaited_since: Option<u64>,
     faults: Vec<Fault>,
     late: Vec<Late>,
     clients: Vec<Scripted>,
@@ -124,18 +137,23 @@ impl Script<'_> {
 
     /// Adds a move. `world` is the state before it.
     fn add<E: Explored>(&mut self, system: &E, world: &World<E>, step: Move) -> Result<(), serde_json::Error> {
+        let awaited_since = self.awaited_since.take();
+
         match step {
             Move::Deliver => self.now += 1,
+            Move::Await(_) => self.awaited_since = Some(self.now),
             Move::Invoke(client, choice) => {
                 let operation = operation_of(system, self.nodes, client, world.done(client), choice)?;
                 invoke(&mut self.clients[usize::from(client)], self.now, operation);
             }
             Move::Hold(at) | Move::Copy(at) => {
                 let fault = late_message(system, world, at, matches!(step, Move::Copy(_)), self.nodes);
-                // Messages in flight were sent in this millisecond. A client sends in the next one.
-                let fault = fault_at(self.now, 2, FaultKind::LateMessage(fault));
+                // Messages in flight were sent in this millisecond. A client sends in the next one. An awaited message
+                // follows a random timeout, which may be shorter in the plan.
+                let since = awaited_since.unwrap_or(self.now);
+                let fault = fault_at(since, self.now - since + 2, FaultKind::LateMessage(fault));
                 let hash = world.in_flight()[usize::from(at)].hash();
-                self.late.push(Late { fault, sent_ms: self.now, hash });
+                self.late.push(Late { fault, sent_ms: since, hash });
             }
             Move::Release(at) => self.release(world.held()[usize::from(at)].hash()),
             Move::Rejoin => self.end(world.isolated()),
@@ -201,6 +219,7 @@ fn fault_of(step: Move, nodes: &[String]) -> Option<(FaultKind, u64, u64)> {
         Move::Kill(node, _) => Some((FaultKind::Kill(Kill { nodes: only(node) }), LASTING_MS, 0)),
         Move::Pause(node) => Some((FaultKind::Pause(Pause { nodes: only(node) }), LASTING_MS, 0)),
         Move::Isolate(node) => Some((FaultKind::Partition(Partition { sides: vec![only(node)] }), LASTING_MS, 0)),
+        Move::Transfer(node) => Some((FaultKind::Transfer(Transfer { node: nodes[usize::from(node)].clone() }), 0, 0)),
         Move::SetClocks => {
             let nodes = nodes.to_vec();
             Some((FaultKind::ClockJump(ClockJump { nodes, by_ms: 5_000 }), LASTING_MS, 0))

@@ -30,6 +30,14 @@ pub struct Bounds {
     pub returns: u8,
     /// Processes that pause for a second or longer.
     pub pauses: u8,
+    /// Transfers of the leadership.
+    pub transfers: u8,
+    /// Waits for the next message of a machine with a new disk.
+    pub awaits: u8,
+    /// True if all nodes must catch up after a lost disk.
+    pub must_catch_up: bool,
+    /// True if the last node has been isolated since the cluster started.
+    pub has_absent_node: bool,
     /// True if one node has missed some writes when the search begins.
     pub has_lagging_node: bool,
 }
@@ -61,6 +69,10 @@ const NONE: Bounds = Bounds {
     kills: 0,
     returns: 0,
     pauses: 0,
+    transfers: 0,
+    awaits: 0,
+    must_catch_up: false,
+    has_absent_node: false,
     has_lagging_node: false,
 };
 
@@ -72,6 +84,37 @@ pub const SCOPES: &[Scope] = &[
         summary: "one late message that outlives a long wait",
         clients: 1,
         bounds: Bounds { operations: 3, held: 1, waits: 1, ..NONE },
+        ..USUAL
+    },
+    Scope {
+        summary: "a disk lost twice, and a late message or copy",
+        clients: 1,
+        bounds: Bounds {
+            operations: 1,
+            held: 1,
+            copies: 1,
+            restarts: 2,
+            replaced: 2,
+            awaits: 4,
+            must_catch_up: true,
+            ..NONE
+        },
+        ..USUAL
+    },
+    Scope {
+        summary: "a bare majority, a transfer, a lost disk, two late messages",
+        clients: 1,
+        bounds: Bounds {
+            operations: 1,
+            held: 2,
+            restarts: 1,
+            replaced: 1,
+            transfers: 1,
+            awaits: 2,
+            must_catch_up: true,
+            has_absent_node: true,
+            ..NONE
+        },
         ..USUAL
     },
     Scope {
@@ -135,10 +178,11 @@ const SEEDS: u64 = 4;
 impl Scope {
     /// False if a mode claims nothing under these disturbances, or they do not concern it.
     pub fn applies_to(&self, mode: &ModeInfo) -> bool {
-        let Bounds { held, isolated, clocks, replaced, pauses, has_lagging_node, .. } = self.bounds;
+        let Bounds { held, isolated, clocks, replaced, pauses, transfers, has_lagging_node, .. } = self.bounds;
         let faults = [(held, "late-message"), (isolated, "partition"), (clocks, "clock-jump"), (replaced, "wipe")];
         let is_excluded = faults.iter().any(|(count, fault)| *count > 0 && mode.excludes.contains(fault));
         let applies = (replaced == 0 || mode.endures.contains(&"wipe"))
+            && (transfers == 0 || mode.operator.contains(&"transfer"))
             // Nodes catch up with a leader.
             && (!has_lagging_node || !mode.roles.is_empty())
             // Each pause simulates a second, so only systems that are built against pauses get them.

@@ -176,14 +176,30 @@ fn fingerprint(left: Bounds) -> u64 {
     hasher.finish()
 }
 
-/// A cluster that is ready: it has a leader, and each client has completed an operation.
-pub fn begun<E: Explored>(system: &E, mut world: World<E>, clients: u8) -> World<E> {
-    // Nodes that started together have timers that fire together. A search that begins between two such timers would
-    // spend its timer budget on the remaining ones.
-    while world.time() < Duration::from_secs(1) || world.has_due_timer(system) {
+/// The time within which a new cluster has a leader.
+const WARM_UP: Duration = Duration::from_secs(1);
+
+/// Runs a new cluster until its first leader has committed an entry. A leader that has just been elected does not yet
+/// know that a node is absent, and so still counts on it.
+pub fn await_first_commit<E: Explored>(system: &E, world: &mut World<E>) {
+    while world.time() < WARM_UP && world.committed(system) == 0 {
         world.make(system, Move::Tick);
         world.settle(system);
     }
+}
+
+/// Runs a new cluster until it has a leader and is idle.
+pub fn warm_up<E: Explored>(system: &E, world: &mut World<E>) {
+    // Nodes that started together have timers that fire together. A search that begins between two such timers would
+    // spend its timer budget on the remaining ones.
+    while world.time() < WARM_UP || world.has_due_timer(system) {
+        world.make(system, Move::Tick);
+        world.settle(system);
+    }
+}
+
+/// A cluster in which each client has completed an operation.
+pub fn begun<E: Explored>(system: &E, mut world: World<E>, clients: u8) -> World<E> {
     for client in 0..clients {
         world.make(system, Move::Invoke(client, 0));
         world.settle(system);

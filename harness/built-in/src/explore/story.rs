@@ -18,6 +18,10 @@ fn name(party: Party) -> String {
 /// Describes the moves from the start, and the outcome of each operation.
 pub fn describe<E: Explored>(system: &E, mut world: World<E>, moves: &[Move]) -> Vec<String> {
     let mut lines = Vec::new();
+    if let Some(node) = world.isolated() {
+        lines.push(format!("n{} has been cut off from its peers since the start", node + 1));
+    }
+
     let mut before = world.history();
     let mut ticked = false;
     for step in moves {
@@ -53,6 +57,9 @@ pub fn describe<E: Explored>(system: &E, mut world: World<E>, moves: &[Move]) ->
             Move::SetClocks => Some("all clocks are set 5 s ahead".to_owned()),
             Move::Tick => (!ticked).then(|| "time passes, and timers fire".to_owned()),
             Move::Wait => Some("5 s pass".to_owned()),
+            Move::Transfer(node) => Some(format!("the operator asks for n{} as the leader", node + 1)),
+            Move::Await(node) => Some(format!("time passes until n{} sends a message", node + 1)),
+            Move::CatchUp => Some("the nodes get up to 5 s to catch up".to_owned()),
         };
         ticked = *step == Move::Tick || ticked && *step == Move::Deliver;
         lines.extend(line);

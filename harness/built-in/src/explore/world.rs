@@ -16,7 +16,7 @@ use super::past::Past;
 
 /// The clock change of [`Move::SetClocks`].
 const AHEAD: Duration = Duration::from_secs(5);
-/// The duration of [`Move::Wait`].
+/// The duration of [`Move::Wait`], and the limit of [`Move::Await`] and [`Move::CatchUp`].
 const WAIT: Duration = Duration::from_secs(5);
 /// The time that passes in [`Move::Pause`].
 const PAUSE: Duration = Duration::from_secs(1);
@@ -78,6 +78,7 @@ pub struct World<E: Explored> {
     queued: Vec<InFlight<E::Message>>,
     has_been_killed: bool,
     isolated: Option<u8>,
+    replaced: Option<u8>,
     time: Duration,
     /// The clock of each node.
     courses: Rc<[Course]>,
@@ -98,6 +99,7 @@ impl<E: Explored> Clone for World<E> {
             queued: self.queued.clone(),
             has_been_killed: self.has_been_killed,
             isolated: self.isolated,
+            replaced: self.replaced,
             time: self.time,
             courses: Rc::clone(&self.courses),
             ahead: self.ahead,
@@ -132,6 +134,7 @@ impl<E: Explored> World<E> {
             queued: Vec::new(),
             has_been_killed: false,
             isolated: None,
+            replaced: None,
             time: Duration::from_millis(1),
             courses: vec![Course { since: Duration::ZERO, run: Duration::ZERO, rate: 1.0 }; nodes.into()].into(),
             ahead: Duration::ZERO,
@@ -201,6 +204,16 @@ impl<E: Explored> World<E> {
         self.isolated
     }
 
+    /// The node that has lost a disk.
+    pub fn replaced(&self) -> Option<u8> {
+        self.replaced
+    }
+
+    /// The greatest index that a node knows to be committed.
+    pub fn committed(&self, system: &E) -> u64 {
+        self.nodes.iter().map(|node| system.committed(&node.state)).max().unwrap_or(0)
+    }
+
     pub fn activity(&self, node: u8) -> Activity {
         self.nodes[usize::from(node)].activity
     }
@@ -240,6 +253,7 @@ impl<E: Explored> World<E> {
         self.in_flight.iter().chain(&self.held).chain(&self.queued).for_each(|message| hasher.write_u64(message.hash));
         hasher.write_u64(self.history_hash());
         self.isolated.hash(&mut hasher);
+        self.replaced.hash(&mut hasher);
         self.ahead.hash(&mut hasher);
         self.time.hash(&mut hasher);
         hasher.digest128()
@@ -269,7 +283,10 @@ impl<E: Explored> World<E> {
                 self.deliver(system, message);
             }
             Move::Restart(node) => self.restart(system, node, false),
-            Move::Replace(node) => self.restart(system, node, true),
+            Move::Replace(node) => {
+                self.replaced = Some(node);
+                self.restart(system, node, true);
+            }
             Move::Isolate(node) => {
                 self.isolated = Some(node);
                 let in_flight = std::mem::take(&mut self.in_flight);
@@ -289,6 +306,49 @@ impl<E: Explored> World<E> {
                 self.wait(system, PAUSE);
             }
             Move::Resume(node) => self.resume(system, node),
+            Move::Transfer(to) => self.transfer(system, to),
+            Move::Await(node) => self.await_message(system, Party::Node(node)),
+            Move::CatchUp => self.catch_up(system),
+        }
+    }
+
+    fn transfer(&mut self, system: &E, to: u8) {
+        let Some(request) = system.transfer_request(to) else { return };
+
+        for node in 0..self.nodes() {
+            if self.activity(node) == Activity::Runs {
+                self.step(system, Party::Node(node), Input::Message(Party::Client(0), &request));
+            }
+        }
+    }
+
+    fn await_message(&mut self, system: &E, sender: Party) {
+        let until = self.time + WAIT;
+        for _ in 0..DELIVERIES {
+            if self.time >= until || self.in_flight.iter().any(|message| message.from == sender) {
+                return;
+            }
+
+            if self.is_quiet() {
+                self.fire_next(system);
+            } else {
+                self.deliver_all(system);
+            }
+        }
+    }
+
+    fn catch_up(&mut self, system: &E) {
+        let goal = self.committed(system);
+        let until = self.time + WAIT;
+
+        while let Some(behind) = self.nodes.iter().position(|node| system.committed(&node.state) < goal) {
+            if self.time >= until {
+                self.broken.get_or_insert(format!("n{} does not catch up with the committed index {goal}", behind + 1));
+                return;
+            }
+
+            self.fire_next(system);
+            self.settle(system);
         }
     }
 
