@@ -44,7 +44,8 @@ fn milder(fault: &FaultRecord, kind: &str, result: Trial, is_only: bool) -> Opti
     match result {
         Trial::Passed => {
             let lost = fault.effects.get("bytes lost").filter(|bytes| **bytes > 0).map(|bytes| counted(*bytes, "byte"));
-            let detail = lost.map(|lost| format!(": the failure needs the loss of unsynced data ({lost} in all)"));
+            let data = if fault.kind == "wipe" { "the disk" } else { "unsynced data" };
+            let detail = lost.map(|lost| format!(": the failure needs the loss of {data} ({lost} in all)"));
             Some(format!("With a {kind} {place}, it passes too{}", detail.unwrap_or_default()))
         }
         Trial::Failed => Some(format!("With a {kind} {place}, it fails alike")),
