@@ -156,6 +156,11 @@ impl Script<'_> {
                 self.late.push(Late { fault, sent_ms: since, hash });
             }
             Move::Release(at) => self.release(world.held()[usize::from(at)].hash()),
+            Move::CatchUp => {
+                // Faults end with the last operation, and this violation needs none of its own.
+                let operation = operation_of(system, self.nodes, 0, world.done(0), 0)?;
+                invoke(&mut self.clients[0], self.now, operation);
+            }
             Move::Rejoin => self.end(world.isolated()),
             Move::Resume(node) => self.end(Some(node)),
             Move::Restart(node) if world.activity(node) == Activity::Down => self.end(Some(node)),
