@@ -5,6 +5,7 @@ mod inspector;
 mod looks;
 mod pace;
 mod run;
+mod schedule;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ use crate::spec::RunSpec;
 use crate::untyped::{AnyClient, Planned};
 use commands::Commands;
 use looks::Looks;
+use schedule::Schedule;
 
 pub(crate) use commands::FaultCommand;
 pub use inspector::{Inspector, Visits};
@@ -74,6 +76,9 @@ pub struct Shared {
     stop_ms: u64,
     /// A workload with an open load overrides it.
     pace: Pace,
+    schedule: Schedule,
+    /// The newest process number of each client.
+    processes: Vec<Cell<u32>>,
     /// `None` unless the runner [asks for them](Shared::recording_steps).
     invoked: Option<RefCell<Vec<InvokedStep>>>,
     /// `None` if the load ends at `stop_ms`.
@@ -102,6 +107,8 @@ impl Shared {
             clients,
             stop_ms,
             pace: Pace::AfterAnswer,
+            schedule: Schedule::default(),
+            processes: (0..clients).map(Cell::new).collect(),
             invoked: None,
             further_steps: None,
             last_of_session: RefCell::default(),
@@ -134,6 +141,11 @@ impl Shared {
     /// The recorded steps, in the order of their completion.
     pub fn take_steps(&self) -> Vec<InvokedStep> {
         self.invoked.as_ref().map(RefCell::take).unwrap_or_default()
+    }
+
+    /// The newest process number of a client.
+    pub fn process_of(&self, client: u32) -> u32 {
+        self.processes[client as usize].get()
     }
 
     /// The number of clients.

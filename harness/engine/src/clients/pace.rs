@@ -6,13 +6,11 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
+use super::schedule::{self, DueStep};
 use super::{ClientRun, Phase, Shared, Step};
 use crate::runner::MILLISECOND;
 use crate::simulation::host_context;
 use crate::untyped::AnyClient;
-
-/// A scheduled operation is left out if its client is still busy this long after it was due.
-const PATIENCE_MS: u64 = 500;
 
 /// The meaning of the pauses in a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +18,7 @@ const PATIENCE_MS: u64 = 500;
 pub enum Pace {
     /// Each pause begins with the answer to the previous operation.
     AfterAnswer,
-    /// The pauses add up to fixed times. A client has one open operation, and leaves out those that are too late.
+    /// The pauses add up to fixed times. A client has one open operation, and a free client stands in for a busy one.
     Scheduled,
     /// The pauses add up to fixed times, and no operation waits for another.
     OpenLoad,
@@ -32,7 +30,10 @@ pub enum Pace {
 pub struct InvokedStep {
     /// The index of the operation in the history.
     pub index: u64,
+    /// The client that has the step in the plan.
     pub client: usize,
+    /// The client that invoked it. Only [`Pace::Scheduled`] chooses another one.
+    pub invoked_by: usize,
     /// The position among the client's steps.
     pub position: usize,
     /// The end of the pause before the operation.
@@ -59,7 +60,7 @@ pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
             break;
         }
 
-        invoke(client, &step, position, None).await;
+        invoke(client, &step, client.seat.number, position, None).await;
     }
 }
 
@@ -74,18 +75,12 @@ async fn pause(shared: &Shared, planned_ms: u64) {
 }
 
 pub(super) async fn on_schedule(client: &mut ClientRun, steps: Vec<Step>) {
-    let mut due_ms = 0;
-    for (position, step) in steps.into_iter().enumerate() {
-        due_ms += step.after_ms;
-        if now_ms().max(due_ms) >= client.seat.shared.stop_ms {
-            break;
-        }
-        if now_ms() > due_ms + PATIENCE_MS {
-            continue;
-        }
+    let seat = Rc::clone(&client.seat);
+    let mut due = schedule::join(&seat.shared, seat.number, steps);
 
-        sleep_until(due_ms).await;
-        invoke(client, &step, position, Some(due_ms)).await;
+    while let Some(DueStep { slot, step }) = due.recv().await {
+        invoke(client, &step, slot.client, slot.position, Some(slot.due_ms)).await;
+        seat.shared.schedule.release(seat.number);
     }
 }
 
@@ -119,7 +114,8 @@ pub(super) async fn as_open_load(
             let idle = Rc::clone(&idle);
             let step = Rc::clone(&step);
             tokio::task::spawn_local(host_context::run_on(seat.host, async move {
-                invoke(&mut client, &step, position, Some(due_ms)).await;
+                let owner = client.seat.number;
+                invoke(&mut client, &step, owner, position, Some(due_ms)).await;
                 idle.borrow_mut().push(client);
             }));
         }
@@ -131,8 +127,8 @@ pub(super) async fn as_open_load(
     idle.take().remove(0)
 }
 
-/// `fixed_ms` is the time of the step, if that does not depend on answers.
-async fn invoke(client: &mut ClientRun, step: &Step, position: usize, fixed_ms: Option<u64>) {
+/// `owner` has the step in the plan. `fixed_ms` is the time of the step, if that does not depend on answers.
+async fn invoke(client: &mut ClientRun, step: &Step, owner: u32, position: usize, fixed_ms: Option<u64>) {
     client.follow_churn();
     let index = client.seat.shared.history.borrow().next_position().into();
     let due_ms = fixed_ms.unwrap_or_else(now_ms);
@@ -141,18 +137,25 @@ async fn invoke(client: &mut ClientRun, step: &Step, position: usize, fixed_ms: 
 
     if let Some(invoked) = &client.seat.shared.invoked {
         let resumed_ms = fixed_ms.unwrap_or_else(now_ms);
-        let client = client.seat.number as usize;
-        invoked.borrow_mut().push(InvokedStep { index, client, position, due_ms, resumed_ms });
+        let invoked_by = client.seat.number as usize;
+        invoked.borrow_mut().push(InvokedStep {
+            index,
+            client: owner as usize,
+            invoked_by,
+            position,
+            due_ms,
+            resumed_ms,
+        });
     }
 }
 
-async fn sleep_until(at_ms: u64) {
+pub(super) async fn sleep_until(at_ms: u64) {
     let left_ms = at_ms.saturating_sub(now_ms());
     if left_ms > 0 {
         sleep(Duration::from_millis(left_ms)).await;
     }
 }
 
-fn now_ms() -> u64 {
+pub(super) fn now_ms() -> u64 {
     host_context::now() / MILLISECOND
 }

@@ -38,6 +38,7 @@ pub(super) struct Seat {
 impl Seat {
     /// No other seat uses the same numbers.
     fn new_process(&self) -> u32 {
+        self.shared.processes[self.number as usize].set(self.next_process.get());
         self.next_process.replace(self.next_process.get() + self.shared.clients)
     }
 }

@@ -152,10 +152,10 @@ fn clients_with(planned: &[ClientPlan], steps: &[InvokedStep], moved: &dyn Fn(u6
     let mut resumed_ms = vec![0; planned.len()];
 
     for step in steps {
-        let after_ms = moved(step.due_ms).saturating_sub(resumed_ms[step.client]);
+        let after_ms = moved(step.due_ms).saturating_sub(resumed_ms[step.invoked_by]);
         let operation = planned[step.client].operations[step.position].operation.clone();
-        clients[step.client].operations.push(Step { after_ms, operation });
-        resumed_ms[step.client] = moved(step.resumed_ms);
+        clients[step.invoked_by].operations.push(Step { after_ms, operation });
+        resumed_ms[step.invoked_by] = moved(step.resumed_ms);
     }
     clients
 }
