@@ -14,6 +14,8 @@ pub const STARTUP: &str = "real-startup-ns";
 pub const ABORTED: &str = "real-aborted";
 /// The prefix of the name of an allowed anomaly. The value is the position of its first example.
 const ALLOWED: &str = "real-allowed:";
+/// The number in the name under which the nodes know process 0.
+const FIRST_CLIENT: &str = "real-first-client";
 const REPETITIONS: &str = "real-repetitions";
 const FAILURES: &str = "real-repetitions-failed";
 const WAITED: &str = "real-waited-ms";
@@ -177,6 +179,17 @@ impl RunRecord {
         allowed.into_iter().filter_map(|AllowedAnomaly { name, example }| {
             Some((name, shortened(&self.anomalies.get(example)?.sentence, 500)))
         })
+    }
+
+    /// Records that the nodes know process 0 as the client `c{number}`, and the next processes by the next numbers.
+    #[doc(hidden)]
+    pub fn set_first_client(&mut self, number: usize) {
+        self.figures.insert(FIRST_CLIENT.to_owned(), number as u64);
+    }
+
+    /// The name of a process in the messages and logs of the nodes, if it has one.
+    pub(crate) fn client_id(&self, process: u32) -> Option<String> {
+        Some(format!("c{}", self.figures.get(FIRST_CLIENT)?.saturating_add(process.into())))
     }
 
     /// Records how often the plan of a real run has failed.

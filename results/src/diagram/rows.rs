@@ -38,8 +38,10 @@ fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> 
     row.until = Some(item.until).filter(|until| *until > item.at);
     for place in &item.places {
         match place.receiver {
-            Some((to, delivery)) => row.arrows.push(Arrow { from: place.actor.name(), to: to.name(), delivery }),
-            None => row.lanes.push(place.actor.name()),
+            Some((to, delivery)) => {
+                row.arrows.push(Arrow { from: place.actor.name(scene.record), to: to.name(scene.record), delivery })
+            }
+            None => row.lanes.push(place.actor.name(scene.record)),
         }
     }
     if let (Some(proof), Kind::Message | Kind::Invocation | Kind::Completion) = (scene.proof(item.operation), row.kind)
@@ -127,7 +129,7 @@ fn lanes(scene: &Scene<'_>, actors: HashSet<Actor<'_>>, rows: &[Row]) -> Vec<Lan
     let mut actors: Vec<_> = actors.into_iter().map(|actor| (!actor.is_client(), position(&actor), actor)).collect();
     actors.shared_sort_by(Ord::cmp);
     let lane = |(is_node, position, actor): (bool, Option<usize>, Actor<'_>)| Lane {
-        name: actor.name(),
+        name: actor.name(scene.record),
         is_client: !is_node,
         states: position.map(|position| states(&bands[position].1, rows)).unwrap_or_default(),
     };

@@ -26,9 +26,12 @@ pub enum Actor<'a> {
 }
 
 impl Actor<'_> {
-    pub fn name(self) -> String {
+    pub fn name(self, record: &RunRecord) -> String {
         match self {
-            Actor::Client(process) => format!("p{process}"),
+            Actor::Client(process) => match record.client_id(process) {
+                Some(id) => format!("p{process}={id}"),
+                None => format!("p{process}"),
+            },
             Actor::Machine(name) => name.to_owned(),
         }
     }

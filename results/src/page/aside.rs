@@ -91,7 +91,9 @@ fn facts(record: &RunRecord, history: &History, lines: usize, end: u64) -> Vec<F
     facts.push(size(record, history));
     if !record.nodes.is_empty() {
         facts.push(extent(record, lines, end));
-        facts.extend((record.faults > 0).then(|| recovery(record)));
+        // Maelstrom's nodes get no probes, so such a run does not show a recovery.
+        let is_unmeasured = record.is_real() && record.recovered && record.phases.recovered.is_none();
+        facts.extend((record.faults > 0 && !is_unmeasured).then(|| recovery(record)));
     }
     facts
 }
@@ -107,6 +109,9 @@ fn identity(record: &RunRecord) -> Vec<Fact> {
         ],
     };
     facts.extend(record.is_real().then(|| Fact::new("processes", "real, so this run does not repeat".to_owned())));
+    if let [Some(first), Some(second)] = [0, 1].map(|process| record.client_id(process)) {
+        facts.push(Fact::new("clients", format!("the nodes know process 0 as {first}, 1 as {second}, and so on")));
+    }
     facts.extend(record.repetitions().map(|repetitions| Fact::new("plan", repetitions)));
     if let Some(defect) = &record.defect {
         facts.push(Fact::new("defect", format!("{} (planted)", visible(defect))));

@@ -39,7 +39,11 @@ impl<'a> Circumstances<'a> {
             began().filter(|fault| counts(fault) && fault.ended.is_some_and(|ended| ended < witness.from)).collect();
         earlier.shared_sort_by_key(|fault| fault.ended);
         let earlier = earlier.split_off(earlier.len().saturating_sub(EARLIER));
-        Circumstances::new("Last faults before it, which had ended", earlier, "None had begun.")
+        let none = match began().next() {
+            Some(_) => "Until then, none had taken effect during an operation.",
+            None => "None had begun.",
+        };
+        Circumstances::new("Last faults before it, which had ended", earlier, none)
     }
 
     fn new(title: impl Into<String>, mut faults: Vec<&'a FaultRecord>, none: &'static str) -> Circumstances<'a> {

@@ -72,11 +72,12 @@ pub fn anomaly_words(name: &str) -> String {
 
 /// The functions whose completion repeats the argument by convention. Other functions show their result even if it
 /// equals the argument: `reserve 1 → 1` sold a seat, and `reserve 1 → 0` did not.
-pub const ECHOING: [&str; 20] = [
+pub const ECHOING: [&str; 21] = [
     "write",
     "put",
     "cas",
     "add",
+    "broadcast",
     "remove",
     "append",
     "enqueue",
