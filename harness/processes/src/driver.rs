@@ -43,9 +43,6 @@ pub trait Nodes {
         Vec::new()
     }
 
-    /// The longest time without progress after the faults.
-    fn patience(&self) -> Duration;
-
     /// Waits until all nodes are ready after the faults.
     fn await_ready(&self) -> Local<'_, Result<(), Error>>;
 

@@ -8,20 +8,27 @@
 //!                     └──► services
 //! ```
 
+mod faults;
+mod figures;
+mod first_error;
+mod lamport;
 mod load;
 mod network;
 mod node;
 mod options;
+mod program;
 mod run;
+mod schema;
 mod services;
 mod store;
 mod topology;
 mod transport;
+mod warnings;
 
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::faults::{AnyFault, Kind, Runner, is_of_clients};
+use shakedown_engine::faults::{Kind, Runner};
 use shakedown_engine::judge::judge_by;
 use shakedown_engine::plan::{PLAN_SCHEMA, Plan, PlanError};
 use shakedown_engine::reproduce::{Repetitions, Reproducer};
@@ -30,12 +37,12 @@ use shakedown_engine::spec::RunSpec;
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
-use shakedown_workloads::{Check, Workload};
+use shakedown_workloads::Workload;
 
 use crate::pairing::conclude;
-use crate::plans;
 use crate::repeat::Sampling;
 use crate::session::Clients;
+use crate::workloads::checks::requests;
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
 pub use options::Options;
 pub use store::link_latest;
@@ -59,6 +66,19 @@ pub struct Tested {
     workload: WorkloadKind,
     /// The standard error of each node.
     logs: Vec<String>,
+    /// The node whose mistake has ended the test.
+    culprit: Option<usize>,
+    warnings: Vec<String>,
+    /// Maelstrom's figures of the workload.
+    figures: Json,
+    messages_svg: String,
+}
+
+impl Tested {
+    /// Sentences on what Maelstrom would reject, and on what the test did not show. They don't change the verdict.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
 }
 
 impl Maelstrom {
@@ -66,14 +86,13 @@ impl Maelstrom {
     /// If an option is invalid.
     pub fn new(mut options: Options) -> Result<Maelstrom, String> {
         options.validate()?;
+        options.nemesis_interval = Some(options.nemesis_interval());
         options.bin = std::path::absolute(&options.bin).map_err(|error| format!("--bin: {error}"))?;
 
-        let workload = load::workload(&options)?;
-        let checks = workload.checks();
-        let claim = |check: &Check| if let Check::Claim { claim, .. } = check { Some(*claim) } else { None };
+        let workload = load::workload(&options, options.nodes())?;
         let mode = ModeInfo {
             never_meets: Kind::missing_in(Runner::Maelstrom),
-            ..ModeInfo::new(Properties::default(), ONLY_MODE, "", &checks.iter().filter_map(claim).collect::<Vec<_>>())
+            ..ModeInfo::new(Properties::default(), ONLY_MODE, "", &workload.claims())
         };
         let name = options.bin.file_name().unwrap_or_default().to_string_lossy().into_owned();
         Ok(Maelstrom {
@@ -116,20 +135,7 @@ impl Maelstrom {
             clients: load::draw(options, seed),
         };
 
-        let mut kinds = options::nemeses();
-        kinds
-            .retain(|kind| kind.is_felt_by(plan.nodes.len()) && options.nemesis.iter().any(|name| name == kind.name()));
-
-        // Each kind gets its turn, also in a short test.
-        let usual_ms = ((options.nemesis_interval * 1e3) as u64).min(plan.stop_ms / 2 / kinds.len().max(1) as u64);
-        let mut faults = plans::faults(&plan, &[], usual_ms, |turn, _| kinds.get(turn % kinds.len().max(1)).copied());
-        for fault in &mut faults {
-            if let AnyFault::Partition(partition) = &mut fault.fault {
-                // Clients reach their nodes at all times.
-                partition.sides.iter_mut().for_each(|side| side.retain(|name| !is_of_clients(name)));
-                partition.sides.retain(|side| !side.is_empty());
-            }
-        }
+        let faults = faults::draw(options, &plan);
         plan.with_faults(&faults).sealed()
     }
 
@@ -140,22 +146,57 @@ impl Maelstrom {
     pub fn test(&self, plan: Plan) -> Result<Tested, PlanError> {
         let spec = RunSpec::of(&plan)?;
         let mode = spec.mode_in(&self.info, self.workload())?;
-        if plan.nodes != self.options.nodes() || plan.clients.len() != self.options.clients() {
-            let problem = "`node_count` and `concurrency` must match the nodes and the clients".to_owned();
-            return Err(PlanError::Nonsense { place: format!("parameters.{KEY}"), problem });
-        }
+        let workload = self.workload_of(&plan)?;
 
         // Steps can't move to the thread of the run, so they are only checked here.
-        self.workload.steps(&spec)?;
-        let run::Recorded { mut ran, journal, logs } = run::execute(&self.options, &spec, &self.workload.for_new_run());
+        workload.steps(&spec)?;
+        let run::Recorded { mut ran, journal, logs, mut warnings, culprit } =
+            run::execute(&self.options, &spec, &workload);
 
         // The requests that were open when a test was aborted would look like lost ones.
-        let checks = if ran.facts.is_aborted { Vec::new() } else { self.workload.checks() };
-        let record = judge_by(&spec, mode, &checks, &ran.execution);
-        if record.verdict == VerdictWord::Invalid {
-            ran.traffic.messages = journal.into_iter().map(network::Envelope::into_message).collect();
+        let checks = if ran.facts.is_aborted { Vec::new() } else { workload.checks() };
+        let mut record = judge_by(&spec, mode, &checks, &ran.execution);
+        record.set_first_client(plan.nodes.len());
+        // No probe measures the time of the recovery.
+        record.phases.recovered = None;
+
+        let kind = self.options.workload;
+        let history = &mut ran.execution.history;
+        let figures = figures::of(kind, history);
+        if kind == WorkloadKind::Broadcast {
+            // The checkers know a broadcast as an add.
+            *history = std::mem::take(history).renamed(&[("add".to_owned(), "broadcast".to_owned())]);
         }
-        Ok(Tested { run: conclude(plan, record, ran), workload: self.options.workload, logs })
+
+        let messages_svg = lamport::svg(&journal, &plan.nodes);
+        if record.verdict == VerdictWord::Invalid {
+            ran.traffic.messages = journal.into_iter().map(|envelope| envelope.into_message(&plan.nodes)).collect();
+        }
+
+        let run = conclude(plan, record, ran);
+        warnings.extend(self.warnings(&run, &workload));
+        Ok(Tested { run, workload: kind, logs, culprit, warnings, figures, messages_svg })
+    }
+
+    /// The names of the nodes are those of the plan, because earlier releases always counted from n0.
+    fn workload_of(&self, plan: &Plan) -> Result<MaelstromWorkload, PlanError> {
+        let invalid = |problem| PlanError::Nonsense { place: format!("parameters.{KEY}"), problem };
+        if plan.nodes.len() != self.options.nodes().len() || plan.clients.len() != self.options.clients() {
+            return Err(invalid("`node_count` and `concurrency` must match the nodes and the clients".to_owned()));
+        }
+        load::workload(&self.options, plan.nodes.clone()).map_err(invalid)
+    }
+
+    fn warnings(&self, run: &JudgedRun, workload: &MaelstromWorkload) -> Vec<String> {
+        let mut all = warnings::of_options(&self.options);
+        if run.record.verdict == VerdictWord::Valid {
+            let kind = self.options.workload;
+            let ledger = workload.ledger();
+            all.extend(warnings::of_faults(&self.options, &run.record));
+            all.extend(warnings::of_requests(kind, &requests(kind, &run.execution.history), &ledger));
+            all.extend(warnings::of_final_reads(&run.record.nodes, &ledger));
+        }
+        all
     }
 
     /// Tries at most `plans` smaller plans. Then it runs the smallest one `times` times, and as often without each of

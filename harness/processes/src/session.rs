@@ -79,8 +79,9 @@ pub trait Served: Workload {
     async fn perform(&self, session: &Session, node: Option<&str>, operation: &Self::Operation)
     -> Outcome<Self::Value>;
 
-    /// Further final reads, which depend on what earlier ones return. They are repeated until the deadline at most.
-    async fn read_the_rest(&self, _clients: &mut [&mut ClientRun], _deadline: Instant) {}
+    /// Further final reads, which depend on what earlier ones return. Nodes get at least until the deadline to
+    /// serve them. They must end without a timeout, which would cut off slow nodes with many keys.
+    async fn read_the_rest(&self, _clients: &mut [&mut ClientRun], _nodes: &[String], _deadline: Instant) {}
 }
 
 /// Workloads in which each operation is one request.
@@ -104,7 +105,12 @@ pub trait Clients: Send + Sync {
     fn open(&self, session: Session) -> Box<dyn AnyClient>;
 
     /// See [`Served::read_the_rest`].
-    fn finish_reading<'a>(&'a self, clients: &'a mut [&mut ClientRun], deadline: Instant) -> Local<'a, ()>;
+    fn finish_reading<'a>(
+        &'a self,
+        clients: &'a mut [&mut ClientRun],
+        nodes: &'a [String],
+        deadline: Instant,
+    ) -> Local<'a, ()>;
 }
 
 impl<W: Served> Clients for W {
@@ -126,8 +132,13 @@ impl<W: Served> Clients for W {
         any_client(self.clone(), Box::new(move || caller.clone()))
     }
 
-    fn finish_reading<'a>(&'a self, clients: &'a mut [&mut ClientRun], deadline: Instant) -> Local<'a, ()> {
-        Box::pin(self.read_the_rest(clients, deadline))
+    fn finish_reading<'a>(
+        &'a self,
+        clients: &'a mut [&mut ClientRun],
+        nodes: &'a [String],
+        deadline: Instant,
+    ) -> Local<'a, ()> {
+        Box::pin(self.read_the_rest(clients, nodes, deadline))
     }
 }
 

@@ -12,8 +12,6 @@ pub struct Terms {
     /// The time for which the final reads repeat until they show that state. The default depends on the faults.
     pub convergence_ms: Option<u64>,
     pub recovery: Recovery,
-    /// True if one node that answers all its final reads is enough.
-    pub followers_may_refuse_reads: bool,
 }
 
 /// The outages after the faults that fail a run. The others leave it undecided.

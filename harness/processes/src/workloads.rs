@@ -1,19 +1,23 @@
 //! Maelstrom's ten workloads, as a [`Workload`]. Maelstrom's nodes serve them, and so can the client of a system file.
 
 pub mod checks;
+mod commits;
 mod generator;
 mod ledger;
 mod logs;
 mod operations;
+mod sweep;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use clap::ValueEnum;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
-use shakedown_checkers::Value;
+use serde_json::{Value as Json, json};
+use shakedown_checkers::{Claim, Level, Value};
 use shakedown_engine::clients::ClientRun;
+use shakedown_engine::simulation::host_context::current_operation;
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::Step;
 use shakedown_workloads::{
@@ -24,9 +28,10 @@ use tokio::time::Instant;
 
 use crate::session::{Served, Session};
 pub use generator::{Generator, Shape};
-use ledger::Ledger;
+pub use ledger::Ledger;
 use logs::Offsets;
-pub use operations::{Answer, Operation, Request};
+pub use operations::{Answer, Operation, Request, items, number};
+use sweep::Sweep;
 
 /// Probes write a key that no plan uses, so that they overwrite nothing.
 const PROBED_KEY: u32 = 1_000_000_000;
@@ -48,12 +53,12 @@ pub enum WorkloadKind {
 }
 
 /// The nodes that a workload tests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
     /// After the faults, servers get a write from each client, and a read of each key.
     Servers,
-    /// These nodes get only the requests that Maelstrom sends. Client `c` talks to node `c % nodes`.
-    MaelstromNodes { clients: usize, nodes: usize },
+    /// These nodes get no writes after the faults. Client `c` talks to node `c % nodes.len()`.
+    MaelstromNodes { clients: usize, nodes: Vec<String> },
 }
 
 #[derive(Clone)]
@@ -76,7 +81,7 @@ impl MaelstromWorkload {
 
     /// A copy with an empty ledger.
     pub fn for_new_run(&self) -> MaelstromWorkload {
-        MaelstromWorkload::new(self.kind, self.target, self.checks.clone())
+        MaelstromWorkload::new(self.kind, self.target.clone(), self.checks.clone())
     }
 
     pub fn ledger(&self) -> MutexGuard<'_, Ledger> {
@@ -85,18 +90,61 @@ impl MaelstromWorkload {
 
     /// One client's share of the reads of every written key at every node.
     fn reads_of_keys(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Operation>> {
-        let keys = self.ledger().written_keys();
+        let keys = self.ledger().keys_where(&|_| true);
 
         let mut reads = Vec::new();
         for (node, nth) in final_reads_at_each(client, clients, nodes, keys.len() as u32) {
-            let key = keys[nth as usize];
-            let operation = match self.kind {
-                WorkloadKind::LinKv => Operation::Register(KvOperation::Read { key }),
-                _ => Operation::Txn(vec![Step::Read(key)]),
-            };
-            reads.push(FinalRead { operation, at: Some(node.clone()) });
+            reads.push(FinalRead { operation: self.kind.read_of(keys[nth as usize]), at: Some(node.clone()) });
         }
         reads
+    }
+
+    /// False if a read that misses an acknowledged write breaks a claim at once.
+    fn allows_lag(&self) -> bool {
+        let fresh = [Level::Linearizable, Level::StrongSnapshotIsolation].map(Claim::Level);
+        !self.claims().iter().any(|claim| fresh.iter().any(|level| claim.covers(*level)))
+    }
+
+    pub fn claims(&self) -> Vec<Claim> {
+        let claim = |check: &Check| if let Check::Claim { claim, .. } = check { Some(*claim) } else { None };
+        self.checks.iter().filter_map(claim).collect()
+    }
+
+    async fn call(&self, session: &Session, node: Option<&str>, request: &Request) -> Outcome<Answer> {
+        let body = request.body(self.kind);
+        session.call(node, &body, &|reply| request.outcome(self.kind, &self.target, &body, reply)).await
+    }
+
+    async fn assign(&self, session: &Session, node: Option<&str>, request: &Request, keys: &[u32]) -> Outcome<Answer> {
+        let expected = self.ledger().commits.acknowledged_among(keys);
+        let outcome = self.call(session, node, request).await;
+
+        if let Outcome::Ok(answer) = &outcome {
+            self.ledger().commits.enter_list(current_operation().unwrap_or_default(), &expected, &answer.committed);
+        }
+        outcome
+    }
+
+    /// Polls, and commits the highest offsets. The poll succeeds only if its commit does.
+    async fn poll(&self, session: &Session, node: Option<&str>, request: &Request) -> Outcome<Answer> {
+        let poll = match self.call(session, node, request).await {
+            Outcome::Ok(answer) if !answer.polled.is_empty() => answer,
+            outcome => return outcome,
+        };
+
+        let offsets = logs::highest_offsets(&poll.polled);
+        self.ledger().commits.request(&offsets);
+        let body = json!({"type": "commit_offsets", "offsets": offsets});
+        let read = |reply: &Json| Ok(operations::failure_in(&body, reply)?.unwrap_or(Outcome::Ok(())));
+
+        match session.call(node, &body, &read).await {
+            Outcome::Ok(()) => {
+                self.ledger().commits.acknowledge(&offsets);
+                Outcome::Ok(poll)
+            }
+            Outcome::Fail(reason) => Outcome::Fail(reason),
+            Outcome::Info(reason) => Outcome::Info(reason),
+        }
     }
 }
 
@@ -104,6 +152,23 @@ impl WorkloadKind {
     /// True if there is one set or counter, on which all nodes must agree in the end.
     pub fn converges(self) -> bool {
         matches!(self, Self::Broadcast | Self::GSet | Self::GCounter | Self::PnCounter)
+    }
+
+    pub fn is_counter(self) -> bool {
+        matches!(self, Self::GCounter | Self::PnCounter)
+    }
+
+    /// True if Maelstrom ends the workload with ten idle seconds and final reads.
+    pub fn has_recovery(self) -> bool {
+        self.converges() || self == Self::Kafka
+    }
+
+    /// The read of a register or a list.
+    fn read_of(self, key: u32) -> Operation {
+        match self {
+            Self::LinKv => Operation::Register(KvOperation::Read { key }),
+            _ => Operation::Txn(vec![Step::Read(key)]),
+        }
     }
 }
 
@@ -138,7 +203,7 @@ impl Workload for MaelstromWorkload {
 
     fn plan(&self, client: u32, clients: u32, operations: usize, chance: &mut impl Rng) -> Vec<Operation> {
         let mut generator = Generator::new(self.kind, Shape::USUAL).for_client(client, clients);
-        (0..operations).map(|nth| generator.draw(nth == 0, chance)).collect()
+        (0..operations).map(|_| generator.draw(chance)).collect()
     }
 
     fn probe(&self, client: u32, attempt: u32) -> Vec<Operation> {
@@ -160,15 +225,17 @@ impl Workload for MaelstromWorkload {
     }
 
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Operation>> {
-        if self.kind.converges() {
-            let nodes = nodes_read_last(client, clients, nodes);
-            return nodes.map(|node| FinalRead { operation: Operation::Read, at: Some(node.clone()) }).collect();
-        }
+        let operation = match self.target {
+            _ if self.kind.converges() => Operation::Read,
+            // `read_the_rest` reads the keys, because followers may refuse.
+            Target::MaelstromNodes { .. } => return Vec::new(),
+            // This poll waits until each node serves. `read_the_rest` then reads the logs.
+            Target::Servers if self.kind == WorkloadKind::Kafka => Operation::FinalPoll,
+            Target::Servers => return self.reads_of_keys(client, clients, nodes),
+        };
 
-        match self.target {
-            Target::Servers => self.reads_of_keys(client, clients, nodes),
-            Target::MaelstromNodes { .. } => Vec::new(),
-        }
+        let nodes = nodes_read_last(client, clients, nodes);
+        nodes.map(|node| FinalRead { operation: operation.clone(), at: Some(node.clone()) }).collect()
     }
 
     fn resolve(planned: &Operation, offsets: &Offsets) -> Request {
@@ -178,7 +245,8 @@ impl Workload for MaelstromWorkload {
     fn remember(offsets: &mut Offsets, request: &Request, outcome: &Outcome<Answer>) {
         match (&request.operation, outcome) {
             (Operation::Assign(keys), Outcome::Ok(_)) => offsets.assign(keys),
-            (Operation::Poll, Outcome::Ok(answer)) => offsets.advance(&answer.polled),
+            (Operation::Seek(positions), _) => offsets.seek(positions),
+            (Operation::Poll | Operation::FinalPoll, Outcome::Ok(answer)) => offsets.advance(&answer.polled),
             // The client continues as a new process, which polls no log yet.
             (_, Outcome::Info(_)) => offsets.assign(&[]),
             _ => {}
@@ -193,28 +261,41 @@ impl Workload for MaelstromWorkload {
         answer.value.clone()
     }
 
-    fn witness(&self, _: u64, request: &Request, outcome: Option<Outcome<Answer>>) {
-        if let Some(outcome) = outcome {
-            self.ledger().enter(request, &outcome);
-        }
-    }
-
     fn checks(&self) -> Vec<Check> {
-        self.checks.clone()
+        let mut all = self.checks.clone();
+        if self.kind == WorkloadKind::Kafka {
+            let workload = self.clone();
+            all.push(Check::claim(checks::LOGGED, move |history, _| {
+                checks::logs_kept(history, &workload.ledger(), &workload.target)
+            }));
+        }
+        all
     }
 }
 
 impl Served for MaelstromWorkload {
     async fn perform(&self, session: &Session, node: Option<&str>, request: &Request) -> Outcome<Answer> {
-        let body = request.body(self.kind);
-        match session.call(node, &body, &|reply| request.outcome(self.kind, &body, reply)).await {
-            Outcome::Ok(answer) if !answer.polled.is_empty() => logs::commit(session, node, answer).await,
-            outcome => outcome,
-        }
+        let outcome = match &request.operation {
+            Operation::Crash => Outcome::Info("the test restarts this client".to_owned()),
+            Operation::Seek(_) => Outcome::Ok(Answer::of(request.operation.invocation().value)),
+            Operation::Assign(keys) => self.assign(session, node, request, keys).await,
+            Operation::Poll => self.poll(session, node, request).await,
+            _ => self.call(session, node, request).await,
+        };
+
+        self.ledger().enter(current_operation().unwrap_or_default(), node, request, &outcome);
+        outcome
     }
 
-    async fn read_the_rest(&self, clients: &mut [&mut ClientRun], deadline: Instant) {
-        logs::poll_unseen(self, clients, deadline).await;
+    async fn read_the_rest(&self, clients: &mut [&mut ClientRun], nodes: &[String], deadline: Instant) {
+        let lag = match self.target {
+            Target::Servers if self.kind != WorkloadKind::Kafka => return,
+            // Maelstrom's final polls also get ten seconds after the recovery.
+            Target::MaelstromNodes { .. } if self.allows_lag() => sweep::PATIENCE,
+            // For servers that lag, the ending repeats the whole look.
+            _ => Duration::ZERO,
+        };
+        Sweep { workload: self, nodes, catch_up_by: Instant::now() + lag, serve_by: deadline }.run(clients).await;
     }
 }
 
@@ -245,7 +326,7 @@ mod tests {
         let nodes = ["n1", "n2"].map(str::to_owned);
         let workload = MaelstromWorkload::for_servers(WorkloadKind::TxnListAppend);
         let request = Request::of(Operation::Txn(vec![Step::Append(7, 1), Step::Read(8)]));
-        workload.witness(0, &request, Some(Outcome::Info("timeout".to_owned())));
+        workload.ledger().enter(0, None, &request, &Outcome::Info("timeout".to_owned()));
 
         let reads = workload.last_look(0, 1, &nodes);
         assert!(reads.iter().all(|read| matches!(&read.operation, Operation::Txn(steps) if *steps == [Step::Read(7)])));

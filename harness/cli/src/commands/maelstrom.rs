@@ -1,5 +1,6 @@
 //! `shakedown maelstrom test`: tests a node that was written for Maelstrom, with Maelstrom's flags and exit statuses.
 
+use std::fs;
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -13,7 +14,7 @@ use shakedown_processes::maelstrom::{Maelstrom, Options, Tested, link_latest};
 use shakedown_results::worth::Worth;
 use shakedown_results::{Outcomes, RunRecord, VerdictWord, plural};
 
-use super::{CliError, print, print_line, program, real, seeds};
+use super::{CliError, print, print_line, program, real, seeds, warn};
 
 /// Maelstrom's statuses for wrong arguments, and for a test that could not be run.
 pub(super) const USAGE: u8 = 254;
@@ -24,6 +25,15 @@ pub(super) enum MaelstromCommand {
     /// Run the nodes under a workload, and check what the clients saw
     #[command(args_override_self = true)]
     Test(Box<TestArguments>),
+    /// List the pages of the stored tests. They open without a server
+    Serve(ServeArguments),
+}
+
+#[derive(Args)]
+pub(super) struct ServeArguments {
+    /// Directory of the results
+    #[arg(long, default_value = "store", value_name = "DIR")]
+    out: PathBuf,
 }
 
 #[derive(Args)]
@@ -44,7 +54,35 @@ pub(super) struct TestArguments {
     out: PathBuf,
 }
 
-pub(super) fn maelstrom(MaelstromCommand::Test(arguments): &MaelstromCommand, json: bool) -> ExitCode {
+pub(super) fn maelstrom(command: &MaelstromCommand, json: bool) -> ExitCode {
+    match command {
+        MaelstromCommand::Test(arguments) => test(arguments, json),
+        MaelstromCommand::Serve(arguments) => list_pages(&arguments.out),
+    }
+}
+
+fn list_pages(store: &Path) -> ExitCode {
+    let mut tests: Vec<PathBuf> = folders_in(store).flat_map(|workload| folders_in(&workload)).collect();
+    tests.sort_unstable_by(|one, other| one.file_name().cmp(&other.file_name()));
+
+    let pages: Vec<PathBuf> = tests.iter().flat_map(|test| test.join("report.html").canonicalize()).collect();
+    if pages.is_empty() {
+        real::print_error(format!("{} has no page of a test: run `maelstrom test` first", store.display()));
+        return ExitCode::from(CRASHED);
+    }
+
+    print("The pages need no server. Open one in a browser; the newest is last:");
+    pages.iter().for_each(|page| print_line(format_args!("file://{}", page.display())));
+    ExitCode::SUCCESS
+}
+
+/// Leaves out links such as `latest`.
+fn folders_in(parent: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let entries = fs::read_dir(parent).into_iter().flatten().flatten();
+    entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).map(|entry| entry.path())
+}
+
+fn test(arguments: &TestArguments, json: bool) -> ExitCode {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     let seed = arguments.seed.unwrap_or(now.subsec_micros()).into();
     let seeds = arguments.seeds.as_deref().map_or(Ok(seed..seed + 1), seeds::range);
@@ -109,7 +147,16 @@ fn run(
     );
     let (tested, folder) = worst.ok_or("there are no seeds")??;
     link_latest(&folder)?;
-    tested.run.record.abort_reason().map_or(Ok(()), Err)?;
+
+    let mistake = tested.run.record.abort_reason();
+    if json || mistake.is_some() {
+        tested.warnings().iter().for_each(|warning| warn(format_args!("warning: {warning}")));
+    }
+    if let Some(mistake) = mistake {
+        let log = tested.log_of_culprit().map(|log| format!("\nIts log is {}", folder.join(log).display()));
+        return Err(format!("{mistake}{}", log.unwrap_or_default()).into());
+    }
+
     if !json {
         (count > 1).then(|| print(format_args!("{passed} of {count} seeds passed\n")));
         report(&tested, &worth, &arguments.out.join("latest"));
@@ -158,10 +205,6 @@ fn report(tested: &Tested, worth: &Worth, latest: &Path) {
         print(format_args!("Stable latency: median {median} ms, maximum {most} ms"));
     }
     print_line(format_args!("Report  {}/report.html, beside results.edn and node-logs", latest.display()));
-    // Scripts look for these words of Maelstrom.
-    match verdict {
-        VerdictWord::Valid => print("Everything looks good!"),
-        VerdictWord::Invalid => print("Analysis invalid!"),
-        VerdictWord::Unknown => {}
-    }
+    tested.warnings().iter().for_each(|warning| print_line(format_args!("Warning: {warning}")));
+    print(tested.last_words());
 }

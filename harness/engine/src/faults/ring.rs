@@ -14,7 +14,7 @@ impl FaultFamily for Ring {
     const NAME: &'static str = "ring";
     const SUMMARY: &'static str = "every node reaches a majority, but no two nodes reach the same one";
     const GROUP: Group = Group::Network;
-    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[Need::Nodes(3), Need::Namespaces];
     const TAGS: &[Tag] = &[];
 

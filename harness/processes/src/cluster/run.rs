@@ -235,13 +235,9 @@ impl Nodes for Servers<'_> {
         nodes
     }
 
-    fn patience(&self) -> Duration {
-        Duration::from_millis(self.spec.recovery_ms)
-    }
-
     fn await_ready(&self) -> Local<'_, Result<(), Error>> {
         Box::pin(async {
-            let deadline = Instant::now() + self.patience();
+            let deadline = Instant::now() + Duration::from_millis(self.spec.recovery_ms);
             for node in &self.nodes {
                 node.ready(deadline).await.map_err(|problem| format!("after the faults, {problem}"))?;
             }

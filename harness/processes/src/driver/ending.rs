@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use shakedown_checkers::{Claim, Outcome};
-use shakedown_engine::clients::{ClientRun, Inspector, Phase, Shared, Unread};
+use shakedown_engine::clients::{ClientRun, Inspector, Phase, Shared};
 use shakedown_engine::ending::{Ending, NO_RECOVERY, Steps};
 use shakedown_engine::runner::{Finding, MILLISECOND};
 use shakedown_engine::spec::RunSpec;
 use shakedown_results::visible;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{Driver, Error, until};
 use crate::terms::{RECOVERS, Recovery, Terms};
@@ -41,14 +41,13 @@ impl Driver<'_> {
         let clients = try_join_all(clients).await?;
 
         let RunSpec { quiet_ms, recovery_ms, .. } = *self.spec;
-        let Terms { ref state, convergence_ms, followers_may_refuse_reads, .. } = *self.terms;
+        let Terms { ref state, convergence_ms, .. } = *self.terms;
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
         let mut steps = HealedNodes { driver: self, clients, deadline: Instant::now(), problem: None };
         let mut ended =
             Ending { state: state.clone(), quiet_ms, recovery_ms, convergence_ms }.perform(&mut steps).await;
 
-        let is_excused = |unread: &Unread| unread.is_read_elsewhere && followers_may_refuse_reads;
-        let unread = ended.unread.take().filter(|unread| !is_excused(unread));
+        let unread = ended.unread.take();
         self.recorder.ended.set(ended);
 
         let limit = Duration::from_millis(recovery_ms);
@@ -94,7 +93,9 @@ impl Driver<'_> {
     fn has_stopped_serving(&self) -> bool {
         let shared = &self.recorder.clients;
         let history = shared.history.borrow();
-        let last_success = history.so_far().operations().filter(|operation| operation.outcome() == Outcome::Ok).last();
+        // The `assign` before the final polls sends no request.
+        let requests = history.so_far().operations().filter(|operation| operation.function() != "assign");
+        let last_success = requests.filter(|operation| operation.outcome() == Outcome::Ok).last();
 
         let healed = Some(self.recorder.phases.borrow().healed);
         shared.last_look().is_some() && last_success.is_some_and(|last| last.invoked_at() < healed)
@@ -133,16 +134,12 @@ impl Steps for HealedNodes<'_> {
         self.shared().begin_look(self.driver.spec.recovery_ms);
         join_all(self.clients.iter_mut().map(Inspector::look)).await;
 
-        let limit = self.deadline.max(Instant::now()) + self.driver.nodes.patience();
         let mut clients: Vec<&mut ClientRun> = self.clients.iter_mut().map(|inspector| &mut inspector.client).collect();
-        if timeout_at(limit, self.driver.clients.finish_reading(&mut clients, self.deadline)).await.is_err() {
-            self.problem = Some("the final reads do not end".to_owned());
-        }
+        self.driver.clients.finish_reading(&mut clients, &self.driver.recorder.nodes, self.deadline).await;
     }
 
     async fn probe(&mut self, limit_ms: u64) -> bool {
-        // A step that was cut off has left operations open.
-        if self.problem.is_some() || !self.clients.iter().any(Inspector::has_probe) {
+        if !self.clients.iter().any(Inspector::has_probe) {
             return false;
         }
 

@@ -1,6 +1,6 @@
 //! Turns Maelstrom's flags into a workload, and into the operations of a plan.
 
-use rand::RngExt;
+use rand::{Rng, RngExt};
 use serde_json::json;
 use shakedown_checkers::{Consistency, Level, Subject};
 use shakedown_engine::chance::Seed;
@@ -8,13 +8,16 @@ use shakedown_engine::plan::{ClientPlan, Step, offered};
 use shakedown_workloads::Check;
 
 use super::Options;
-use crate::workloads::{Generator, MaelstromWorkload, Shape, Target, checks};
+use crate::workloads::{Generator, MaelstromWorkload, Operation, Shape, Target, WorkloadKind, checks};
 
-pub fn workload(options: &Options) -> Result<MaelstromWorkload, String> {
-    let target = Target::MaelstromNodes { clients: options.clients_with_readers(), nodes: options.nodes().len() };
+/// The mean time between two crashes of one client of `kafka`, as in Jepsen.
+const CRASH_INTERVAL_MS: u64 = 30_000;
+
+pub fn workload(options: &Options, nodes: Vec<String>) -> Result<MaelstromWorkload, String> {
+    let target = Target::MaelstromNodes { clients: options.clients_with_readers(), nodes };
 
     let mut all = Vec::new();
-    match checks::of(options.workload, target) {
+    match checks::of(options.workload, target.clone()) {
         Check::Levels(subject) => {
             for name in &options.consistency_models {
                 all.push(checks::level(subject, level_named(name.trim(), subject)?));
@@ -22,7 +25,7 @@ pub fn workload(options: &Options) -> Result<MaelstromWorkload, String> {
         }
         claim => all.push(claim),
     }
-    all.extend(options.availability.map(checks::availability));
+    all.extend(options.availability.map(|share| checks::availability(options.workload, share)));
 
     Ok(MaelstromWorkload::new(options.workload, target, all))
 }
@@ -35,7 +38,7 @@ fn level_named(name: &str, subject: Subject) -> Result<Level, String> {
     })
 }
 
-/// Spreads the operations evenly over time, and randomly over the clients.
+/// The clients take turns, as they do in Jepsen while all are free.
 pub fn draw(options: &Options, seed: u64) -> Vec<ClientPlan> {
     let Options { key_count, max_txn_length, max_writes_per_key, .. } = *options;
     let mut generator = Generator::new(options.workload, Shape { key_count, max_txn_length, max_writes_per_key });
@@ -43,14 +46,31 @@ pub fn draw(options: &Options, seed: u64) -> Vec<ClientPlan> {
 
     let mut clients = vec![ClientPlan { operations: Vec::new() }; options.clients()];
     let mut last_ms = vec![0; clients.len()];
-    for nth in 0..(options.rate * options.time_limit as f64) as i64 {
-        let at_ms = ((nth as f64 + chance.random::<f64>()) * 1e3 / options.rate) as u64;
-        let client = chance.random_range(0..clients.len());
-
-        let steps = &mut clients[client].operations;
-        let operation = generator.draw(steps.is_empty(), chance);
-        steps.push(Step { after_ms: at_ms - last_ms[client], operation: json!(operation) });
+    let mut crash_ms = 0;
+    for (nth, at_ms) in times_ms(options, chance).into_iter().enumerate() {
+        let client = nth % clients.len();
+        let mut after_ms = at_ms - last_ms[client];
         last_ms[client] = at_ms;
+
+        if options.workload == WorkloadKind::Kafka && at_ms >= crash_ms {
+            crash_ms = at_ms + chance.random_range(0..2 * CRASH_INTERVAL_MS / clients.len() as u64);
+            clients[client].operations.push(Step { after_ms, operation: json!(Operation::Crash) });
+            after_ms = 0;
+        }
+        clients[client].operations.push(Step { after_ms, operation: json!(generator.draw(chance)) });
     }
     clients
+}
+
+/// As with Jepsen's `stagger`, the first operation is due at once, and the gaps are uniform up to twice their mean.
+/// They are scaled to fill the time limit, so that figures per operation don't vary with the seed.
+fn times_ms(options: &Options, chance: &mut dyn Rng) -> Vec<u64> {
+    let mut times = Vec::new();
+    let mut end = 0.0;
+    for _ in 0..(options.rate * options.time_limit as f64) as usize {
+        times.push(end);
+        end += chance.random::<f64>();
+    }
+
+    times.into_iter().map(|time| (time / end * options.time_limit as f64 * 1e3) as u64).collect()
 }

@@ -1,9 +1,9 @@
 //! Carries messages between nodes, clients and services. As in Maelstrom, messages of clients have neither latency nor
 //! faults, and those of services have only latency.
 
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
-use std::fmt;
+use std::borrow::Cow;
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -22,6 +22,7 @@ use shakedown_system::SeededRng;
 use tokio::sync::{Notify, oneshot};
 
 use super::options::{Distribution, Options};
+use super::schema;
 use super::services::{SERVICES, Service, Services};
 use crate::cluster::shortened;
 use crate::driver::Recorder;
@@ -30,20 +31,32 @@ use crate::driver::Recorder;
 const MOST_WAITING: usize = 64 << 20;
 /// The number of bytes of messages that are kept for the diagram.
 const MOST_KEPT: usize = 128 << 20;
+/// The number of different warnings about replies that are kept.
+const MOST_WARNINGS: usize = 8;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Peer {
-    Node(usize),
     Client(usize),
+    Node(usize),
     Service(Service),
 }
 
-impl fmt::Display for Peer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Peer {
+    pub fn named(name: &str, nodes: &[String]) -> Option<Peer> {
+        if let Some(node) = nodes.iter().position(|node| node == name) {
+            return Some(Peer::Node(node));
+        }
+        match SERVICES.iter().find(|(known, _)| *known == name) {
+            Some((_, service)) => Some(Peer::Service(*service)),
+            None => name.strip_prefix('c')?.parse().ok().map(Peer::Client),
+        }
+    }
+
+    pub fn name(self, nodes: &[String]) -> Cow<'_, str> {
         match self {
-            Peer::Node(node) => write!(f, "n{node}"),
-            Peer::Client(client) => write!(f, "c{client}"),
-            Peer::Service(service) => f.write_str(SERVICES[*service as usize].0),
+            Peer::Client(client) => format!("c{client}").into(),
+            Peer::Node(node) => nodes[node].as_str().into(),
+            Peer::Service(service) => SERVICES[service as usize].0.into(),
         }
     }
 }
@@ -53,13 +66,13 @@ impl fmt::Display for Peer {
 pub struct Envelope {
     pub id: u64,
     /// The real sender. A node that forwards a request may name the client as its `source`.
-    sender: Peer,
+    pub sender: Peer,
     source: Peer,
-    to: Peer,
-    body: Arc<str>,
+    pub to: Peer,
+    pub body: Arc<str>,
     operation: Option<u64>,
-    sent: u64,
-    arrived: Option<u64>,
+    pub sent: u64,
+    pub arrived: Option<u64>,
     is_late: bool,
     is_duplicate: bool,
 }
@@ -75,19 +88,21 @@ impl Envelope {
         matches!((self.source, self.to), (Peer::Client(_), _) | (_, Peer::Client(_)))
     }
 
-    fn line(&self) -> String {
+    fn line(&self, nodes: &[String]) -> String {
         let Envelope { id, source, to, body, .. } = self;
+        let [source, to] = [source, to].map(|peer| peer.name(nodes));
         format!("{{\"id\":{id},\"src\":\"{source}\",\"dest\":\"{to}\",\"body\":{body}}}\n")
     }
 
-    pub fn into_message(self) -> Message {
+    pub fn into_message(self, nodes: &[String]) -> Message {
         let Envelope { sender, to, body, operation, sent, arrived, is_late, is_duplicate, .. } = self;
         let mut body: Json = serde_json::from_str(&body).unwrap_or_default();
         body.as_object_mut()
             .into_iter()
             .for_each(|body| body.retain(|field, _| field != "msg_id" && field != "in_reply_to"));
-        let [from, to] = [sender, to]
-            .map(|peer| if matches!(peer, Peer::Client(_)) { CLIENTS.to_owned() } else { peer.to_string() });
+        let [from, to] = [sender, to].map(|peer| {
+            if matches!(peer, Peer::Client(_)) { CLIENTS.to_owned() } else { peer.name(nodes).into_owned() }
+        });
         Message {
             from,
             to,
@@ -106,6 +121,8 @@ impl Envelope {
 #[derive(Default)]
 pub struct Inbox {
     pub is_up: Cell<bool>,
+    /// True once the node has answered its first `init`.
+    pub has_started: Cell<bool>,
     pub lines: RefCell<String>,
     pub has_lines: Notify,
     /// The messages of other nodes, while this one has not answered `init`.
@@ -115,11 +132,31 @@ pub struct Inbox {
 /// The open request of a client.
 struct Request {
     id: u64,
+    kind: String,
     node: usize,
     operation: Option<u64>,
-    reply: oneshot::Sender<(Peer, Json)>,
+    reply: oneshot::Sender<Reply>,
     /// A message to the client that named no request.
     stray: Option<Arc<str>>,
+    /// Another client that got the answer.
+    misdirected: Option<usize>,
+}
+
+pub struct Reply {
+    pub sender: Peer,
+    pub body: Json,
+}
+
+/// A request timed out, or its node was killed.
+pub struct Unanswered {
+    client: usize,
+    misdirected: Option<usize>,
+}
+
+impl Unanswered {
+    pub fn reason(&self) -> Option<String> {
+        Some(format!("the answer went to c{}, not c{}", self.misdirected?, self.client))
+    }
 }
 
 /// The numbers of sent and of received messages.
@@ -134,8 +171,9 @@ pub struct State {
     pub services: Services,
     /// Of messages without a client, and of those with one.
     pub counts: [Counts; 2],
-    /// The time of the latest message without a client.
-    pub last_gossip: u64,
+    /// The counts at the moment at which Maelstrom would have ended the test, if this one goes on.
+    pub final_counts: Option<[Counts; 2]>,
+    pub warnings: BTreeSet<String>,
     /// The messages that have arrived or were lost.
     pub journal: Vec<Envelope>,
     kept: usize,
@@ -145,6 +183,8 @@ pub struct State {
     bytes_under_way: usize,
     /// By client.
     requests: BTreeMap<usize, Request>,
+    /// The last `msg_id` of each client.
+    last_ids: BTreeMap<usize, u64>,
 }
 
 pub struct Network {
@@ -152,6 +192,8 @@ pub struct Network {
     pub options: Options,
     pub inboxes: Vec<Inbox>,
     pub state: RefCell<State>,
+    /// The node whose mistake has ended the run.
+    pub culprit: OnceCell<usize>,
     chance: SeededRng,
 }
 
@@ -163,38 +205,52 @@ impl Network {
             options,
             inboxes,
             state: RefCell::default(),
+            culprit: OnceCell::new(),
             chance: SeededRng::new(Seed(seed).stream("network")),
         }
     }
 
-    pub fn peer(&self, name: &str) -> Option<Peer> {
-        let numbered = |prefix| name.strip_prefix(prefix)?.parse::<usize>().ok();
-        let node = numbered('n').filter(|node| *node < self.inboxes.len()).map(Peer::Node);
-        let service = || SERVICES.iter().find(|(known, _)| *known == name).map(|(_, service)| Peer::Service(*service));
-        node.or_else(|| numbered('c').map(Peer::Client)).or_else(service)
+    /// Ends the run. `mistake` continues a sentence that begins with the name of the node.
+    pub fn blame(&self, node: usize, mistake: &str) {
+        if self.recorder.error.get().is_none() {
+            _ = self.culprit.set(node);
+            self.recorder.abort(format!("{} {mistake}", self.recorder.nodes[node]));
+        }
     }
 
-    /// Sends a request with this `msg_id`, and returns the reply with its sender. Returns `None` after the limit, or if
-    /// the node is killed.
+    /// Sends a request with the client's next `msg_id`.
     pub async fn call(
         &self,
         (client, node): (usize, usize),
         request: &Json,
         operation: Option<u64>,
         limit: Duration,
-    ) -> Option<(Peer, Json)> {
-        let ((reply, replied), id) = (oneshot::channel(), request["msg_id"].as_u64().unwrap_or_default());
-        self.state.borrow_mut().requests.insert(client, Request { id, node, operation, reply, stray: None });
+    ) -> Result<Reply, Unanswered> {
+        let id = *self.state.borrow_mut().last_ids.entry(client).and_modify(|id| *id += 1).or_insert(1);
+        let mut request = request.clone();
+        request["msg_id"] = id.into();
+
+        let (reply, replied) = oneshot::channel();
+        let kind = request["type"].as_str().unwrap_or_default().to_owned();
+        let open = Request { id, kind, node, operation, reply, stray: None, misdirected: None };
+        self.state.borrow_mut().requests.insert(client, open);
         self.send(Peer::Client(client), Peer::Client(client), Peer::Node(node), &request.to_string());
-        let replied = tokio::time::timeout(limit, replied).await;
-        let stray = self.state.borrow_mut().requests.remove(&client).and_then(|request| request.stray);
-        if let Some(body) = stray {
-            let (kind, body) = (&request["type"], shortened(&body));
-            self.recorder.abort(format!(
-                "n{node} answered {kind} without `in_reply_to`, which must be the request's `msg_id`: {body}"
-            ));
+
+        let Ok(Ok(reply)) = tokio::time::timeout(limit, replied).await else { return Err(self.give_up(client)) };
+        let warnings = &mut self.state.borrow_mut().warnings;
+        if warnings.len() < MOST_WARNINGS {
+            warnings.extend(schema::rejection(self.options.workload, &reply.body));
         }
-        replied.ok()?.ok()
+        Ok(reply)
+    }
+
+    fn give_up(&self, client: usize) -> Unanswered {
+        let request = self.state.borrow_mut().requests.remove(&client);
+        if let Some(Request { node, kind, stray: Some(body), .. }) = &request {
+            let problem = "without `in_reply_to`, which must be the request's `msg_id`";
+            self.blame(*node, &format!("answered {kind:?} {problem}: {}", shortened(body)));
+        }
+        Unanswered { client, misdirected: request.and_then(|request| request.misdirected) }
     }
 
     /// Drops what waits for a node, and ends the open requests to it.
@@ -227,7 +283,7 @@ impl Network {
         };
         state.counts[usize::from(envelope.has_client())].sent += 1;
         drop(state);
-        self.options.log_net_send.then(|| log("send", &envelope));
+        self.options.log_net_send.then(|| self.log("send", &envelope));
         if !envelope.is_between_servers() {
             return self.deliver(envelope);
         }
@@ -260,7 +316,6 @@ impl Network {
 
     fn schedule(&self, due: u64, envelope: Envelope) {
         let mut state = self.state.borrow_mut();
-        state.last_gossip = state.last_gossip.max(due);
         if due <= envelope.sent {
             drop(state);
             return self.deliver(envelope);
@@ -290,13 +345,13 @@ impl Network {
         envelope.arrived = Some(now());
         self.state.borrow_mut().counts[usize::from(envelope.has_client())].received +=
             u64::from(!envelope.is_duplicate);
-        self.options.log_net_recv.then(|| log("recv", &envelope));
+        self.options.log_net_recv.then(|| self.log("recv", &envelope));
         let body = || serde_json::from_str::<Json>(&envelope.body).unwrap_or_default();
         match envelope.to {
             Peer::Node(node) => self.enqueue(node, &envelope),
             Peer::Client(client) => envelope.operation = self.answer(client, &envelope, body()),
             Peer::Service(service) => {
-                let (request, client) = (body(), envelope.source.to_string());
+                let (request, client) = (body(), envelope.source.name(&self.recorder.nodes));
                 let mut reply =
                     self.state.borrow_mut().services.handle(service, &client, &request, &mut self.chance.clone());
                 reply["in_reply_to"] = request["msg_id"].clone();
@@ -310,18 +365,20 @@ impl Network {
         let inbox = &self.inboxes[node];
         let (mut held, mut lines) = (inbox.held.borrow_mut(), inbox.lines.borrow_mut());
         let waiting = held.as_mut().filter(|_| matches!(envelope.sender, Peer::Node(_))).unwrap_or(&mut lines);
-        *waiting += &envelope.line();
+        *waiting += &envelope.line(&self.recorder.nodes);
         if waiting.len() > MOST_WAITING {
-            self.recorder.abort(format!(
-                "n{node} is flooded, or does not read its input: more than {} MiB wait for it",
-                MOST_WAITING >> 20
-            ));
+            self.blame(
+                node,
+                &format!("is flooded, or does not read its input: more than {} MiB wait for it", MOST_WAITING >> 20),
+            );
         }
         inbox.has_lines.notify_one();
     }
 
     /// Completes the request that a message answers, and returns its operation. Late replies are dropped.
     fn answer(&self, client: usize, envelope: &Envelope, body: Json) -> Option<u64> {
+        self.note_wrong_client(client, envelope.sender, &body);
+
         let requests = &mut self.state.borrow_mut().requests;
         let open = requests.get_mut(&client)?;
         if body["in_reply_to"] != open.id {
@@ -332,8 +389,25 @@ impl Network {
             return None;
         }
         let Request { reply, operation, .. } = requests.remove(&client)?;
-        _ = reply.send((envelope.sender, body));
+        _ = reply.send(Reply { sender: envelope.sender, body });
         operation
+    }
+
+    /// If `client` never sent the request that a reply names, marks the open requests that the reply would fit.
+    fn note_wrong_client(&self, client: usize, sender: Peer, reply: &Json) {
+        let State { requests, last_ids, .. } = &mut *self.state.borrow_mut();
+        let id = reply["in_reply_to"].as_u64();
+        let only_greets = client < self.inboxes.len();
+        if !only_greets && id <= last_ids.get(&client).copied() {
+            return;
+        }
+
+        let kind = reply["type"].as_str().and_then(|kind| kind.strip_suffix("_ok"));
+        for open in requests.values_mut() {
+            if sender == Peer::Node(open.node) && id == Some(open.id) && kind == Some(&open.kind) {
+                open.misdirected = Some(client);
+            }
+        }
     }
 
     fn keep(&self, envelope: Envelope) {
@@ -344,8 +418,9 @@ impl Network {
             state.journal.push(envelope);
         }
     }
-}
 
-fn log(what: &str, envelope: &Envelope) {
-    _ = writeln!(std::io::stderr(), "{what} {}", shakedown_results::visible(envelope.line().trim_end()));
+    fn log(&self, what: &str, envelope: &Envelope) {
+        let line = envelope.line(&self.recorder.nodes);
+        _ = writeln!(std::io::stderr(), "{what} {}", shakedown_results::visible(line.trim_end()));
+    }
 }

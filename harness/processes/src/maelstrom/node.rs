@@ -15,7 +15,9 @@ use tokio::net::unix::pipe;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{sleep, timeout};
 
+use super::first_error::FirstError;
 use super::network::{Network, Peer};
+use super::schema;
 use crate::bodies::check_type;
 use crate::cluster::{Host, LONGEST_LINE, Lines, Order, Program, Running, Tail, shortened};
 use crate::driver::until;
@@ -44,6 +46,7 @@ pub struct Node {
     has_sent: Cell<bool>,
     pub log: RefCell<String>,
     tail: RefCell<Tail>,
+    first_error: RefCell<FirstError>,
     lines: Cell<usize>,
 }
 
@@ -59,8 +62,20 @@ struct Line<'a> {
 
 impl Node {
     pub fn new(position: usize, host: Rc<Host>, program: Program, network: Rc<Network>) -> Rc<Node> {
-        let (incarnation, is_ready, has_sent, log, tail, lines) = Default::default();
-        Rc::new(Node { position, host, program, network, incarnation, is_ready, has_sent, log, tail, lines })
+        let (incarnation, is_ready, has_sent, log, tail, first_error, lines) = Default::default();
+        Rc::new(Node {
+            position,
+            host,
+            program,
+            network,
+            incarnation,
+            is_ready,
+            has_sent,
+            log,
+            tail,
+            first_error,
+            lines,
+        })
     }
 
     /// The node must answer `init` within `limit`.
@@ -70,7 +85,7 @@ impl Node {
         inbox.held.replace(Some(String::new()));
         self.incarnation.set(Some(spawn_local(async move {
             let mistake = node.live(limit).await;
-            node.network.recorder.abort(format!("n{} {mistake}", node.position));
+            node.network.blame(node.position, &mistake);
         })));
     }
 
@@ -79,6 +94,7 @@ impl Node {
         self.incarnation.take().inspect(|task| task.abort());
         self.is_ready.set(false);
         self.has_sent.set(false);
+        self.first_error.take();
         self.network.disconnect(self.position);
     }
 
@@ -93,12 +109,15 @@ impl Node {
             Err(error) => return format!("can't be started: {error}"),
         };
         let node = Rc::clone(self);
-        spawn_local(errors.for_each(move |line| node.write_log(line)));
+        let logging = spawn_local(errors.for_each(move |line| node.write_log(line)));
         let exit = async {
-            let how = ended.await.err().unwrap_or_else(|| "exit status 0".to_owned());
-            // Its last lines may still be in their pipes.
-            sleep(Duration::from_millis(50)).await;
-            format!("exited ({how}), but a node must keep reading its input{}", self.tail.borrow())
+            let status = ended.await;
+            // Its last lines may still be in their pipe, which a child may keep open.
+            _ = timeout(Duration::from_secs(1), logging).await;
+            match status {
+                Ok(()) => format!("exited (exit status 0), but a node must keep reading its input{}", self.excerpt()),
+                Err(how) => format!("exited ({how}){}", self.excerpt()),
+            }
         };
         tokio::select! {
             Err(mistake) = self.read(output) => mistake,
@@ -108,17 +127,12 @@ impl Node {
         }
     }
 
+    /// Continues a sentence with the lines of the log that may explain a mistake.
+    fn excerpt(&self) -> String {
+        format!("{}{}", self.first_error.borrow(), self.tail.borrow())
+    }
+
     async fn initialise(&self, limit: Duration) -> Result<(), String> {
-        let (Network { recorder, options, .. }, nodes) = (&*self.network, &self.network.recorder.nodes);
-        let init = json!({"type": "init", "node_id": nodes[self.position], "node_ids": nodes});
-        let topology = (options.workload == WorkloadKind::Broadcast).then(|| options.topology.request(&recorder.nodes));
-        let greet = async {
-            for (id, mut request) in (1..).zip([init].into_iter().chain(topology)) {
-                request["msg_id"] = Json::from(id);
-                self.ask(&request, limit).await?;
-            }
-            Ok::<(), String>(())
-        };
         let give_up = async {
             _ = timeout(INIT_LIMIT - 2 * HOLD_LIMIT, until(|| self.has_sent.get())).await;
             sleep(HOLD_LIMIT).await;
@@ -126,7 +140,7 @@ impl Node {
             pending::<()>().await;
         };
         tokio::select! {
-            greeted = greet => greeted?,
+            greeted = self.greet(limit) => greeted?,
             () = give_up => {}
         }
         self.release();
@@ -134,14 +148,32 @@ impl Node {
         Ok(())
     }
 
-    /// The clients `c0`, `c1`, … greet the nodes of the same numbers.
+    async fn greet(&self, limit: Duration) -> Result<(), String> {
+        let Network { recorder, options, inboxes, .. } = &*self.network;
+        let nodes = &recorder.nodes;
+        self.ask(&json!({"type": "init", "node_id": nodes[self.position], "node_ids": nodes}), limit).await?;
+
+        // As in Maelstrom, the messages of other nodes may arrive before the first `topology`.
+        if !inboxes[self.position].has_started.replace(true) {
+            self.release();
+            until(|| inboxes.iter().all(|inbox| inbox.has_started.get())).await;
+        }
+
+        if options.workload == WorkloadKind::Broadcast {
+            self.ask(&options.topology.request(nodes), limit).await?;
+        }
+        Ok(())
+    }
+
+    /// The clients `c0`, `c1`, … greet one node each.
     async fn ask(&self, request: &Json, limit: Duration) -> Result<(), String> {
         let kind = &request["type"];
-        let Some((_, reply)) = self.network.call((self.position, self.position), request, None, limit).await else {
-            return Err(format!(
-                "did not answer {kind} within {limit:?}: print the reply as one line, and flush it{}",
-                self.tail.borrow()
-            ));
+        let reply = match self.network.call((self.position, self.position), request, None, limit).await {
+            Ok(reply) => reply.body,
+            Err(unanswered) => {
+                let hint = unanswered.reason().unwrap_or("print the reply as one line, and flush it".to_owned());
+                return Err(format!("did not answer {kind} within {limit:?}: {hint}{}", self.excerpt()));
+            }
         };
         check_type(request, &reply)
             .map_err(|problem| format!("answered {kind} with {}: {problem}", shortened(&reply.to_string())))
@@ -186,10 +218,15 @@ impl Node {
             }
             _ => "each line there must be one message in JSON; logs belong on standard error".to_owned(),
         })?;
-        let source = self.network.peer(&src).filter(|source| !matches!(source, Peer::Service(_)));
+        let nodes = &self.network.recorder.nodes;
+        let source = Peer::named(&src, nodes).filter(|source| !matches!(source, Peer::Service(_)));
         let source = source.ok_or("`src` must be the `node_id` of `init`")?;
-        let to = self.network.peer(&dest).ok_or("`dest` is no node, client or service")?;
-        self.has_sent.set(true);
+        let to = Peer::named(&dest, nodes).ok_or("`dest` is no node, client or service")?;
+
+        // One function usually writes all envelopes, so only the first is parsed a second time.
+        if !self.has_sent.replace(true) {
+            self.network.state.borrow_mut().warnings.extend(schema::rejection_of_envelope(line));
+        }
         self.network.send(Peer::Node(self.position), source, to, body.get());
         Ok(())
     }
@@ -197,6 +234,7 @@ impl Node {
     fn write_log(&self, line: &str) {
         let (Network { recorder, options, .. }, mut log) = (&*self.network, self.log.borrow_mut());
         self.tail.borrow_mut().push(line);
+        self.first_error.borrow_mut().push(line);
         if log.len() < LONGEST_LOG {
             let end = if log.len() + line.len() + 1 < LONGEST_LOG { "\n" } else { "\n(further lines are left out)\n" };
             log.extend([line, end]);
@@ -205,7 +243,7 @@ impl Node {
             recorder.emit_text(self.position, "log", "message", shortened(line));
         }
         if options.log_stderr {
-            _ = writeln!(std::io::stderr(), "n{}: {}", self.position, shakedown_results::visible(line));
+            _ = writeln!(std::io::stderr(), "{}: {}", recorder.nodes[self.position], shakedown_results::visible(line));
         }
     }
 }

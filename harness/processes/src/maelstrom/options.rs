@@ -8,13 +8,17 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
-use shakedown_engine::faults::{Kind, Runner};
+use shakedown_engine::faults::{Kind, Runner, THERE, is_of_clients};
 
+use super::network::Peer;
 use super::topology::Topology;
 use crate::workloads::{Shape, WorkloadKind};
 
+/// Maelstrom's default, in seconds.
+const USUAL_INTERVAL: f64 = 10.0;
+
 /// The kinds of faults, in the order of their turns. Maelstrom has the first one.
-pub fn nemeses() -> Vec<Kind> {
+fn nemeses() -> Vec<Kind> {
     const FIRST: [Kind; 7] =
         [Kind::Partition, Kind::Kill, Kind::Crash, Kind::Pause, Kind::OneWay, Kind::Duplicate, Kind::LateMessage];
 
@@ -33,11 +37,11 @@ pub struct Options {
     pub(super) bin: PathBuf,
     /// Arguments for the program
     pub(super) arguments: Vec<String>,
-    /// Number of nodes [default: 5]
+    /// Number of nodes, which are then called n0, n1 and so on
     #[arg(long, value_name = "N")]
     node_count: Option<usize>,
-    /// Without --node-count: as many nodes as this list has names. They are always called n0, n1 and so on
-    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    /// Without --node-count: the names of the nodes [default: n1,n2,n3,n4,n5]
+    #[arg(short, long, visible_alias = "node", value_delimiter = ',', value_name = "LIST")]
     nodes: Option<Vec<String>>,
     /// Seconds during which clients send requests
     #[arg(long, default_value_t = 60, value_name = "SECONDS")]
@@ -57,9 +61,9 @@ pub struct Options {
     /// Faults to inject, comma-separated [default: none]
     #[arg(long, value_delimiter = ',', value_name = "LIST", value_parser = Kind::names(&nemeses()))]
     pub(super) nemesis: Vec<String>,
-    /// Usual duration of a fault; less if the test would be too short for each kind
-    #[arg(long, default_value_t = 10.0, value_name = "SECONDS")]
-    pub(super) nemesis_interval: f64,
+    /// Mean duration of a fault [default: 10; with faults that Maelstrom lacks, short enough for each kind to occur]
+    #[arg(long, value_name = "SECONDS")]
+    pub(super) nemesis_interval: Option<f64>,
     /// For broadcast: the neighbours that nodes are offered
     #[arg(long, value_enum, default_value = "grid", value_name = "NAME")]
     pub(super) topology: Topology,
@@ -78,7 +82,7 @@ pub struct Options {
     /// For transactions and kafka: number of writes after which a new key replaces an old one
     #[arg(long, default_value_t = Shape::USUAL.max_writes_per_key, value_name = "N")]
     pub(super) max_writes_per_key: i64,
-    /// Always wait ten seconds before the final reads, as Maelstrom does, even if the nodes agree sooner
+    /// Wait ten seconds before the final reads, as Maelstrom does, even if the nodes talk only to clients
     #[arg(long)]
     pub(super) full_recovery: bool,
     /// Print what nodes write to standard error
@@ -113,7 +117,41 @@ impl Options {
     }
 
     pub(super) fn nodes(&self) -> Vec<String> {
-        (0..self.node_count()).map(|node| format!("n{node}")).collect()
+        match (self.node_count, &self.nodes) {
+            (None, None) => (1..=self.node_count()).map(|node| format!("n{node}")).collect(),
+            (None, Some(names)) if self.unusable_name().is_none() => names.clone(),
+            _ => (0..self.node_count()).map(|node| format!("n{node}")).collect(),
+        }
+    }
+
+    /// A name in `--nodes` that plans don't allow, or that belongs to another node, a client or a service.
+    pub(super) fn unusable_name(&self) -> Option<&str> {
+        let names = self.nodes.as_ref()?;
+        for (position, name) in names.iter().enumerate() {
+            let is_plain = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+            let is_reserved = is_of_clients(name) || name == THERE || name == "nemesis";
+            if !is_plain || is_reserved || Peer::named(name, &names[..position]).is_some() {
+                return Some(name);
+            }
+        }
+        None
+    }
+
+    /// The kinds in `--nemesis`, in the order of their turns.
+    pub(super) fn faults(&self) -> Vec<Kind> {
+        nemeses().into_iter().filter(|kind| self.nemesis.iter().any(|name| name == kind.name())).collect()
+    }
+
+    /// The kinds for which there are enough nodes.
+    pub(super) fn possible_faults(&self) -> Vec<Kind> {
+        self.faults().into_iter().filter(|kind| kind.is_felt_by(self.node_count())).collect()
+    }
+
+    pub(super) fn nemesis_interval(&self) -> f64 {
+        self.nemesis_interval.unwrap_or_else(|| match &self.possible_faults()[..] {
+            [] | [Kind::Partition] => USUAL_INTERVAL,
+            kinds => USUAL_INTERVAL.min(self.time_limit as f64 / 2.0 / kinds.len() as f64),
+        })
     }
 
     /// 0 if `concurrency` is invalid.
@@ -136,11 +174,11 @@ impl Options {
         let most = if matches!(self.workload, WorkloadKind::Broadcast | WorkloadKind::GSet) { 3e4 } else { 1e6 };
         within("--rate times --time-limit", self.rate * self.time_limit as f64, 0.0..=most)?;
         within("--latency", self.latency, 0..=10_000)?;
-        within("--nemesis-interval", self.nemesis_interval, 0.1..=3_600.0)?;
+        within("--nemesis-interval", self.nemesis_interval(), 0.01..=3_600.0)?;
         within("--availability", self.availability.unwrap_or(0.0), 0.0..=1.0)?;
         within("--key-count", self.key_count, 1..=10_000)?;
         within("--max-txn-length", self.max_txn_length, 1..=100)?;
-        within("--max-writes-per-key", self.max_writes_per_key, 1..=1_000_000)
+        within("--max-writes-per-key", self.max_writes_per_key, 1..=i64::MAX)
     }
 }
 

@@ -1,8 +1,7 @@
 //! Maelstrom's nodes as the driver's [`Nodes`].
 
-use std::fs::{self, File};
-use std::io::{self, Read};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
+use std::io;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -18,12 +17,13 @@ use shakedown_engine::runner::Execution;
 use shakedown_engine::spec::RunSpec;
 use shakedown_results::Messages;
 use shakedown_system::Local;
-use shakedown_workloads::{FINAL_READ_ATTEMPTS, Outcome};
+use shakedown_workloads::Outcome;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::network::{Counts, Envelope, Network};
 use super::node::{INIT_LIMIT, Node};
 use super::options::Options;
+use super::program::{self, Launch};
 use super::store::NET_FIGURES;
 use super::transport::MessageTransport;
 use crate::cluster::{Host, Program, Site};
@@ -31,10 +31,10 @@ use crate::driver::{Driver, Error, Nodes, Recorder, on_own_thread, until};
 use crate::pairing::Ran;
 use crate::session::{Clients, Served, Session, Transport};
 use crate::terms::Terms;
-use crate::workloads::checks::never_succeeded;
+use crate::workloads::checks::{never_succeeded, requests};
 use crate::workloads::{MaelstromWorkload, Operation, Request, WorkloadKind};
 
-/// The time between two looks at whether the nodes agree, and the silence that ends a broadcast.
+/// The time between two looks at whether the nodes agree.
 const INTERVAL: Duration = Duration::from_millis(300);
 
 pub struct Recorded {
@@ -42,6 +42,9 @@ pub struct Recorded {
     /// In the order of sending.
     pub journal: Vec<Envelope>,
     pub logs: Vec<String>,
+    pub warnings: Vec<String>,
+    /// The node whose mistake has ended the run.
+    pub culprit: Option<usize>,
 }
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
@@ -54,21 +57,43 @@ pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) 
 
         let mut ran = recorder.finish();
         if ran.doubt.is_none() {
-            ran.doubt = never_succeeded(&ran.execution.history);
+            ran.doubt = doubt(options, workload, &ran.execution);
         }
 
         let mut state = network.state.take();
-        count_messages(&mut ran.execution, state.counts);
+        count_messages(&mut ran.execution, state.counts, state.final_counts.unwrap_or(state.counts));
         state.journal.shared_sort_by_key(|envelope| envelope.id);
-        Recorded { ran, journal: state.journal, logs: logs.unwrap_or_default() }
+        Recorded {
+            ran,
+            journal: state.journal,
+            logs: logs.unwrap_or_default(),
+            warnings: Vec::from_iter(state.warnings),
+            culprit: network.culprit.get().copied(),
+        }
     })
 }
 
-fn count_messages(execution: &mut Execution, [servers, clients]: [Counts; 2]) {
+/// The first reason why a run shows too little for a pass.
+fn doubt(options: &Options, workload: &MaelstromWorkload, execution: &Execution) -> Option<String> {
+    if let Some(doubt) = never_succeeded(&requests(options.workload, &execution.history)) {
+        return Some(doubt);
+    }
+
+    let ledger = workload.ledger();
+    let has_transactions = matches!(options.workload, WorkloadKind::TxnListAppend | WorkloadKind::TxnRwRegister);
+    if has_transactions && ledger.has_acknowledged_write() && !ledger.has_read_a_write {
+        return Some("no write was ever read by another transaction, not even by the final reads".to_owned());
+    }
+    ledger.unread()
+}
+
+/// `reported` are the counts for Maelstrom's figures.
+fn count_messages(execution: &mut Execution, [servers, clients]: [Counts; 2], reported: [Counts; 2]) {
     let sent = servers.sent + clients.sent;
     let delivered = servers.received + clients.received;
     execution.messages = Messages { sent, delivered, lost: sent - delivered, bytes: 0 };
 
+    let [servers, clients] = reported;
     let counts = [clients.sent, clients.received, servers.sent, servers.received];
     execution.figures.extend(NET_FIGURES.into_iter().zip(counts));
 }
@@ -76,57 +101,44 @@ fn count_messages(execution: &mut Execution, [servers, clients]: [Counts; 2]) {
 /// Returns the log of each node.
 fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) -> Result<Vec<String>, Error> {
     let Network { recorder, options, .. } = &**network;
-    check_program(&options.bin).map_err(|problem| format!("{} {problem}", options.bin.display()))?;
+    let launch = program::inspect(&options.bin).map_err(|problem| format!("{} {problem}", options.bin.display()))?;
 
     let scratch = Scratch::new(None)?;
     let mut nodes = Vec::new();
     for position in 0..spec.nodes.len() {
-        nodes.push(create_node(network, position, scratch.path())?);
+        nodes.push(create_node(network, position, launch, scratch.path())?);
     }
 
     let transport = Rc::new(MessageTransport::new(network, &nodes));
     let cluster = MaelstromNodes { network, spec, workload, nodes: &nodes, transport };
     let clients: Arc<dyn Clients> = Arc::new(workload.clone());
-    let terms = &Terms { followers_may_refuse_reads: !options.workload.converges(), ..Terms::default() };
+    let terms = &Terms::default();
     recorder.block_on(async {
         let ended = Driver { spec, recorder, nodes: &cluster, clients: &clients, terms }.run().await;
         nodes.iter().for_each(|node| node.kill());
         ended
     })??;
 
+    if launch == Launch::WithShell && recorder.error.get().is_some() {
+        let warning = "the program is text without a first line such as `#!/usr/bin/env python3`, so sh ran it";
+        network.state.borrow_mut().warnings.insert(warning.to_owned());
+    }
     Ok(nodes.iter().map(|node| node.log.take()).collect())
 }
 
-fn create_node(network: &Rc<Network>, position: usize, scratch: &Path) -> io::Result<Rc<Node>> {
+fn create_node(network: &Rc<Network>, position: usize, launch: Launch, scratch: &Path) -> io::Result<Rc<Node>> {
     let Network { recorder, options, .. } = &**network;
     let name = &recorder.nodes[position];
     let directory = scratch.join(name);
     fs::create_dir(&directory)?;
     let (host, _) = Host::open(&Site::plain(name, &directory))?;
 
-    let words = [options.bin.display().to_string()].into_iter().chain(options.arguments.clone()).collect();
+    let mut words = if launch == Launch::WithShell { vec!["/bin/sh".to_owned()] } else { Vec::new() };
+    words.push(options.bin.display().to_string());
+    words.extend(options.arguments.clone());
+
     let env = [("SHAKEDOWN_DATA_DIR".to_owned(), directory.display().to_string())].into();
     Ok(Node::new(position, Rc::new(host), Program { words, env, directory }, Rc::clone(network)))
-}
-
-/// Names the usual reasons why a beginner's program does not start.
-fn check_program(program: &Path) -> Result<(), String> {
-    let mut start = Vec::new();
-    let read =
-        File::open(program).and_then(|file| (&file).take(256).read_to_end(&mut start).and_then(|_| file.metadata()));
-    let mode = read.map_err(|error| format!("can't be read: {error}"))?.permissions().mode();
-    let first_line = start.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    Err(match first_line.strip_prefix(b"#!") {
-        _ if mode & 0o111 == 0 => "is not executable: run `chmod +x` on it",
-        None if !start.contains(&0) => {
-            "is text without a first line such as `#!/usr/bin/env python3`: add one, or compile it"
-        }
-        Some(line) if line.ends_with(b"\r") => {
-            "has the line ends of Windows, which break its first line: save it with LF"
-        }
-        _ => return Ok(()),
-    }
-    .to_owned())
 }
 
 struct MaelstromNodes<'a> {
@@ -165,10 +177,6 @@ impl Nodes for MaelstromNodes<'_> {
         self.network.flush();
     }
 
-    fn patience(&self) -> Duration {
-        INIT_LIMIT + FINAL_READ_ATTEMPTS as u32 * self.transport.timeout()
-    }
-
     fn await_ready(&self) -> Local<'_, Result<(), Error>> {
         Box::pin(async {
             let ready = timeout(INIT_LIMIT, until(|| self.are_ready())).await;
@@ -179,12 +187,18 @@ impl Nodes for MaelstromNodes<'_> {
     fn settle(&self, deadline: Instant) -> Local<'_, ()> {
         let Network { options, state, .. } = self.network;
         Box::pin(async move {
+            let counts = state.borrow().counts;
+            if !options.workload.has_recovery() {
+                state.borrow_mut().final_counts = Some(counts);
+                return;
+            }
+
             if options.workload.converges() {
-                // Maelstrom has no reads during the wait, so they are not counted.
-                let of_clients = state.borrow().counts[1];
                 _ = timeout_at(deadline, self.await_agreement()).await;
-                state.borrow_mut().counts[1] = of_clients;
-            } else if options.workload == WorkloadKind::Kafka && options.full_recovery {
+                // Maelstrom has no reads during the wait, so they are not counted.
+                state.borrow_mut().counts[1] = counts[1];
+            }
+            if self.needs_full_recovery() {
                 sleep_until(deadline).await;
             }
         })
@@ -196,23 +210,16 @@ impl MaelstromNodes<'_> {
         self.nodes.iter().all(|node| node.is_ready.get())
     }
 
-    /// Ends when the messages that were under way have arrived, and all nodes have the right value.
+    /// Maelstrom's messages per operation include those of the whole wait, and no silence shows that a node's timer
+    /// won't send more.
+    fn needs_full_recovery(&self) -> bool {
+        let [servers, _] = self.network.state.borrow().counts;
+        self.network.options.full_recovery || servers.sent > 0
+    }
+
+    /// Ends when all nodes have the right value, or the wait can't be shortened.
     async fn await_agreement(&self) {
-        let Network { recorder, options, state, .. } = self.network;
-        // Each read of seq-kv brings its node closer to the newest state, so extra reads would hide stale ones.
-        if options.full_recovery || state.borrow().services.has_sequential_clients() {
-            return std::future::pending().await;
-        }
-
-        let last_arrival = state.borrow().last_gossip;
-        until(|| recorder.now() > last_arrival).await;
-
-        loop {
-            // Maelstrom counts the gossip of all ten seconds in the messages per operation.
-            if options.workload == WorkloadKind::Broadcast {
-                until(|| recorder.now() >= state.borrow().last_gossip + INTERVAL.as_nanos() as u64).await;
-            }
-
+        while !self.needs_full_recovery() {
             let reads = join_all((0..self.nodes.len()).map(|node| self.peek(node))).await;
             let agree = reads.iter().all(|read| *read == reads[0]);
             if agree && reads[0].as_ref().is_some_and(|read| self.workload.ledger().is_complete(read)) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rand::{Rng, RngExt};
 use serde_json::{Value as Json, json};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Service {
     LinKv,
     SeqKv,
@@ -34,10 +34,6 @@ pub struct Services {
 }
 
 impl Services {
-    pub fn has_sequential_clients(&self) -> bool {
-        !self.seen.is_empty()
-    }
-
     /// Returns the body of the reply.
     pub fn handle(&mut self, service: Service, client: &str, request: &Json, chance: &mut impl Rng) -> Json {
         let key = request["key"].to_string();

@@ -1,21 +1,18 @@
 //! Maelstrom's figures of a test, and its files: `store/WORKLOAD/TIME/` with `results.edn`, the history and the logs.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value as Json, json};
-use shakedown_checkers::invariants::set_full::{Fate, elements};
-use shakedown_checkers::{Operation, Outcome, Value};
+use shakedown_checkers::{Operation, Outcome};
 use shakedown_engine::campaign;
-use shakedown_engine::runner::MILLISECOND;
 use shakedown_results::owned::Folder;
 use shakedown_results::{VerdictWord, directory, jepsen};
 
 use super::Tested;
-use crate::workloads::WorkloadKind;
-use crate::workloads::checks::{AVAILABLE, by_function, final_reads, missing_in, never_succeeded};
+use crate::workloads::checks::{AVAILABLE, by_function, never_succeeded, requests};
 
 /// The names of the counts of messages in a run's record.
 pub const NET_FIGURES: [&str; 4] =
@@ -24,71 +21,67 @@ pub const NET_FIGURES: [&str; 4] =
 impl Tested {
     /// The content of `results.edn`.
     pub fn results(&self) -> Json {
-        let (record, history) = (&self.run.record, &self.run.execution.history);
-        let verdict_of = |is_availability: bool| {
-            let claims = record.claims.iter().filter(|claim| (claim.claim == AVAILABLE.name) == is_availability);
-            validity(claims.map(|claim| claim.verdict).max().unwrap_or(VerdictWord::Valid))
-        };
-        let mut stats = counts(&history.operations().collect::<Vec<_>>());
-        stats["valid?"] =
-            validity(if never_succeeded(history).is_some() { VerdictWord::Unknown } else { VerdictWord::Valid });
-        stats["by-f"] =
-            by_function(history).iter().map(|(function, all)| (self.function(function), counts(all))).collect();
-        let share = |count: u64| (count as f64 / history.len().max(1) as f64 * 1e6).round() / 1e6;
-        let net = |sent, received| json!({"send-count": sent, "recv-count": received, "msg-count": sent, "msgs-per-op": share(sent)});
+        let record = &self.run.record;
+        let requests = requests(self.workload, &self.run.execution.history);
+
+        let mut all = stats(&requests);
+        all["by-f"] = by_function(&requests).iter().map(|(function, some)| (*function, stats(some))).collect();
+        let ok_fraction = ratio(count(&requests, Outcome::Ok) as u64, requests.len());
+
         let [asked, answered, sent, received] = NET_FIGURES.map(|name| record.figures.get(name).copied().unwrap_or(0));
-        let mut workload = self.figures_of_workload();
-        workload["errors"] = record
-            .anomalies
-            .iter()
-            .map(|anomaly| anomaly.sentence.as_str())
-            .chain(record.undecided.as_deref())
-            .collect();
-        workload["anomaly-types"] = record.anomalies.iter().map(|anomaly| format!(":{}", anomaly.name)).collect();
-        workload["valid?"] = verdict_of(false);
         json!({
-            "stats": stats,
-            "availability": {"valid?": verdict_of(true), "ok-fraction": share(record.operations.ok as u64)},
-            "net": {"all": net(asked + sent, answered + received), "clients": net(asked, answered), "servers": net(sent, received), "valid?": true},
-            "workload": workload,
+            // These checkers of Maelstrom only draw and list, and are always valid.
+            "perf": {"latency-graph": {"valid?": true}, "rate-graph": {"valid?": true}, "valid?": true},
+            "timeline": {"valid?": true},
+            "exceptions": {"valid?": true},
+            "stats": all,
+            "availability": {"valid?": self.validity_of(|claim| claim == AVAILABLE.name), "ok-fraction": ok_fraction},
+            "net": {
+                "all": net(asked + sent, answered + received, requests.len()),
+                "clients": net(asked, answered, requests.len()),
+                "servers": net(sent, received, requests.len()),
+                "valid?": true,
+            },
+            "workload": self.results_of_workload(),
+            "warnings": self.warnings,
             "valid?": validity(record.verdict),
         })
     }
 
-    /// Maelstrom's name of a function. Shakedown's checkers know a broadcast as an add.
-    fn function<'a>(&self, name: &'a str) -> &'a str {
-        if name == "add" && self.workload == WorkloadKind::Broadcast { "broadcast" } else { name }
+    fn validity_of(&self, is_meant: fn(&str) -> bool) -> Json {
+        let claims = self.run.record.claims.iter().filter(|claim| is_meant(&claim.claim));
+        validity(claims.map(|claim| claim.verdict).max().unwrap_or(VerdictWord::Valid))
     }
 
-    fn figures_of_workload(&self) -> Json {
-        let history = &self.run.execution.history;
-        let number = |value: &Value| if let Value::Int(number) = value { Some(*number) } else { None };
-        match self.workload {
-            WorkloadKind::Broadcast | WorkloadKind::GSet => {
-                let mut all = elements(history).unwrap_or_default();
-                let missing = final_reads(history).into_iter().flat_map(|read| missing_in(history, read));
-                let missing: BTreeSet<&Value> = missing.map(|add| add.argument()).collect();
-                all.iter_mut().filter(|one| missing.contains(one.element)).for_each(|one| one.fate = Fate::Lost);
-                let with =
-                    |fates: &[Fate]| all.iter().filter(|element| fates.contains(&element.fate)).collect::<Vec<_>>();
-                let (stable, lost) = (with(&[Fate::Stable, Fate::Stale]), with(&[Fate::Lost]));
-                let latencies: Vec<u64> =
-                    stable.iter().map(|element| element.after.unwrap_or(0) / MILLISECOND).collect();
-                json!({
-                    "attempt-count": history.operations().filter(|operation| operation.function() == "add").count(),
-                    "stable-count": stable.len(),
-                    "stale-count": latencies.iter().filter(|latency| **latency > 0).count(),
-                    "never-read-count": with(&[Fate::NeverRead]).len(),
-                    "lost-count": lost.len(),
-                    "lost": lost.iter().map(|lost| number(lost.element)).collect::<Json>(),
-                    "stable-latencies": quantiles(latencies),
-                })
-            }
-            WorkloadKind::GCounter | WorkloadKind::PnCounter => {
-                json!({"final-reads": final_reads(history).iter().map(|read| number(read.result())).collect::<Json>()})
-            }
-            _ => json!({}),
+    fn results_of_workload(&self) -> Json {
+        let record = &self.run.record;
+        let mut anomalies: BTreeMap<&str, Vec<Json>> = BTreeMap::new();
+        for anomaly in &record.anomalies {
+            let example = json!({"sentence": anomaly.sentence, "ops": anomaly.operations});
+            anomalies.entry(&anomaly.name).or_default().push(example);
         }
+
+        let sentences = record.anomalies.iter().map(|anomaly| anomaly.sentence.as_str());
+        let mut results = self.figures.clone();
+        results["errors"] = sentences.chain(record.undecided.as_deref()).collect();
+        results["anomaly-types"] = anomalies.keys().map(|name| format!(":{name}")).collect();
+        results["anomalies"] = json!(anomalies);
+        results["valid?"] = self.validity_of(|claim| claim != AVAILABLE.name);
+        results
+    }
+
+    /// The words with which Maelstrom ends a test. Scripts look for them.
+    pub fn last_words(&self) -> &'static str {
+        match self.run.record.verdict {
+            VerdictWord::Valid => "Everything looks good!",
+            VerdictWord::Invalid => "Analysis invalid!",
+            VerdictWord::Unknown => "Errors occurred during analysis, but no anomalies found.",
+        }
+    }
+
+    /// The log of the node whose mistake has ended the test, relative to the directory of the test.
+    pub fn log_of_culprit(&self) -> Option<String> {
+        self.culprit.map(|node| log_file(&self.run.record.nodes[node]))
     }
 
     /// Writes the directory of the test below `store`, and returns it.
@@ -100,14 +93,19 @@ impl Tested {
         let _root = directory::prepare(&root)?;
         let path = self.run.save(&root, &campaign::replay)?;
         let mut folder = Folder::lock(&path)?;
-        let histories =
-            jepsen::history_files(&self.run.execution.history, &|function| self.function(function).to_owned());
-        for (name, text) in histories.into_iter().chain([("results.edn", edn(&self.results(), 0) + "\n")]) {
+
+        let [history, lines] = jepsen::history_files(&self.run.execution.history, &str::to_owned);
+        let results = edn(&self.results(), 0) + "\n";
+        let mut log: String = lines.1.lines().flat_map(|line| ["INFO  jepsen.util - ", line, "\n"]).collect();
+        log.extend(["INFO  jepsen.core - ", &results, "\n", self.last_words(), "\n"]);
+        for (name, text) in [history, lines, ("results.edn", results), ("jepsen.log", log)] {
             folder.write(name, text.as_bytes())?;
         }
+        folder.write("messages.svg", self.messages_svg.as_bytes())?;
+
         fs::create_dir_all(path.join("node-logs"))?;
         for (node, log) in self.run.record.nodes.iter().zip(&self.logs) {
-            folder.write(&format!("node-logs/{node}.log"), log.as_bytes())?;
+            folder.write(&log_file(node), log.as_bytes())?;
         }
         Ok(path)
     }
@@ -132,17 +130,26 @@ fn validity(verdict: VerdictWord) -> Json {
     if verdict == VerdictWord::Unknown { ":unknown".into() } else { (verdict == VerdictWord::Valid).into() }
 }
 
-fn counts(operations: &[Operation<'_>]) -> Json {
-    let [ok, fail, info] = [Outcome::Ok, Outcome::Fail, Outcome::Info]
-        .map(|outcome| operations.iter().filter(|one| one.outcome() == outcome).count());
-    json!({"count": operations.len(), "ok-count": ok, "fail-count": fail, "info-count": info})
+fn log_file(node: &str) -> String {
+    format!("node-logs/{node}.log")
 }
 
-/// As in Jepsen, the quantile q of n values is the one at the position ⌊nq⌋.
-fn quantiles(mut values: Vec<u64>) -> Json {
-    values.sort_unstable();
-    let at = |quantile: f64| values.get((values.len() as f64 * quantile) as usize).or(values.last()).copied();
-    [0.0, 0.5, 0.95, 0.99, 1.0].into_iter().map(|quantile: f64| (quantile.to_string(), at(quantile))).collect()
+fn stats(requests: &[Operation<'_>]) -> Json {
+    let [ok, fail, info] = [Outcome::Ok, Outcome::Fail, Outcome::Info].map(|outcome| count(requests, outcome));
+    let valid = validity(if never_succeeded(requests).is_some() { VerdictWord::Unknown } else { VerdictWord::Valid });
+    json!({"valid?": valid, "count": requests.len(), "ok-count": ok, "fail-count": fail, "info-count": info})
+}
+
+fn count(requests: &[Operation<'_>], outcome: Outcome) -> usize {
+    requests.iter().filter(|request| request.outcome() == outcome).count()
+}
+
+fn net(sent: u64, received: u64, requests: usize) -> Json {
+    json!({"send-count": sent, "recv-count": received, "msg-count": sent, "msgs-per-op": ratio(sent, requests)})
+}
+
+fn ratio(count: u64, requests: usize) -> f64 {
+    (count as f64 / requests.max(1) as f64 * 1e6).round() / 1e6
 }
 
 /// Keys become keywords unless they are numbers, and so do words that begin with a colon.
@@ -164,6 +171,7 @@ fn edn(json: &Json, indent: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::figures::quantiles;
     use super::*;
 
     #[test]

@@ -1,6 +1,5 @@
 //! Sends the requests of clients as messages, with Maelstrom's ids and timeouts.
 
-use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -17,17 +16,14 @@ use crate::workloads::WorkloadKind;
 pub struct MessageTransport {
     network: Rc<Network>,
     nodes: Vec<Rc<Node>>,
-    /// The last `msg_id` of each client.
-    last_ids: Vec<Cell<u64>>,
 }
 
 impl MessageTransport {
     pub fn new(network: &Rc<Network>, nodes: &[Rc<Node>]) -> MessageTransport {
-        let last_ids = vec![Cell::new(0); network.options.clients_with_readers()];
-        MessageTransport { network: Rc::clone(network), nodes: nodes.to_vec(), last_ids }
+        MessageTransport { network: Rc::clone(network), nodes: nodes.to_vec() }
     }
 
-    pub fn timeout(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         let options = &self.network.options;
         match options.workload {
             WorkloadKind::LinKv => Duration::from_millis((10 * options.latency).max(1_000)),
@@ -35,31 +31,29 @@ impl MessageTransport {
         }
     }
 
-    async fn exchange(&self, client: usize, mut request: Json, accept: Accept<'_>) -> Result<(), NoReply> {
+    async fn exchange(&self, client: usize, request: &Json, accept: Accept<'_>) -> Result<(), NoReply> {
         let recorder = &self.network.recorder;
         let node = client % self.nodes.len();
         if !self.nodes[node].is_ready.get() {
             return Err(NoReply::NotSent("the node is down"));
         }
 
-        self.last_ids[client].update(|id| id + 1);
-        request["msg_id"] = self.last_ids[client].get().into();
         let kind = request["type"].as_str().unwrap_or_default();
 
-        // The first names belong to the clients that greet the nodes.
-        let sender = self.nodes.len() + client;
+        // The first names belong to the clients that greet the nodes. Each process is a new client, as in Maelstrom.
+        let sender = self.nodes.len() + recorder.clients.process_of(client as u32) as usize;
         let operation = current_operation();
-        let Some((replier, reply)) = self.network.call((sender, node), &request, operation, self.timeout()).await
-        else {
-            return Err(NoReply::TimedOut(format!("no answer to {kind}")));
-        };
-        if let (Peer::Node(replier), Some(index)) = (replier, operation) {
+        let reply =
+            self.network.call((sender, node), request, operation, self.timeout()).await.map_err(|unanswered| {
+                NoReply::TimedOut(unanswered.reason().unwrap_or_else(|| format!("no answer to {kind}")))
+            })?;
+        if let (Peer::Node(replier), Some(index)) = (reply.sender, operation) {
             recorder.emit(replier, "answered", vec![("operation", FieldValue::Number(index))]);
         }
 
-        accept(&reply).map_err(|problem| {
-            let reply = shortened(&reply.to_string());
-            recorder.abort(format!("n{node} answered {kind:?} with {reply}: {}", shortened(&problem)));
+        accept(&reply.body).map_err(|problem| {
+            let reply = shortened(&reply.body.to_string());
+            self.network.blame(node, &format!("answered {kind:?} with {reply}: {}", shortened(&problem)));
             NoReply::Aborted("the reply is malformed")
         })
     }
@@ -74,6 +68,6 @@ impl Transport for MessageTransport {
         request: &'a Json,
         accept: Accept<'a>,
     ) -> Local<'a, Result<(), NoReply>> {
-        Box::pin(self.exchange(client as usize, request.clone(), accept))
+        Box::pin(self.exchange(client as usize, request, accept))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use shakedown_checkers::history::{EventPosition, NEVER};
 use shakedown_checkers::invariants::{self, Invariant};
 use shakedown_checkers::transactions::Workload as Transactions;
 use shakedown_checkers::{
@@ -11,7 +12,8 @@ use shakedown_checkers::{
 use shakedown_results::{plural, visible};
 use shakedown_workloads::{Check, LAST_LOOK};
 
-use super::{Target, WorkloadKind};
+use super::commits::UncommittedOffset;
+use super::{Ledger, Target, WorkloadKind, number};
 
 const ECHOED: Rule = Rule { name: "echo", summary: "each reply has the text of its request" };
 const UNIQUE: Rule = Rule { name: "unique-ids", summary: "no id is given twice" };
@@ -21,7 +23,7 @@ const DELIVERED: Rule = Rule {
 };
 const COUNTED: Rule =
     Rule { name: "counting", summary: "in the end, each node has counted every acknowledged add once" };
-const LOGGED: Rule =
+pub const LOGGED: Rule =
     Rule { name: "log-order", summary: "consumers get each acknowledged message once, in order, and at its offset" };
 pub const AVAILABLE: Rule = Rule { name: "availability", summary: "enough of the requests succeed" };
 
@@ -32,10 +34,10 @@ pub fn of(kind: WorkloadKind, target: Target) -> Check {
     use WorkloadKind::*;
 
     match kind {
-        Echo => Check::claim(ECHOED, move |history, _| echoed(history, target)),
+        Echo => Check::claim(ECHOED, move |history, _| echoed(history, &target)),
         UniqueIds => Check::invariant(UNIQUE, Invariant::UniqueIds, Default::default()),
-        Broadcast | GSet => Check::claim(DELIVERED, move |history, _| delivered(history, target)),
-        GCounter | PnCounter => Check::claim(COUNTED, move |history, _| counted(history, target)),
+        Broadcast | GSet => Check::claim(DELIVERED, move |history, _| delivered(history, &target)),
+        GCounter | PnCounter => Check::claim(COUNTED, move |history, _| counted(history, &target)),
         LinKv => level(Subject::Objects(ModelName::Kv), Level::Linearizable),
         TxnListAppend => Check::Levels(Subject::Transactions(Transactions::ListAppend)),
         TxnRwRegister => Check::Levels(Subject::Transactions(Transactions::RwRegister)),
@@ -47,14 +49,16 @@ pub fn level(subject: Subject, level: Level) -> Check {
     Check::question(level, Question::new(subject, Consistency::Level(level)))
 }
 
-pub fn availability(share: f64) -> Check {
-    Check::claim(AVAILABLE, move |history, _| available(history, share))
+pub fn availability(kind: WorkloadKind, share: f64) -> Check {
+    Check::claim(AVAILABLE, move |history, _| available(&requests(kind, history), share))
 }
 
 /// Names the node that served an operation. The client of a server may ask any node.
-fn node_of(operation: Operation<'_>, target: Target) -> String {
+fn node_of(operation: Operation<'_>, target: &Target) -> String {
     match target {
-        Target::MaelstromNodes { clients, nodes } => format!("n{}", operation.process() as usize % clients % nodes),
+        Target::MaelstromNodes { clients, nodes } => {
+            nodes[operation.process() as usize % clients % nodes.len()].clone()
+        }
         Target::Servers => format!("the node that process {} asked", operation.process()),
     }
 }
@@ -76,9 +80,9 @@ fn unknown(reason: impl ToString) -> Verdict {
     Verdict::Unknown(Undecided { reason: reason.to_string() })
 }
 
-fn echoed(history: &History, target: Target) -> Verdict {
+fn echoed(history: &History, target: &Target) -> Verdict {
     // Faults may cut a server off from its clients.
-    let must_answer = target != Target::Servers;
+    let must_answer = *target != Target::Servers;
 
     for echo in history.operations() {
         if is_ok(&echo) && echo.result() != echo.argument() {
@@ -95,26 +99,44 @@ fn error_of(operation: Operation<'_>) -> String {
     operation.error().map_or("no answer".to_owned(), |error| visible(&error.to_string()))
 }
 
-fn available(history: &History, share: f64) -> Verdict {
-    let ([ok, ..], all) = (history.outcomes(), history.len());
-    let first = history.operations().find(|operation| !is_ok(operation)).filter(|_| (ok as f64) < share * all as f64);
-    first.map_or(Verdict::Valid, |first| {
-        invalid(
-            "unavailable",
-            &[first],
-            format!("only {ok} of {all} requests succeeded; the first error was {}", error_of(first)),
-        )
-    })
+fn available(requests: &[Operation<'_>], share: f64) -> Verdict {
+    let all = requests.len();
+    let ok = requests.iter().copied().filter(is_ok).count();
+
+    match requests.iter().find(|request| !is_ok(request)) {
+        Some(&first) if (ok as f64) < share * all as f64 => {
+            let sentence = format!("only {ok} of {all} requests succeeded; the first error was {}", error_of(first));
+            invalid("unavailable", &[first], sentence)
+        }
+        _ => Verdict::Valid,
+    }
 }
 
-/// The successful reads after the recovery.
+/// The position at which the last look began. Servers may get several looks, with writes between them.
+fn last_look(history: &History) -> EventPosition {
+    history.nemesis().iter().rfind(|note| note.function == LAST_LOOK).map_or(NEVER, |note| note.position)
+}
+
+/// The operations that count in Maelstrom's figures. Of the final reads, it has only one of a set or a counter by each
+/// process. The crash of a client is no request.
+pub fn requests(kind: WorkloadKind, history: &History) -> Vec<Operation<'_>> {
+    let look = last_look(history);
+    let mut readers = BTreeSet::new();
+
+    let sent = history.operations().filter(|operation| operation.function() != "crash");
+    sent.filter(|one| one.invoked() < look || kind.converges() && readers.insert(one.process())).collect()
+}
+
+/// The successful reads of a set or a counter in the last look.
 pub fn final_reads(history: &History) -> Vec<Operation<'_>> {
-    let from = history.nemesis().iter().rfind(|note| note.function == LAST_LOOK).map(|note| note.position);
-    history.operations().filter(|read| is_ok(read) && from.is_some_and(|from| read.invoked() > from)).collect()
+    let look = last_look(history);
+    history.operations().filter(|read| read.invoked() > look && read.function() == "read" && is_ok(read)).collect()
 }
 
+/// The adds before the last look. None is in progress during a look.
 fn adds(history: &History, outcome: Outcome) -> impl Iterator<Item = Operation<'_>> {
-    history.operations().filter(move |add| add.function() == "add" && add.outcome() == outcome)
+    let look = last_look(history);
+    history.operations().filter(move |add| add.invoked() < look && add.function() == "add" && add.outcome() == outcome)
 }
 
 /// The acknowledged adds whose elements a read lacks.
@@ -124,7 +146,7 @@ pub fn missing_in<'a>(history: &'a History, read: Operation<'a>) -> impl Iterato
 }
 
 /// Maelstrom lets the very last read decide. Here, the final read of every node counts.
-fn delivered(history: &History, target: Target) -> Verdict {
+fn delivered(history: &History, target: &Target) -> Verdict {
     let reads = final_reads(history);
     for read in &reads {
         let mut lost = missing_in(history, *read);
@@ -153,16 +175,23 @@ pub fn possible_sums(certain: i64, uncertain: impl Iterator<Item = i64>) -> BTre
     })
 }
 
-fn counted(history: &History, target: Target) -> Verdict {
-    let deltas = |outcome| {
-        adds(history, outcome)
-            .filter_map(|add| if let Value::Int(delta) = add.argument() { Some(*delta) } else { None })
-    };
-    let (reads, certain) = (final_reads(history), deltas(Outcome::Ok).sum());
-    let sums = possible_sums(certain, deltas(Outcome::Info));
+fn deltas(history: &History, outcome: Outcome) -> impl Iterator<Item = i64> {
+    adds(history, outcome).filter_map(|add| number(add.argument()))
+}
+
+/// The values that a final read of the counter may return.
+pub fn acceptable_sums(history: &History) -> BTreeSet<i64> {
+    possible_sums(deltas(history, Outcome::Ok).sum(), deltas(history, Outcome::Info))
+}
+
+fn counted(history: &History, target: &Target) -> Verdict {
+    let reads = final_reads(history);
+    let sums = acceptable_sums(history);
     let Some(read) = reads.iter().find(|read| !matches!(read.result(), Value::Int(sum) if sums.contains(sum))) else {
         return if reads.is_empty() { unknown("there is no final read") } else { Verdict::Valid };
     };
+
+    let certain: i64 = deltas(history, Outcome::Ok).sum();
     let uncertain = if sums.len() > 1 { ", and no adds of unknown outcome make up the difference" } else { "" };
     let sentence = format!(
         "{} has {} in the end, but the acknowledged adds sum to {certain}{uncertain}",
@@ -174,17 +203,70 @@ fn counted(history: &History, target: Target) -> Verdict {
     invalid("wrong-sum", if proof.len() <= 8 { &proof } else { std::slice::from_ref(read) }, sentence)
 }
 
+/// Judges what the history of `kafka` does not record: the committed offsets, and the final logs of each node.
+pub fn logs_kept(history: &History, ledger: &Ledger, target: &Target) -> Verdict {
+    uncommitted_offset(history, ledger, target)
+        .or_else(|| lost_message(history, ledger))
+        .or_else(|| unread_log(ledger, target).map(unknown))
+        .unwrap_or(Verdict::Valid)
+}
+
+fn uncommitted_offset(history: &History, ledger: &Ledger, target: &Target) -> Option<Verdict> {
+    let UncommittedOffset { index, key, listed, committed } = ledger.commits.uncommitted?;
+    let assign = operation_at(history, index)?;
+
+    let node = node_of(assign, target);
+    let bound = committed.map_or("any".to_owned(), |offset| format!("more than {offset}"));
+    let sentence =
+        format!("{node} listed {listed} as the committed offset of log {key}, but nobody had committed {bound}");
+    Some(invalid("uncommitted-offset", &[assign], sentence))
+}
+
+fn lost_message(history: &History, ledger: &Ledger) -> Option<Verdict> {
+    for (key, log) in &ledger.objects {
+        for (node, reading) in log.answers() {
+            let Some(lost) = reading.missing.first() else { continue };
+
+            let proof = [operation_at(history, lost.index)?, operation_at(history, reading.index)?];
+            let sentence = format!(
+                "{} was acknowledged at offset {} of log {key}, but {node} lacks it in the end ({} of that log missing)",
+                lost.value,
+                lost.offset?,
+                plural(reading.missing.len(), "message")
+            );
+            return Some(invalid("lost-message", &proof, sentence));
+        }
+    }
+    None
+}
+
+/// Each server must answer its final polls. Of Maelstrom's nodes, one is enough.
+fn unread_log(ledger: &Ledger, target: &Target) -> Option<String> {
+    if *target != Target::Servers {
+        return ledger.unread();
+    }
+
+    ledger.objects.iter().filter(|(_, log)| !log.acknowledged.is_empty()).find_map(|(key, log)| {
+        let (node, _) = log.readings.iter().find(|(_, reading)| !reading.is_answered)?;
+        Some(format!("{node} did not serve the final polls of log {key}"))
+    })
+}
+
+fn operation_at(history: &History, index: u64) -> Option<Operation<'_>> {
+    history.operations().find(|operation| operation.index() == index)
+}
+
 /// The operations by their function.
-pub fn by_function(history: &History) -> BTreeMap<&str, Vec<Operation<'_>>> {
+pub fn by_function<'a>(operations: &[Operation<'a>]) -> BTreeMap<&'a str, Vec<Operation<'a>>> {
     let mut all: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    history.operations().for_each(|operation| all.entry(operation.function()).or_default().push(operation));
+    operations.iter().for_each(|&operation| all.entry(operation.function()).or_default().push(operation));
     all
 }
 
 /// Names a kind of request that never succeeded, and so was not tested. A few `cas` may all fail by chance.
-pub fn never_succeeded(history: &History) -> Option<String> {
+pub fn never_succeeded(requests: &[Operation<'_>]) -> Option<String> {
     let is_untested =
         |(function, all): &(&str, Vec<_>)| !all.iter().any(is_ok) && (*function != "cas" || all.len() > 60);
-    let (function, all) = by_function(history).into_iter().find(is_untested)?;
+    let (function, all) = by_function(requests).into_iter().find(is_untested)?;
     Some(format!("no {function} succeeded; the last error was {}", error_of(*all.last()?)))
 }

@@ -1,6 +1,7 @@
-//! Draws the operations of Maelstrom's workloads.
+//! Draws the operations of Maelstrom's workloads, in the proportions of its stored histories (see docs/maelstrom.md).
 
-use rand::seq::IndexedRandom;
+use std::collections::BTreeSet;
+
 use rand::{Rng, RngExt};
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::Step;
@@ -32,6 +33,8 @@ pub struct Generator {
     drawn: usize,
     active: Vec<ActiveKey>,
     next_key: u32,
+    /// The keys that were written since an `assign` last named them.
+    unseen: BTreeSet<u32>,
 }
 
 struct ActiveKey {
@@ -43,8 +46,8 @@ impl Generator {
     /// A generator for all clients together.
     pub fn new(kind: WorkloadKind, shape: Shape) -> Generator {
         let next_key = shape.key_count as u32;
-        let active = (0..next_key).map(|key| ActiveKey { key, writes: 0 }).collect();
-        Generator { kind, shape, client: 0, clients: 1, drawn: 0, active, next_key }
+        let active = (0..next_key).rev().map(|key| ActiveKey { key, writes: 0 }).collect();
+        Generator { kind, shape, client: 0, clients: 1, drawn: 0, active, next_key, unseen: BTreeSet::new() }
     }
 
     /// A generator whose elements and messages differ from those of the other clients.
@@ -52,17 +55,14 @@ impl Generator {
         Generator { client, clients, ..self }
     }
 
-    /// `is_first` is true for the first operation of a client.
-    pub fn draw(&mut self, is_first: bool, chance: &mut dyn Rng) -> Operation {
+    pub fn draw(&mut self, chance: &mut dyn Rng) -> Operation {
         use WorkloadKind::*;
 
         let nth = unique(self.client, self.clients, self.drawn) - 1;
         self.drawn += 1;
-        if self.kind == Kafka && is_first {
-            return self.assignment(chance);
-        }
 
-        let reads = chance.random_bool(0.5);
+        // Maelstrom draws the operations of a g-counter as those of a pn-counter, and drops the negative adds.
+        let reads = chance.random_bool(if self.kind == GCounter { 2.0 / 3.0 } else { 0.5 });
         match self.kind {
             Echo => Operation::Echo(format!("Please echo {}", chance.random_range(0..128))),
             UniqueIds => Operation::Generate,
@@ -73,7 +73,7 @@ impl Generator {
             LinKv => Operation::Register(on_register((nth / PER_REGISTER) as u32, reads, chance)),
             TxnListAppend => self.transaction(Step::Append, chance),
             TxnRwRegister => self.transaction(Step::Write, chance),
-            Kafka if chance.random_bool(0.1) => self.assignment(chance),
+            Kafka if chance.random_ratio(1, 8) => self.assignment(chance),
             Kafka if reads => Operation::Poll,
             Kafka => self.write(Operation::Send, chance),
         }
@@ -107,18 +107,27 @@ impl Generator {
 
         let value = unique(self.client, self.clients, active.writes as usize);
         active.writes += 1;
+        self.unseen.insert(active.key);
         create(active.key, value)
     }
 
-    fn assignment(&self, chance: &mut dyn Rng) -> Operation {
-        Operation::Assign(self.active.sample(chance, 4).map(|active| active.key).collect())
+    /// Assigns one log. As in Jepsen, every third assignment also catches up on the logs with unseen messages.
+    fn assignment(&mut self, chance: &mut dyn Rng) -> Operation {
+        let key = self.active[self.position(chance)].key;
+        self.unseen.remove(&key);
+
+        let mut keys = vec![key];
+        if chance.random_ratio(1, 3) {
+            keys.extend(std::mem::take(&mut self.unseen));
+        }
+        Operation::Assign(keys)
     }
 }
 
 fn on_register(key: u32, reads: bool, chance: &mut dyn Rng) -> KvOperation {
     let value = chance.random_range(0..5);
     let new = chance.random_range(0..5);
-    let overwrites = chance.random_bool(0.5);
+    let overwrites = chance.random_ratio(1, 3);
 
     if reads {
         KvOperation::Read { key }
@@ -126,5 +135,29 @@ fn on_register(key: u32, reads: bool, chance: &mut dyn Rng) -> KvOperation {
         KvOperation::Write { key, value }
     } else {
         KvOperation::Cas { key, expected: Some(value), new }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use shakedown_engine::chance::Seed;
+
+    use super::*;
+
+    #[test]
+    fn the_shares_of_requests_are_those_of_stored_histories() {
+        for (kind, function, stored) in [
+            (WorkloadKind::Broadcast, "add", 825.0 / 1_685.0),
+            (WorkloadKind::GCounter, "add", 650.0 / 1_928.0),
+            (WorkloadKind::LinKv, "write", 83.0 / 577.0),
+            (WorkloadKind::LinKv, "cas", 201.0 / 577.0),
+            (WorkloadKind::Kafka, "assign", 2_080.0 / 16_416.0),
+            (WorkloadKind::Kafka, "send", 6_891.0 / 16_416.0),
+        ] {
+            let mut generator = Generator::new(kind, Shape::USUAL);
+            let chance = &mut Seed(1).stream("operations");
+            let drawn = (0..10_000).filter(|_| generator.draw(chance).invocation().function == function).count();
+            assert!((drawn as f64 / 1e4 - stored).abs() < 0.035, "{kind:?}: {drawn} times {function}");
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! What the clients of a run have written and seen so far. It tells the ending what to read and to wait for.
+//! The writes and the final reads of a run so far. The ledger tells the ending what to read and to wait for, and knows
+//! the node of each final read, which the history does not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,8 @@ use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::Step;
 
 use super::checks::possible_sums;
-use super::logs::{Offsets, Polled};
+use super::commits::Commits;
+use super::operations::items;
 use super::{Answer, Operation, Request};
 
 #[derive(Default)]
@@ -16,48 +18,176 @@ pub struct Ledger {
     added: Vec<i64>,
     /// The adds with unknown outcome.
     perhaps_added: Vec<i64>,
-    written_keys: BTreeSet<u32>,
-    logs: BTreeMap<u32, Log>,
+    /// The registers, lists and logs that a client has tried to write.
+    pub objects: BTreeMap<u32, Object>,
+    pub commits: Commits,
+    /// True once a transaction has read what another one wrote.
+    pub has_read_a_write: bool,
 }
 
 #[derive(Default)]
-struct Log {
-    acknowledged: BTreeSet<i64>,
-    polled: BTreeSet<i64>,
-    /// The number of polls that moved a client forward in this log.
-    advances: usize,
+pub struct Object {
+    /// The number of writes with any outcome.
+    pub attempts: usize,
+    pub acknowledged: Vec<Write>,
+    /// By node, since the last look began.
+    pub readings: BTreeMap<String, Reading>,
+}
+
+#[derive(Clone, Copy)]
+pub struct Write {
+    /// The index in the history.
+    pub index: u64,
+    pub value: i64,
+    /// Only messages have one.
+    pub offset: Option<i64>,
+}
+
+/// The state of an object at one node, according to the final reads.
+#[derive(Default)]
+pub struct Reading {
+    /// The index of the latest read in the history.
+    pub index: u64,
+    /// False if the latest read failed.
+    pub is_answered: bool,
+    /// The acknowledged writes that the node lacks. Any value of a register may have overwritten the others.
+    pub missing: Vec<Write>,
+    /// The value of a register or a list.
+    value: Value,
+    /// The offset at which the next poll of a log begins.
+    pub next: i64,
+}
+
+impl Reading {
+    /// True if another read may bring a missing write. A log does not return to a message that it has skipped.
+    pub fn may_catch_up(&self) -> bool {
+        self.missing.iter().any(|write| write.offset.is_none_or(|offset| offset >= self.next))
+    }
+}
+
+impl Object {
+    pub fn answers(&self) -> impl Iterator<Item = (&String, &Reading)> {
+        self.readings.iter().filter(|(_, reading)| reading.is_answered)
+    }
+
+    pub fn is_answered(&self) -> bool {
+        self.answers().next().is_some()
+    }
+
+    pub fn differs_between_nodes(&self) -> bool {
+        BTreeSet::from_iter(self.answers().map(|(_, reading)| &reading.value)).len() > 1
+    }
+
+    pub fn lags_at(&self, node: &str) -> bool {
+        let reading = &self.readings[node];
+        reading.is_answered && (reading.may_catch_up() || self.differs_between_nodes())
+    }
 }
 
 impl Ledger {
-    pub fn enter(&mut self, request: &Request, outcome: &Outcome<Answer>) {
-        match (&request.operation, outcome) {
-            (Operation::Add(number), Outcome::Ok(_)) => self.added.push(*number),
-            (Operation::Add(number), Outcome::Info(_)) => self.perhaps_added.push(*number),
-            (Operation::Register(KvOperation::Write { key, .. } | KvOperation::Cas { key, .. }), _) => {
-                self.written_keys.insert(*key);
+    /// `node` is the node of a final read.
+    pub fn enter(&mut self, index: u64, node: Option<&str>, request: &Request, outcome: &Outcome<Answer>) {
+        let answer = if let Outcome::Ok(answer) = outcome { Some(answer) } else { None };
+        match &request.operation {
+            Operation::Add(number) => match outcome {
+                Outcome::Ok(_) => self.added.push(*number),
+                Outcome::Info(_) => self.perhaps_added.push(*number),
+                Outcome::Fail(_) => {}
+            },
+            Operation::Register(KvOperation::Write { key, value } | KvOperation::Cas { key, new: value, .. })
+            | Operation::Send(key, value) => self.enter_write(index, *key, *value, answer),
+            Operation::Register(KvOperation::Read { key }) => {
+                self.enter_read(index, node, *key, answer.map(|answer| &answer.value));
             }
-            (Operation::Txn(steps), _) => self.written_keys.extend(steps.iter().filter_map(written_key)),
-            (Operation::Send(key, message), Outcome::Ok(_)) => {
-                self.logs.entry(*key).or_default().acknowledged.insert(*message);
-            }
-            (Operation::Poll, Outcome::Ok(answer)) => self.enter_poll(&request.offsets, &answer.polled),
+            Operation::Txn(steps) => self.enter_transaction(index, node, steps, answer),
+            Operation::FinalPoll => request.offsets.keys().for_each(|key| self.enter_poll(index, node, key, answer)),
             _ => {}
         }
     }
 
-    fn enter_poll(&mut self, from: &Offsets, polled: &Polled) {
-        for (key, entries) in polled {
-            let log = self.logs.entry(*key).or_default();
-            log.polled.extend(entries.iter().map(|[_, message]| message));
-            if entries.iter().any(|[offset, _]| *offset >= from.next(*key)) {
-                log.advances += 1;
+    fn enter_write(&mut self, index: u64, key: u32, value: i64, answer: Option<&Answer>) {
+        let object = self.objects.entry(key).or_default();
+        object.attempts += 1;
+        object.acknowledged.extend(answer.map(|answer| Write { index, value, offset: answer.offset }));
+    }
+
+    fn enter_transaction(&mut self, index: u64, node: Option<&str>, steps: &[Step], answer: Option<&Answer>) {
+        let mut written = Vec::new();
+        for (nth, step) in steps.iter().enumerate() {
+            match *step {
+                Step::Append(key, value) | Step::Write(key, value) => {
+                    self.enter_write(index, key, value, answer);
+                    written.push(key);
+                }
+                Step::Read(key) => {
+                    let found = answer.and_then(|answer| items(&items(&answer.value)[nth]).last());
+                    self.has_read_a_write |= !written.contains(&key) && found.is_some_and(is_something);
+                    self.enter_read(index, node, key, found);
+                }
             }
         }
     }
 
-    /// The registers and lists that a client has tried to write.
-    pub fn written_keys(&self) -> Vec<u32> {
-        self.written_keys.iter().copied().collect()
+    fn enter_read(&mut self, index: u64, node: Option<&str>, key: u32, found: Option<&Value>) {
+        let Some(reading) = self.reading(key, node) else { return };
+        reading.index = index;
+        reading.is_answered = found.is_some();
+        reading.value = found.filter(|found| is_something(found)).cloned().unwrap_or_default();
+
+        match &reading.value {
+            Value::Nil => {}
+            Value::List(elements) => {
+                let elements = BTreeSet::from_iter(elements);
+                reading.missing.retain(|write| !elements.contains(&Value::Int(write.value)));
+            }
+            _ => reading.missing.clear(),
+        }
+    }
+
+    fn enter_poll(&mut self, index: u64, node: Option<&str>, key: u32, answer: Option<&Answer>) {
+        let Some(reading) = self.reading(key, node) else { return };
+        reading.index = index;
+        reading.is_answered = answer.is_some();
+
+        let Some(entries) = answer.and_then(|answer| answer.polled.get(&key)) else { return };
+        let messages = BTreeSet::from_iter(entries.iter().map(|[_, message]| *message));
+        reading.missing.retain(|write| !messages.contains(&write.value));
+        reading.next = entries.iter().map(|[offset, _]| offset.saturating_add(1)).fold(reading.next, i64::max);
+    }
+
+    fn reading(&mut self, key: u32, node: Option<&str>) -> Option<&mut Reading> {
+        self.objects.get_mut(&key)?.readings.get_mut(node?)
+    }
+
+    /// Forgets earlier final reads. Each node now has to show the writes that are acknowledged so far.
+    pub fn begin_look(&mut self, nodes: &[String]) {
+        for object in self.objects.values_mut() {
+            for node in nodes {
+                let reading = Reading { missing: object.acknowledged.clone(), ..Reading::default() };
+                object.readings.insert(node.clone(), reading);
+            }
+        }
+    }
+
+    pub fn keys_where(&self, holds: &dyn Fn(&Object) -> bool) -> Vec<u32> {
+        self.objects.iter().filter(|(_, object)| holds(object)).map(|(key, _)| *key).collect()
+    }
+
+    pub fn has_acknowledged_write(&self) -> bool {
+        !self.added.is_empty() || self.objects.values().any(|object| !object.acknowledged.is_empty())
+    }
+
+    /// Names the keys with acknowledged writes that the last look could read at no node.
+    pub fn unread(&self) -> Option<String> {
+        let keys = self.keys_where(&|object| {
+            !object.acknowledged.is_empty() && !object.readings.is_empty() && !object.is_answered()
+        });
+        let first = keys.first()?;
+        Some(format!(
+            "no node answered the final read of key {first} ({} of {} keys), so lost writes would not be seen",
+            keys.len(),
+            self.objects.len()
+        ))
     }
 
     /// True if a read of the set or the counter reflects all acknowledged adds.
@@ -68,21 +198,12 @@ impl Ledger {
             _ => false,
         }
     }
-
-    /// The logs with acknowledged messages that nobody has polled.
-    pub fn unseen_logs(&self) -> Vec<u32> {
-        self.logs.iter().filter(|(_, log)| !log.acknowledged.is_subset(&log.polled)).map(|(key, _)| *key).collect()
-    }
-
-    /// A number that grows with each poll that moves a client forward in one of these logs.
-    pub fn advances(&self, keys: &[u32]) -> usize {
-        keys.iter().filter_map(|key| self.logs.get(key)).map(|log| log.advances).sum()
-    }
 }
 
-fn written_key(step: &Step) -> Option<u32> {
-    match step {
-        Step::Append(key, _) | Step::Write(key, _) => Some(*key),
-        Step::Read(_) => None,
+fn is_something(found: &Value) -> bool {
+    match found {
+        Value::Nil => false,
+        Value::List(elements) => !elements.is_empty(),
+        _ => true,
     }
 }

@@ -12,8 +12,9 @@ use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::{Step, Transaction};
 use shakedown_workloads::{Invocation, Kv, ListAppend, Outcome, Workload as _};
 
-use super::WorkloadKind;
-use super::logs::{Offsets, Polled, polled};
+use super::commits::LogOffsets;
+use super::logs::{Offsets, Polled, committed, polled};
+use super::{Target, WorkloadKind};
 use crate::bodies::{self, Body, NO_SUCH_KEY, field};
 
 /// An operation in a plan.
@@ -32,6 +33,14 @@ pub enum Operation {
     /// Chooses the logs that the client polls.
     Assign(Vec<u32>),
     Poll,
+    /// The client continues under a new name, and forgets its offsets. It sends no request.
+    Crash,
+    /// Chooses the logs and the offsets of the final polls. It sends no request.
+    #[serde(skip)]
+    Seek(LogOffsets),
+    /// A poll without a commit, so that final reads write nothing.
+    #[serde(skip)]
+    FinalPoll,
 }
 
 /// An operation as a client invokes it.
@@ -41,11 +50,31 @@ pub struct Request {
     pub offsets: Offsets,
 }
 
+#[derive(Default)]
 pub struct Answer {
     /// The result, as the history records it.
     pub value: Value,
     /// Empty unless the operation is a poll.
     pub polled: Polled,
+    /// Empty unless the operation is an `assign`.
+    pub committed: LogOffsets,
+    /// The offset of a sent message.
+    pub offset: Option<i64>,
+}
+
+impl Answer {
+    pub fn of(value: Value) -> Answer {
+        Answer { value, ..Answer::default() }
+    }
+}
+
+/// The items of a list in a history; none for another value.
+pub fn items(value: &Value) -> &[Value] {
+    if let Value::List(items) = value { items } else { &[] }
+}
+
+pub fn number(value: &Value) -> Option<i64> {
+    if let Value::Int(number) = value { Some(*number) } else { None }
 }
 
 /// The form of JSON in a history.
@@ -64,7 +93,9 @@ impl Operation {
             Operation::Txn(steps) => return ListAppend::invocation(&Transaction { steps: steps.clone() }),
             Operation::Send(key, message) => ("send", value(&json!([["send", key, message]]))),
             Operation::Assign(keys) => ("assign", value(&json!(keys))),
-            Operation::Poll => ("poll", value(&json!([["poll"]]))),
+            Operation::Seek(offsets) => ("assign", value(&offsets.keys().copied().collect())),
+            Operation::Crash => ("crash", Value::Nil),
+            Operation::Poll | Operation::FinalPoll => ("poll", value(&json!([["poll"]]))),
         };
         Invocation { function, key: None, value }
     }
@@ -90,26 +121,54 @@ impl Request {
             (Operation::Assign(keys), _) => {
                 json!({"type": "list_committed_offsets", "keys": keys.iter().map(u32::to_string).collect::<Json>()})
             }
-            (Operation::Poll, _) => json!({"type": "poll", "offsets": self.offsets}),
+            (Operation::Poll | Operation::FinalPoll, _) => json!({"type": "poll", "offsets": self.offsets}),
+            (Operation::Crash | Operation::Seek(_), _) => unreachable!("the operation sends no request"),
         }
     }
 
     /// The outcome that a reply to this `body` stands for, or what is wrong with the reply.
-    pub fn outcome(&self, kind: WorkloadKind, body: &Json, reply: &Json) -> Result<Outcome<Answer>, String> {
+    pub fn outcome(
+        &self,
+        kind: WorkloadKind,
+        target: &Target,
+        body: &Json,
+        reply: &Json,
+    ) -> Result<Outcome<Answer>, String> {
         // Maelstrom counts such a read as failed, so a store that loses all its data passes there.
         let reads_key = matches!(self.operation, Operation::Register(KvOperation::Read { .. }));
         if reads_key && reply["type"] == "error" && reply["code"] == NO_SUCH_KEY {
-            return Ok(Outcome::Ok(Answer { value: Value::Nil, polled: Polled::new() }));
+            return Ok(Outcome::Ok(Answer::of(Value::Nil)));
         }
         if let Some(failure) = failure_in(body, reply)? {
             return Ok(failure);
         }
 
-        let polled = if matches!(self.operation, Operation::Poll) { polled(reply)? } else { Polled::new() };
-        Ok(Outcome::Ok(Answer { value: self.result(kind, reply, &polled)?, polled }))
+        // The client of a server may pass on the null of a counter that nobody has written. Maelstrom rejects it.
+        let reads_counter = kind.is_counter() && matches!(self.operation, Operation::Read);
+        if reads_counter && *target != Target::Servers && reply.get("value") == Some(&Json::Null) {
+            return Ok(Outcome::Fail("`value` is null".to_owned()));
+        }
+        self.answer(kind, reply).map(Outcome::Ok)
     }
 
-    fn result(&self, kind: WorkloadKind, reply: &Json, polled: &Polled) -> Result<Value, String> {
+    fn answer(&self, kind: WorkloadKind, reply: &Json) -> Result<Answer, String> {
+        match &self.operation {
+            Operation::Send(key, message) => {
+                let offset = field::<Option<i64>>(reply, "offset")?.ok_or("`offset` is null")?;
+                Ok(Answer { offset: Some(offset), ..Answer::of(value(&json!([["send", key, [offset, message]]]))) })
+            }
+            Operation::Poll | Operation::FinalPoll => {
+                let polled = polled(reply)?;
+                let logs = polled.iter().map(|(&key, pairs)| (Value::Int(key.into()), value(&json!(pairs))));
+                let result = Value::List([Value::pair(Value::text("poll"), Value::Map(logs.collect()))].into());
+                Ok(Answer { polled, ..Answer::of(result) })
+            }
+            Operation::Assign(keys) => Ok(Answer { committed: committed(reply)?, ..Answer::of(value(&json!(keys))) }),
+            _ => self.result(kind, reply).map(Answer::of),
+        }
+    }
+
+    fn result(&self, kind: WorkloadKind, reply: &Json) -> Result<Value, String> {
         match (&self.operation, kind) {
             (Operation::Echo(_), _) => field(reply, "echo").map(|echo| value(&echo)),
             (Operation::Generate, _) => {
@@ -123,17 +182,7 @@ impl Request {
                 let transaction = Transaction { steps: steps.clone() };
                 transaction.result(&Json::Null, reply).map(|found| ListAppend::completion(&transaction, &found))
             }
-            (Operation::Send(key, message), _) => {
-                let offset = field::<Option<i64>>(reply, "offset")?.ok_or("`offset` is null")?;
-                Ok(value(&json!([["send", key, [offset, message]]])))
-            }
-            (Operation::Poll, _) => {
-                let logs = polled.iter().map(|(&key, pairs)| (Value::Int(key.into()), value(&json!(pairs))));
-                Ok(Value::List([Value::pair(Value::text("poll"), Value::Map(logs.collect()))].into()))
-            }
-            (Operation::Add(_) | Operation::Register(_) | Operation::Assign(_), _) => {
-                Ok(self.operation.invocation().value)
-            }
+            _ => Ok(self.operation.invocation().value),
         }
     }
 }
