@@ -9,7 +9,8 @@ use crate::project::{Project, eventually};
 pub fn nodes() -> Project {
     let (project, harness) = (Project::empty(), Path::new(env!("CARGO_MANIFEST_DIR")));
     let of_page = fs::read_dir(harness.join("../docs/learn/nodes")).unwrap().map(|entry| entry.unwrap().path());
-    for file in of_page.chain([harness.join("tests/real_processes/serving.py")]).filter(|file| file.is_file()) {
+    let of_tests = ["serving.py", "journaled.py"].map(|file| harness.join("tests/real_processes").join(file));
+    for file in of_page.chain(of_tests).filter(|file| file.is_file()) {
         fs::copy(&file, project.path("").join(file.file_name().unwrap())).unwrap();
     }
     project
@@ -22,18 +23,53 @@ fn test(program: &str, flags: &str) -> String {
 
 #[test]
 #[ignore = "needs Python"]
-fn one_memory_passes_and_two_separate_ones_fail() {
+fn replies_that_maelstrom_rejects_or_that_show_nothing_are_named() {
+    let offsets = r#"{"offsets": {}}"#;
+    let weak = "-w txn-rw-register --consistency-models read-committed";
+    let cases = [
+        ("-w kafka", offsets, "{}", 255, "it lacks `offsets`"),
+        ("-w kafka", offsets, "{'offsets': dict.fromkeys(body['keys'], 999)}", 1, "nobody had committed"),
+        ("-w kafka", offsets, "{'offsets': None}", 0, "`offsets` must be an object"),
+        ("-w unique-ids", r#"{"id""#, "{'extra': 1, 'id'", 0, "rejects this node's generate_ok: the field `extra`"),
+        ("-w g-counter", r#""value": self.count"#, "'value': None", 2, "`value` is null"),
+        (weak, "step[2] = self.values.get(key)", "pass", 2, "no write was ever read"),
+    ];
     std::thread::scope(|scope| {
-        for workload in
-            ["unique-ids", "g-counter", "pn-counter", "lin-kv", "txn-list-append", "txn-rw-register", "kafka"]
-        {
-            scope.spawn(move || {
-                let (project, alone) = (nodes(), test("serving", &format!("-w {workload} --concurrency 2n")));
-                project.expect(&alone, 0, "Everything looks good!");
-                project.expect(&format!("{alone} --node-count 2"), 1, "Analysis invalid!");
-            });
+        for (flags, old, new, status, message) in cases {
+            let command = test("serving", &format!("{flags} --time-limit 3 --rate 30"));
+            scope.spawn(move || nodes().edit("serving.py", old, new).expect(&command, status, message));
         }
     });
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn flags_without_an_effect_are_named() {
+    let flags = "-w echo --rate 10 –-latency 5 --nemesis partition,pause --nemesis-interval 60";
+    let output = nodes().expect(&test("echo", flags), 0, "`–-latency` begins with an en dash");
+    assert!(output.contains("no partition was injected: it needs more than 1 node"), "{output}");
+    assert!(output.contains("no pause was injected"), "{output}");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_free_client_stands_in_for_one_that_waits() {
+    let project = nodes().edit("node.py", "self.send(src, reply)", "self.send('c0' if src == 'c2' else src, reply)");
+    let command = "maelstrom test -w echo --bin echo.py -n a -n b --time-limit 3 --rate 10 --seed 1";
+    project.expect(command, 1, "the answer went to c0, not c2");
+
+    // The plan gives 15 operations to each client.
+    assert!(project.read("store/latest/history.txt").matches(":ok").count() > 15);
+    assert!(project.path("store/latest/node-logs/b.log").exists());
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_script_without_an_interpreter_runs_with_sh() {
+    let project = nodes();
+    fs::write(project.path("serving.py"), r#"exec python3 "$(dirname "$0")/echo.py""#).unwrap();
+    project.expect(&test("serving", "-w echo --rate 10"), 0, "PASSED");
+    project.expect("maelstrom serve", 0, "/report.html");
 }
 
 #[test]
@@ -56,6 +92,12 @@ fn the_store_has_maelstroms_files_and_figures() {
     let results = project.read("store/latest/results.edn");
     assert!(results.contains(&format!(":stable-count {broadcasts},")), "{results}");
     assert!(results.contains(&format!(":msg-count {},", 2 * broadcasts)), "{results}");
+    assert!(project.read("store/latest/jepsen.log").ends_with("Everything looks good!\n"));
+    assert!(project.read("store/latest/messages.svg").contains("broadcast"));
+
+    // Gossip of the whole recovery counts, however early the nodes agree.
+    let record: serde_json::Value = serde_json::from_str(&project.read("store/latest/verdict.json")).unwrap();
+    assert!(record["simulated_seconds"].as_f64() > Some(10.0));
 }
 
 #[test]
@@ -74,6 +116,9 @@ fn a_right_node_passes_under_all_faults() {
 fn mistakes_of_beginners_are_named() {
     let mistakes = [
         ("echo.py", "#!/usr/bin/env python3\n", "", "without a first line such as"),
+        ("echo.py", "/usr/bin/env python3", "/no/python", "the interpreter /no/python"),
+        ("echo.py", "Echo().run()", "exit('TypeError: no' + 20 * '\\n  at main')", "It logged `TypeError: no`"),
+        ("echo.py", "Echo().run()", "exit(1)", "/node-logs/n0.log"),
         ("echo.py", "Echo().run()", "input(); input()", "did not answer \"init\""),
         ("echo.py", "Echo().run()", "print('hello'); Echo().run()", "logs belong on standard error"),
         ("echo.py", "Echo().run()", "exit('oops')", "| oops"),
@@ -100,8 +145,8 @@ fn mistakes_of_beginners_are_named() {
 #[ignore = "needs Python"]
 fn a_forwarded_request_does_not_cross_a_partition() {
     let forward = r#"
-            if self.name == "n1":
-                print(json.dumps({**message, "dest": "n0"}), flush=True)
+            if self.name == "b":
+                print(json.dumps({**message, "dest": "a"}), flush=True)
                 continue
             src, body ="#;
     let project = nodes().edit("node.py", "\n            src, body =", forward);

@@ -6,6 +6,7 @@
 mod faults;
 mod included;
 mod maelstrom;
+mod maelstrom_stores;
 mod mistakes;
 mod project;
 mod store;
