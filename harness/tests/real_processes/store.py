@@ -143,7 +143,11 @@ def serve(request):
 
     while not is_up():
         time.sleep(0.05)
-    return error(UNAVAILABLE)
+
+    # This request must not find or hide a loss before the ending does. Other stores
+    # answer it, since a run whose only read fails is undecided.
+    has_lost = behaviour.startswith(("forgets", "drops"))
+    return error(UNAVAILABLE) if has_lost else serve(request)
 
 
 def client():

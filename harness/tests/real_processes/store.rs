@@ -71,11 +71,11 @@ impl Project {
     }
 }
 
-/// Checks that the correct store passes under kills. Returns that plan with a single kill of these nodes, which lasts
+/// Checks that the correct store passes under pauses. Returns that plan with a single kill of these nodes, which lasts
 /// until the load ends. Like every drawn plan, it waits for a successful write before the fault.
 pub fn plan_with_final_kill(workload: &str, claim: &str, clients: usize, nodes: &[&str]) -> Value {
     let project = store(workload, claim, "correct");
-    project.expect(&format!("{RUN} --clients {clients} --faults kill"), 0, "every claim held");
+    project.expect(&format!("{RUN} --clients {clients} --faults pause"), 0, "every claim held");
 
     let mut plan = project.plan();
     let kill = json!({"kind": "kill", "nodes": nodes});

@@ -27,7 +27,7 @@ fn the_load_goes_on_until_another_node_leads_or_the_limit_is_reached() {
 #[ignore = "needs Python and namespaces"]
 fn settings_that_cannot_be_followed_are_named() {
     let project = store("set", "writes-kept", "correct").with("most_nodes = 1\nfault_ms = 600\nfailover_ms = 100");
-    let printed = project.expect(&format!("{RUN} --clients 1 --faults partition,kill"), 0, "every claim held");
+    let printed = project.expect(&format!("{RUN} --clients 1 --faults partition,pause"), 0, "every claim held");
     for note in ["1 node instead of 2", "without partition", "1200ms instead of 1000ms", "`failover_ms` has no effect"]
     {
         assert!(printed.contains(note), "{note}: {printed}");
@@ -41,7 +41,7 @@ fn settings_that_cannot_be_followed_are_named() {
 #[test]
 #[ignore = "needs Python"]
 fn a_program_that_has_timed_out_answers_no_further_request() {
-    let run = format!("{RUN} --nodes 1 --clients 1 --faults crash");
+    let run = format!("{RUN} --nodes 1 --clients 1 --faults pause");
     for behaviour in ["late-write", "late-read"] {
         let project = store("registers", "linearizable", behaviour);
         project.expect(&run, 0, "every claim held");

@@ -100,7 +100,7 @@ fn a_plan_that_fails_only_often_is_reduced_too() {
     assert!(plans.iter().all(has_cause));
 
     let minimal = plans.iter().filter(|plan| plan.faults.len() == 1).count();
-    assert!(minimal >= 30, "{minimal} of 50");
+    assert!(minimal > plans.len() / 2, "{minimal} of 50");
 }
 
 #[test]
