@@ -340,7 +340,7 @@ fn events_of_spawned_tasks_are_attributed_to_their_node() {
 
 #[test]
 fn a_panic_in_a_spawned_task_is_attributed_to_its_node() {
-    let pairing = pair_of(Spawning { panics_at: Some(40) }, CLAIMS, Kv::default());
+    let pairing = pair_of(Spawning { panics_at: Some(40) }, CLAIMS, Kv::register());
     let judged = run(&*pairing, &[], 1);
     let panic = judged.record.anomalies.iter().find(|anomaly| anomaly.name == "panic").expect("it panicked");
     assert!(
