@@ -11,7 +11,7 @@ use crate::history::{EventPosition, NEVER};
 
 /// The function of the nemesis event that marks the beginning of the final reads in a history.
 pub const LAST_LOOK: &str = "last-look";
-/// Marks a look that another one follows.
+/// Marks a look that probes or another look follow.
 pub const EARLIER_LOOK: &str = "earlier-look";
 /// Marks the beginning of the writes that follow a look.
 pub const PROBES: &str = "probes";

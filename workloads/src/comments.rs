@@ -133,7 +133,7 @@ impl Workload for Comments {
 
     /// Reads the comments and the likes too.
     fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
-        let writes = reader.unread().filter(|operation| operation.function() == "write");
+        let writes = reader.history.operations().filter(|operation| operation.function() == "write");
         let keys = numbers(writes.filter_map(|write| write.key()));
 
         let reads: Vec<_> = keys.iter().map(|key| Planned::Read { thread: key / PARTS, part: key % PARTS }).collect();

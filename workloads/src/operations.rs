@@ -156,8 +156,8 @@ impl<O: Debug + Serialize + Send + Sync + 'static, R: Debug + Send + Sync + 'sta
 
         let first = self.final_reads.len();
         self.final_reads.extend(reads);
-        let own: Vec<String> = self.final_reads[first..].iter().map(|read| format!("{read:?}")).collect();
-        self.with_rule(rule, move |history, calls, _| rules::judge_final(rule, history, calls, &own, &holds))
+        let own = first..self.final_reads.len();
+        self.with_rule(rule, move |history, calls, _| rules::judge_final(rule, history, calls, own.clone(), &holds))
     }
 
     /// Adds the rule that the service acts as one copy of this state (linearizability). `step` performs an operation on
@@ -246,7 +246,10 @@ where
     }
 
     fn last_look(&self, _: u32, clients: u32, _: &[String]) -> Vec<FinalRead<O>> {
-        self.log.lock().unwrap_or_else(PoisonError::into_inner).clients = clients;
+        let mut log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
+        log.clients = clients;
+        log.reads_per_node = self.final_reads.len();
+
         self.final_reads.iter().map(|read| FinalRead { operation: read.clone(), at: None }).collect()
     }
 

@@ -27,7 +27,7 @@ use looks::Looks;
 use schedule::Schedule;
 
 pub(crate) use commands::FaultCommand;
-pub use inspector::{Inspector, Visits};
+pub use inspector::Inspector;
 pub use looks::Unread;
 pub use pace::{InvokedStep, Pace};
 pub use run::ClientRun;
@@ -232,7 +232,8 @@ pub struct Task {
     pub operations: Vec<Step>,
     /// The nodes that take part in the final reads.
     pub nodes: Arc<[String]>,
-    pub visits: Visits,
+    /// The nodes among these for which the client opens a new session.
+    pub visits: Vec<String>,
 }
 
 /// Creates a client of the system. If a node is given, that is its home.

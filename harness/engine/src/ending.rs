@@ -42,14 +42,12 @@ pub trait Steps {
     async fn look(&mut self);
 
     /// Lets each client retry its probe. Returns true if a second look is to follow.
-    async fn probe(&mut self, limit_ms: u64) -> bool;
+    async fn probe(&mut self) -> bool;
 }
 
 pub struct Ending {
     pub state: FinalState,
     pub quiet_ms: u64,
-    /// The time for the probes.
-    pub recovery_ms: u64,
     /// The time after a look for which it is repeated.
     pub convergence_ms: u64,
 }
@@ -68,16 +66,13 @@ impl Ending {
     pub async fn perform(&self, steps: &mut impl Steps) -> Ended {
         let first = self.look_until_converged(steps).await;
         let mut unread = steps.shared().unread();
-        if first.breaks_claim && unread.is_none() {
-            return Ended { skipped_probes: true, ..Ended::default() };
+        if first.breaks_claim {
+            return Ended { skipped_probes: true, allowed: Vec::new(), unread };
         }
 
-        // A cluster that answered no read has used up most of its time.
-        let is_silent = unread.as_ref().is_some_and(|unread| !unread.is_read_elsewhere);
-        let limit_ms = if is_silent { self.recovery_ms / 5 } else { self.recovery_ms };
-        if steps.probe(limit_ms).await && !is_silent && !first.breaks_claim {
+        if steps.probe().await {
             self.look_until_converged(steps).await;
-            unread = steps.shared().unread();
+            unread = unread.or_else(|| steps.shared().unread());
         }
         Ended { skipped_probes: false, allowed: first.allowed, unread }
     }

@@ -50,7 +50,7 @@ use execution::ExitFacts;
 use execution::landmarks;
 use hosts::Machine;
 use observers::Observers;
-use phases::Timetable;
+use phases::Limits;
 use processes::Processes;
 use trace_file::TraceFile;
 
@@ -112,9 +112,9 @@ where
     let operations = steps_of::<W>(spec)?;
     let system = Rc::new(system);
     let begin = untyped::client_factory(Rc::clone(&system), workload.clone());
-    let timetable = Timetable::of(spec, !workload.setup().is_empty(), state);
+    let limits = Limits::of(spec, !workload.setup().is_empty(), state);
 
-    execute(spec, Load { operations, begin }, timetable, &(system as _), supervisor, options)
+    execute(spec, Load { operations, begin }, limits, &(system as _), supervisor, options)
 }
 
 /// The clients of a run, without the type of its workload.
@@ -127,7 +127,7 @@ struct Load {
 fn execute(
     spec: &RunSpec,
     load: Load,
-    timetable: Timetable,
+    limits: Limits,
     cluster: &Rc<dyn Cluster>,
     supervisor: &Supervisor,
     options: Options<'_>,
@@ -141,7 +141,7 @@ fn execute(
         run.record_content(depth);
     }
 
-    let all_phases = async move { (run.through_all_phases(timetable).await, run) };
+    let all_phases = async move { (run.through_all_phases(limits).await, run) };
     let ((phases, ended), run) = match driver {
         Some(driver) => driver.complete(all_phases),
         None => engine::at_once(all_phases),

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shakedown_engine::clients::{self, Inspector, Phase, Task, Visits};
+use shakedown_engine::clients::{self, Inspector, Phase, Task};
 use shakedown_engine::nemesis::Action;
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::spec::RunSpec;
@@ -98,7 +98,7 @@ impl Driver<'_> {
             number,
             operations,
             nodes: Arc::clone(&nodes),
-            visits: Visits { nodes: self.nodes.beyond_session_of(number), are_optional: false },
+            visits: self.nodes.beyond_session_of(number),
         });
         Ok(tasks.collect())
     }

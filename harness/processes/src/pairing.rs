@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use shakedown_checkers::Claim;
+use shakedown_checkers::{Claim, looks};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::ending::FinalState;
 use shakedown_engine::faults::{Kind, Runner};
@@ -214,8 +214,10 @@ impl<W: Served> Pairing for RealPair<W> {
 
         let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload));
         let mut ran = cluster::execute(definition, &spec, &clients, further.clone(), &terms);
-        // The ending judges this claim.
-        ran.execution.judged_inside.push(RECOVERS.into());
+        // The ending judges this claim, if it gets as far as the probes.
+        if looks::before_probes(&ran.execution.history).is_some() {
+            ran.execution.judged_inside.push(RECOVERS.into());
+        }
         if let Some(further) = further {
             plan = further.record_in(plan, &ran.execution.invoked_steps);
         }

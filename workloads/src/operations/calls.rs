@@ -14,11 +14,13 @@ pub(super) struct Log<O, R> {
     pub calls: BTreeMap<u64, (O, Outcome<R>)>,
     /// The number of clients, once the final reads have begun.
     pub clients: u32,
+    /// The number of final reads of all rules together.
+    pub reads_per_node: usize,
 }
 
 impl<O, R> Default for Log<O, R> {
     fn default() -> Self {
-        Log { calls: BTreeMap::new(), clients: 0 }
+        Log { calls: BTreeMap::new(), clients: 0, reads_per_node: 0 }
     }
 }
 
@@ -65,6 +67,7 @@ pub struct Calls<'a, O, R> {
     pub(super) all: Vec<Call<'a, O, R>>,
     /// See [`Log::clients`].
     pub(super) clients: u32,
+    pub(super) reads_per_node: usize,
 }
 
 impl<'a, O, R> Calls<'a, O, R> {
@@ -82,12 +85,13 @@ impl<'a, O, R> Calls<'a, O, R> {
                 events: (recorded.invoked(), recorded.completed()),
             })
         };
-        history.operations().map(call).collect::<Option<_>>().map(|all| Calls { all, clients: log.clients })
+        let all = history.operations().map(call).collect::<Option<_>>()?;
+        Some(Calls { all, clients: log.clients, reads_per_node: log.reads_per_node })
     }
 
     /// Other calls of the same run.
     pub(super) fn with(&self, all: Vec<Call<'a, O, R>>) -> Self {
-        Calls { all, clients: self.clients }
+        Calls { all, ..*self }
     }
 
     /// All calls.

@@ -1,7 +1,7 @@
 //! Judges a run by a closure over its calls, and finds the calls that show a violation.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use shakedown_checkers::{Anomaly, History, Rule, Verdict, looks};
@@ -45,13 +45,12 @@ fn needed<'a, O, R>(calls: &Calls<'a, O, R>, fails: impl Fn(&Calls<'a, O, R>) ->
     kept
 }
 
-/// Applies a rule to the final reads of each client at each of its nodes. `own` has the rule's reads as `Debug` prints
-/// them.
+/// Applies a rule to the final reads of each client at each of its nodes. `own` has the positions of the rule's reads.
 pub fn judge_final<O: Debug, R>(
     rule: Rule,
     history: &History,
     calls: &Calls<'_, O, R>,
-    own: &[String],
+    own: Range<usize>,
     holds: &impl Fn(&Calls<'_, O, R>, &Calls<'_, O, R>) -> Result<(), String>,
 ) -> Verdict {
     let looks = looks::all(history);
@@ -66,12 +65,13 @@ pub fn judge_final<O: Debug, R>(
         let is_attempt =
             |call: &Call<'_, O, R>| last.contains(&call.events.0) && call.process % calls.clients == client;
         let attempts: Vec<_> = calls.iter().filter(is_attempt).collect();
-        let sets = complete_sets(&attempts, own);
+        let sets = answers_by_node(&attempts, calls.reads_per_node);
         if sets.is_empty() {
             verdict = unknown(why_incomplete(rule, &attempts));
         }
 
-        for reads in sets {
+        for of_node in sets {
+            let reads = of_node[own.clone()].to_vec();
             match judge(rule, &earlier, &reads, &|earlier: &Calls<'_, O, R>| holds(&calls.with(reads.clone()), earlier))
             {
                 Verdict::Valid => {}
@@ -83,17 +83,14 @@ pub fn judge_final<O: Debug, R>(
     verdict
 }
 
-/// Groups the successful attempts into sets that have each of the `wanted` reads, in that order.
-fn complete_sets<'a, O: Debug, R>(attempts: &[Call<'a, O, R>], wanted: &[String]) -> Vec<Vec<Call<'a, O, R>>> {
-    if wanted.is_empty() {
+/// The successful reads at each node that has answered all. A client finishes one node before the next.
+fn answers_by_node<'a, O, R>(attempts: &[Call<'a, O, R>], reads_per_node: usize) -> Vec<Vec<Call<'a, O, R>>> {
+    if reads_per_node == 0 {
         return vec![Vec::new()];
     }
 
-    let mut answers: BTreeMap<String, VecDeque<Call<'a, O, R>>> = BTreeMap::new();
-    for call in attempts.iter().filter(|call| call.result().is_some()) {
-        answers.entry(format!("{:?}", call.operation)).or_default().push_back(*call);
-    }
-    std::iter::from_fn(|| wanted.iter().map(|read| answers.get_mut(read)?.pop_front()).collect()).collect()
+    let answers: Vec<_> = attempts.iter().copied().filter(|call| call.result().is_some()).collect();
+    answers.chunks_exact(reads_per_node).map(<[_]>::to_vec).collect()
 }
 
 fn why_incomplete<O: Debug, R>(rule: Rule, attempts: &[Call<'_, O, R>]) -> String {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_checkers::Outcome;
-use shakedown_workloads::{FINAL_READ_ATTEMPTS, FinalRead, Reader};
+use shakedown_workloads::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Reader};
 use tokio::time::sleep;
 
 use super::looks::Progress;
@@ -16,35 +16,28 @@ use crate::untyped::Planned;
 /// The pause after failed reads doubles from the first of these times to the second.
 const PAUSE_MS: [u64; 2] = [10, 250];
 
-/// The nodes at which a client opens a session of its own, instead of sending its usual session there.
-#[derive(Clone, Default)]
-pub struct Visits {
-    pub nodes: Vec<String>,
-    /// True if these nodes need not serve clients. After a few failures, the usual session takes over.
-    pub are_optional: bool,
-}
-
 /// The reads that one client has yet to perform at one node.
 struct Queue {
     progress: Progress,
     reads: VecDeque<Planned>,
     /// The failed attempts at the first read.
     failures: usize,
+    has_begun: bool,
 }
 
 /// A client in the ending of a run.
 pub struct Inspector {
     pub client: ClientRun,
     nodes: Arc<[String]>,
-    visits: Visits,
+    visits: Vec<String>,
     /// The session for each node of `visits`, once it was needed.
     visitors: Vec<Option<ClientRun>>,
     connect: Connect,
 }
 
 impl Inspector {
-    pub(super) fn new(client: ClientRun, nodes: Arc<[String]>, visits: Visits, connect: Connect) -> Inspector {
-        Inspector { client, nodes, visitors: visits.nodes.iter().map(|_| None).collect(), visits, connect }
+    pub(super) fn new(client: ClientRun, nodes: Arc<[String]>, visits: Vec<String>, connect: Connect) -> Inspector {
+        Inspector { client, nodes, visitors: visits.iter().map(|_| None).collect(), visits, connect }
     }
 
     /// Takes part in the looks and the probes as the runner announces them. Never returns if the plan reads first.
@@ -81,6 +74,12 @@ impl Inspector {
         let [mut pause_ms, longest_ms] = PAUSE_MS;
         loop {
             for nth in 0..queues.len() {
+                // The answers of one node stay together, because a rule may compare them with each other.
+                let interrupted = queues.iter().position(|queue| queue.has_begun && !queue.progress.is_done);
+                if interrupted.is_some_and(|interrupted| interrupted != nth) {
+                    continue;
+                }
+
                 self.read_until_failure(&mut queues[nth], look).await;
                 shared.report(look, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
             }
@@ -106,6 +105,7 @@ impl Inspector {
                     progress: Progress { node: at, is_done: false, error: None },
                     reads: [operation].into(),
                     failures: 0,
+                    has_begun: false,
                 }),
             }
         }
@@ -121,12 +121,10 @@ impl Inspector {
                 return;
             }
 
-            let gives_up_visit = self.visits.are_optional && queue.failures >= FINAL_READ_ATTEMPTS;
-            let session = if gives_up_visit { &mut self.client } else { self.session_at(node) };
-            if !session.perform(read, node).await {
+            if !self.session_at(node).perform(read, node).await {
                 queue.failures += 1;
                 queue.progress.error = shared.last_error.borrow().clone();
-                if queue.failures <= FINAL_READ_ATTEMPTS || !self.may_be_missing(read) {
+                if queue.failures < FINAL_READ_ATTEMPTS || !self.may_be_missing(read) {
                     return;
                 }
             }
@@ -134,18 +132,25 @@ impl Inspector {
             shared.note_progress();
             queue.reads.pop_front();
             queue.failures = 0;
+            queue.has_begun = true;
         }
         queue.progress.is_done = true;
     }
 
-    /// True if no operation on the read's key ever succeeded. A store may refuse to read such a key.
+    /// True if no operation can have written the read's key. A store may refuse to read such a key.
     fn may_be_missing(&mut self, read: &Planned) -> bool {
-        let Some(key) = self.client.system_client.resolve(read).key else { return false };
+        let Invocation { function, key: Some(key), .. } = self.client.system_client.resolve(read) else { return false };
         let history = self.client.seat.shared.history.borrow();
 
-        let mut succeeded =
-            history.so_far().operations().filter(|operation| operation.outcome() == Outcome::Ok).peekable();
-        succeeded.peek().is_some() && succeeded.all(|operation| operation.key().is_some_and(|other| *other != key))
+        let mut is_refused = false;
+        for operation in history.so_far().operations().filter(|other| other.key().is_none_or(|other| *other == key)) {
+            match operation.outcome() {
+                Outcome::Fail => is_refused = true,
+                Outcome::Info if operation.function() == function => {}
+                Outcome::Info | Outcome::Ok => return false,
+            }
+        }
+        is_refused
     }
 
     pub fn has_probe(&self) -> bool {
@@ -167,7 +172,7 @@ impl Inspector {
     }
 
     fn session_at(&mut self, node: Option<&str>) -> &mut ClientRun {
-        match self.visits.nodes.iter().position(|visited| Some(visited.as_str()) == node) {
+        match self.visits.iter().position(|visited| Some(visited.as_str()) == node) {
             Some(nth) => self.visitors[nth]
                 .get_or_insert_with(|| ClientRun::on(Rc::clone(&self.client.seat), (self.connect)(node))),
             None => &mut self.client,

@@ -74,13 +74,16 @@ impl Shared {
     /// Ends the look, if there was one, and tells the clients to write.
     pub fn begin_probes(&self) {
         if self.is_looking() {
+            // Judges may rely on no write following the last look.
+            self.history.borrow_mut().rename_notes(LAST_LOOK, EARLIER_LOOK);
+            self.looks.position.set(None);
             self.note(PROBES.to_owned(), "all clients");
         }
         self.last_error.take();
         self.enter(Phase::Recovery);
     }
 
-    /// The first event of the last look.
+    /// The first event of the last look, unless probes have followed it.
     pub fn last_look(&self) -> Option<EventPosition> {
         self.looks.position.get()
     }

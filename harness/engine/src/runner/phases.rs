@@ -11,23 +11,25 @@ use crate::spec::RunSpec;
 const FINAL_READS_MS: u64 = 10_000;
 
 /// The part of a plan that decides when each phase ends.
-pub(super) struct Timetable {
+pub(super) struct Limits {
     has_setup: bool,
     stop_ms: u64,
+    recovery_ms: u64,
     healed: Vec<String>,
     ending: Ending,
     reads_first: bool,
     final_reads_ms: u64,
 }
 
-impl Timetable {
-    pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Timetable {
+impl Limits {
+    pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Limits {
         let RunSpec { stop_ms, recovery_ms, quiet_ms, reads_first, .. } = *spec;
-        Timetable {
+        Limits {
             has_setup,
             stop_ms,
+            recovery_ms,
             healed: spec.healed.to_vec(),
-            ending: Ending { state, quiet_ms, recovery_ms, convergence_ms: recovery_ms },
+            ending: Ending { state, quiet_ms, convergence_ms: recovery_ms },
             reads_first,
             final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),
         }
@@ -35,21 +37,21 @@ impl Timetable {
 }
 
 impl Run {
-    pub(super) async fn through_all_phases(&mut self, timetable: Timetable) -> (Phases, Ended) {
-        if timetable.has_setup {
-            self.set_up(timetable.ending.recovery_ms).await;
+    pub(super) async fn through_all_phases(&mut self, limits: Limits) -> (Phases, Ended) {
+        if limits.has_setup {
+            self.set_up(limits.recovery_ms).await;
         }
 
         let begun = self.time();
         self.shared.enter(Phase::Faults);
         // Faults end when the clients stop, because a fault has no visible effect on an idle cluster.
-        self.advance_until(timetable.stop_ms, Run::all_done).await;
-        let actions = self.nemesis.heal(&timetable.healed, self.step);
+        self.advance_until(limits.stop_ms, Run::all_done).await;
+        let actions = self.nemesis.heal(&limits.healed, self.step);
         self.perform(actions);
         let healed = self.time();
 
-        let heals_all = timetable.healed.len() == self.nodes.len();
-        let mut steps = HealedRun { run: self, timetable: &timetable, heals_all, recovered: None };
+        let heals_all = limits.healed.len() == self.nodes.len();
+        let mut steps = HealedRun { run: self, limits: &limits, heals_all, recovered: None };
         let ended = steps.end().await;
 
         let phases = Phases { begun, healed, recovered: steps.recovered, ended: self.time() };
@@ -92,7 +94,7 @@ impl Run {
 
 struct HealedRun<'a> {
     run: &'a mut Run,
-    timetable: &'a Timetable,
+    limits: &'a Limits,
     heals_all: bool,
     /// The time at which the cluster served all clients again.
     recovered: Option<u64>,
@@ -100,12 +102,13 @@ struct HealedRun<'a> {
 
 impl HealedRun<'_> {
     async fn end(&mut self) -> Ended {
-        let Ending { quiet_ms, recovery_ms, .. } = self.timetable.ending;
-        if self.timetable.reads_first && quiet_ms > 0 {
+        let quiet_ms = self.limits.ending.quiet_ms;
+        if self.limits.reads_first && quiet_ms > 0 {
             return self.read_first().await;
         }
 
-        if self.probe(recovery_ms).await && quiet_ms > 0 {
+        let continues = self.probe().await;
+        if continues && quiet_ms > 0 {
             self.settle().await;
             self.read_once().await;
         }
@@ -113,25 +116,22 @@ impl HealedRun<'_> {
     }
 
     async fn read_first(&mut self) -> Ended {
-        let ending = &self.timetable.ending;
         self.run.shared.enter(Phase::Healed);
-        if !self.await_clients(Phase::Faults, ending.recovery_ms).await && !self.run.may_block || self.run.broken {
+        let are_idle = self.await_clients(Phase::Faults).await;
+        if self.run.broken || !(are_idle || self.run.may_block) {
             return Ended::default();
         }
 
-        let mut ended = ending.perform(self).await;
+        let mut ended = self.limits.ending.perform(self).await;
         if ended.skipped_probes {
             self.recovered = Some(self.run.time());
-        } else if self.run.shared.phase.get() == Phase::Recovery && self.recovered.is_some() {
-            // Invariants judge the final state of an idle cluster.
-            self.settle().await;
         }
 
         if !self.run.must_recover() || self.recovered.is_none() {
             ended.unread = None;
         }
         if let Some(unread) = ended.unread.take_if(|unread| unread.is_read_elsewhere || unread.error.is_none()) {
-            let seconds = ending.recovery_ms as f64 / 1e3;
+            let seconds = self.limits.recovery_ms as f64 / 1e3;
             self.run.find(NO_RECOVERY, format!("for {seconds:.1} s after healing, {unread}"));
         }
         ended
@@ -139,14 +139,14 @@ impl HealedRun<'_> {
 
     /// Waits until all clients have finished a phase. If all nodes are healed, pending operator requests must complete
     /// too.
-    async fn await_clients(&mut self, phase: Phase, limit_ms: u64) -> bool {
+    async fn await_clients(&mut self, phase: Phase) -> bool {
         let HealedRun { ref mut run, heals_all, .. } = *self;
         let is_done =
             |run: &Run| run.shared.all_finished(phase) && !(heals_all && run.shared.commands.first_pending().is_some());
 
-        run.advance_until(run.step + limit_ms, is_done).await;
+        run.advance_until(run.step + self.limits.recovery_ms, is_done).await;
         if !is_done(run) && run.must_recover() {
-            let sentence = run.describe_missing_recovery(phase, self.timetable.ending.recovery_ms);
+            let sentence = run.describe_missing_recovery(phase, self.limits.recovery_ms);
             run.find(NO_RECOVERY, sentence);
         }
         is_done(run)
@@ -157,7 +157,7 @@ impl HealedRun<'_> {
     async fn end_remaining_faults(&mut self) {
         if self.heals_all {
             let commands = self.run.shared.commands.repeat_failed() as u64;
-            let end = self.run.step + commands * self.timetable.ending.recovery_ms;
+            let end = self.run.step + commands * self.limits.recovery_ms;
             self.run.advance_until(end, |run| run.shared.commands.first_pending().is_none()).await;
         }
     }
@@ -165,7 +165,7 @@ impl HealedRun<'_> {
     /// The final reads of a plan that does not read first.
     async fn read_once(&mut self) {
         let run = &mut *self.run;
-        run.shared.begin_look(self.timetable.final_reads_ms);
+        run.shared.begin_look(self.limits.final_reads_ms);
 
         // In a system that may block, clients can still be in earlier phases. Each such phase that ends counts in place
         // of one client's final reads. The histories of stored runs end by this rule.
@@ -190,7 +190,7 @@ impl Steps for HealedRun<'_> {
     }
 
     async fn settle(&mut self) {
-        let Ending { quiet_ms, ref state, .. } = self.timetable.ending;
+        let Ending { quiet_ms, ref state, .. } = self.limits.ending;
         if self.run.shared.phase.get() == Phase::Recovery {
             self.run.shared.enter(Phase::Quiet);
         } else {
@@ -214,13 +214,13 @@ impl Steps for HealedRun<'_> {
     }
 
     async fn look(&mut self) {
-        self.run.shared.begin_look(self.timetable.ending.recovery_ms);
+        self.run.shared.begin_look(self.limits.recovery_ms);
         self.run.advance_until(u64::MAX, |run| run.shared.is_look_over()).await;
     }
 
-    async fn probe(&mut self, limit_ms: u64) -> bool {
+    async fn probe(&mut self) -> bool {
         self.run.shared.begin_probes();
-        if self.await_clients(Phase::Recovery, limit_ms).await {
+        if self.await_clients(Phase::Recovery).await {
             self.recovered = Some(self.run.time());
             self.end_remaining_faults().await;
         }

@@ -9,7 +9,7 @@ use shakedown_system::{Client, Clock, Disk, Local, Node, SeededRng};
 use super::Supervisor;
 use super::hosts::{Machine, clock};
 use crate::chance::Seed;
-use crate::clients::{self, Connect, Shared, Step, Task, Visits};
+use crate::clients::{self, Connect, Shared, Step, Task};
 use crate::faults::Need;
 use crate::operator;
 use crate::simulation::disk::SimulatedDisk;
@@ -105,10 +105,10 @@ impl Processes {
 
         // Many clients contact only their home, so a node that is nobody's home needs a session of its own.
         let own_nodes = spec.own_nodes(&stand_ins);
-        let mut visits = Visits { nodes: healed.to_vec(), are_optional: true };
+        let mut visits = healed.to_vec();
         for (client, route) in routes.iter().enumerate() {
             let home = route.as_ref().map_or(client % own_nodes.len().max(1), |route| route[0]);
-            visits.nodes.retain(|node| *node != spec.nodes[home]);
+            visits.retain(|node| *node != spec.nodes[home]);
         }
 
         let first = self.nodes.len();

@@ -44,8 +44,7 @@ impl Driver<'_> {
         let Terms { ref state, convergence_ms, .. } = *self.terms;
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
         let mut steps = HealedNodes { driver: self, clients, deadline: Instant::now(), problem: None };
-        let mut ended =
-            Ending { state: state.clone(), quiet_ms, recovery_ms, convergence_ms }.perform(&mut steps).await;
+        let mut ended = Ending { state: state.clone(), quiet_ms, convergence_ms }.perform(&mut steps).await;
 
         let unread = ended.unread.take();
         self.recorder.ended.set(ended);
@@ -98,7 +97,7 @@ impl Driver<'_> {
         let last_success = requests.filter(|operation| operation.outcome() == Outcome::Ok).last();
 
         let healed = Some(self.recorder.phases.borrow().healed);
-        shared.last_look().is_some() && last_success.is_some_and(|last| last.invoked_at() < healed)
+        shared.phase.get() > Phase::Healed && last_success.is_some_and(|last| last.invoked_at() < healed)
     }
 }
 
@@ -107,7 +106,7 @@ struct HealedNodes<'a> {
     clients: Vec<Inspector>,
     /// The end of the time for nodes and workloads that wait for convergence in their own way.
     deadline: Instant,
-    /// The first step that did not end in time.
+    /// Set if the probes did not succeed in time.
     problem: Option<String>,
 }
 
@@ -127,7 +126,7 @@ impl Steps for HealedNodes<'_> {
 
     async fn pause(&mut self, milliseconds: u64) -> bool {
         sleep(Duration::from_millis(milliseconds)).await;
-        self.problem.is_none()
+        true
     }
 
     async fn look(&mut self) {
@@ -138,13 +137,13 @@ impl Steps for HealedNodes<'_> {
         self.driver.clients.finish_reading(&mut clients, &self.driver.recorder.nodes, self.deadline).await;
     }
 
-    async fn probe(&mut self, limit_ms: u64) -> bool {
+    async fn probe(&mut self) -> bool {
         if !self.clients.iter().any(Inspector::has_probe) {
             return false;
         }
 
         let recorder = self.driver.recorder;
-        let limit = Duration::from_millis(limit_ms);
+        let limit = Duration::from_millis(self.driver.spec.recovery_ms);
         recorder.clients.begin_probes();
         if timeout(limit, join_all(self.clients.iter_mut().map(Inspector::probe_in_turn))).await.is_err() {
             let error = visible(&recorder.clients.last_error.take().unwrap_or_default());
