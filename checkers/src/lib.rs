@@ -47,14 +47,14 @@ pub mod levels;
 pub mod linearizability;
 pub mod locks;
 #[doc(hidden)]
-pub mod looks;
-#[doc(hidden)]
 pub mod measure;
 pub mod model;
 #[doc(hidden)]
 pub mod parallel;
 #[doc(hidden)]
 pub mod read_back;
+#[doc(hidden)]
+pub mod read_rounds;
 pub mod requests;
 #[doc(hidden)]
 pub mod sorting;

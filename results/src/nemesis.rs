@@ -10,7 +10,7 @@
 use std::collections::HashSet;
 
 use shakedown_checkers::history::{EventPosition, EventType, NEVER, NemesisEvent};
-use shakedown_checkers::looks;
+use shakedown_checkers::read_rounds;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Value};
 
@@ -78,7 +78,7 @@ pub fn faults(history: &History) -> Vec<RecordedFault<'_>> {
 }
 
 fn actions(events: &[NemesisEvent]) -> Vec<Action<'_>> {
-    let acts = |event: &&NemesisEvent| event.event_type != EventType::Fail && !looks::is_note(&event.function);
+    let acts = |event: &&NemesisEvent| event.event_type != EventType::Fail && !read_rounds::is_note(&event.function);
     let mut events = events.iter().filter(acts).peekable();
     let action = || {
         let event = events.next()?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use shakedown_checkers::{
     Budget, Claim, Consistency, History, Level, Model, Operation, OperationId, Outcome, Question, Rule, Subject,
-    Undecided, Value, Verdict, check, invariants, linearizability, looks,
+    Undecided, Value, Verdict, check, invariants, linearizability, read_rounds,
 };
 
 use crate::final_state::{self, EarlierReads, is_read};
@@ -147,7 +147,7 @@ impl fmt::Debug for Check {
 }
 
 /// The function of the nemesis event that marks the beginning of the final reads in a history.
-pub const LAST_LOOK: &str = looks::LAST_LOOK;
+pub const LAST_LOOK: &str = read_rounds::LAST_LOOK;
 
 /// Judges the history of each key separately.
 fn judge_each_key(history: &History, question: &Question, budget: &Budget) -> Verdict {

@@ -132,7 +132,7 @@ impl Workload for Comments {
     }
 
     /// Reads the comments and the likes too.
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
         let writes = reader.history.operations().filter(|operation| operation.function() == "write");
         let keys = numbers(writes.filter_map(|write| write.key()));
 

@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 
 use shakedown_checkers::{
     Anomaly, Budget, Consistency, History, Level, ModelName, Operation, Outcome, Question, Subject, Undecided, Value,
-    Verdict, looks,
+    Verdict, read_rounds,
 };
 
 use crate::check::{judge_part, unknown_verdict};
 use crate::set::WRITES_KEPT;
 use crate::{Check, Judge};
 
-/// The treatment of the reads before the last look.
+/// The treatment of the reads before the last round.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum EarlierReads {
     Hidden,
@@ -30,17 +30,19 @@ pub fn is_read(operation: &Operation<'_>) -> bool {
 
 /// Judges the writes together with one final read of each key, until each distinct answer has had its turn.
 pub fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earlier: EarlierReads) -> Verdict {
-    let Some(look) = looks::last(history) else { return unknown_verdict("the run ended before the final reads") };
-    let answers = distinct_answers(history.operations().filter(|operation| look.contains(&operation.invoked())));
+    let Some(round) = read_rounds::last(history) else {
+        return unknown_verdict("the run ended before the final reads");
+    };
+    let answers = distinct_answers(history.operations().filter(|operation| round.contains(&operation.invoked())));
 
     let mut verdict = Verdict::Valid;
     for turn in 0..answers.values().map(Vec::len).max().unwrap_or(1) {
         let is_kept = |operation: &Operation<'_>| {
             if !is_read(operation) {
-                return operation.invoked() < look.end;
+                return operation.invoked() < round.end;
             }
             let Some(of_key) = answers.get(&operation.key()) else { return false };
-            let is_shown = earlier == EarlierReads::Shown && operation.invoked() < look.start;
+            let is_shown = earlier == EarlierReads::Shown && operation.invoked() < round.start;
             is_shown || of_key[turn % of_key.len()].id() == operation.id()
         };
 
@@ -54,9 +56,9 @@ pub fn judge_each_answer(judge: &Judge, history: &History, budget: &Budget, earl
 }
 
 /// For each key, the last successful read with each result. Later reads come first.
-fn distinct_answers<'a>(look: impl Iterator<Item = Operation<'a>>) -> BTreeMap<Option<&'a Value>, Vec<Operation<'a>>> {
+fn distinct_answers<'a>(round: impl Iterator<Item = Operation<'a>>) -> BTreeMap<Option<&'a Value>, Vec<Operation<'a>>> {
     let mut answers: BTreeMap<Option<&Value>, Vec<Operation<'_>>> = BTreeMap::new();
-    for read in look.filter(|operation| is_read(operation) && operation.outcome() == Outcome::Ok) {
+    for read in round.filter(|operation| is_read(operation) && operation.outcome() == Outcome::Ok) {
         let of_key = answers.entry(read.key()).or_default();
         of_key.retain(|other| other.result_id() != read.result_id());
         of_key.insert(0, read);

@@ -105,7 +105,7 @@ impl Workload for LongFork {
         vec![FinalRead { operation: self.read(client % self.keys), at: None }]
     }
 
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Transaction>> {
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Transaction>> {
         let keys = numbers(reader.unread().flat_map(|transaction| txn::written_keys(transaction.argument())));
         let steps: Vec<Step> = keys.into_iter().map(Step::Read).collect();
 

@@ -253,7 +253,7 @@ where
         self.final_reads.iter().map(|read| FinalRead { operation: read.clone(), at: None }).collect()
     }
 
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<O>> {
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<O>> {
         let Reader { client, clients, nodes, .. } = reader;
         let reads = self.last_look(client, clients, nodes);
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_checkers::{History, Operation, Value, looks};
+use shakedown_checkers::{History, Operation, Value, read_rounds};
 
 use crate::{FinalRead, nodes_read_last};
 
-/// A client at the beginning of a look.
+/// A client at the beginning of a round.
 #[derive(Clone, Copy)]
 #[doc(hidden)]
 pub struct Reader<'a> {
@@ -34,9 +34,9 @@ impl<'a> Reader<'a> {
         share
     }
 
-    /// The operations since the look before the probes, or all if there was none yet.
+    /// The operations since the round before the probes, or all if there was none yet.
     pub(crate) fn unread(self) -> impl Iterator<Item = Operation<'a>> {
-        let from = looks::before_probes(self.history).map_or(0, |look| look.end);
+        let from = read_rounds::before_probes(self.history).map_or(0, |round| round.end);
         self.history.operations().filter(move |operation| operation.invoked() >= from)
     }
 }

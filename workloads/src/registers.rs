@@ -126,7 +126,7 @@ impl Workload for Registers {
             .collect()
     }
 
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<RegistersOperation>> {
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<RegistersOperation>> {
         let reads: Vec<_> = (0..self.keys()).map(|key| RegistersOperation::Read { key }).collect();
         reader.share_of(&reads)
     }

@@ -163,7 +163,7 @@ impl Workload for Saga {
 
     /// Each order is read by another client than the one that placed it. The services of a saga are no replicas of each
     /// other, so the reads name no node.
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<SagaOperation>> {
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<SagaOperation>> {
         let placed = reader.unread().filter(|operation| operation.function() == "place");
         let orders = numbers(placed.filter_map(|place| place.key()));
 

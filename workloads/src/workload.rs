@@ -186,7 +186,7 @@ pub trait Workload: Clone + Send + Sync + 'static {
 
     /// Replaces [`Workload::last_look`], except in stored plans that do not read before their probes.
     #[doc(hidden)]
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Self::Planned>> {
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Self::Planned>> {
         self.last_look(reader.client, reader.clients, reader.nodes)
     }
 

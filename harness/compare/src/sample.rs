@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use shakedown_checkers::freshness::Writes;
-use shakedown_checkers::looks;
+use shakedown_checkers::read_rounds;
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::faults::FaultKind;
@@ -49,12 +49,12 @@ pub struct Sample {
     pub leader: Option<String>,
 }
 
-/// The writes that the final reads miss. The probes overwrite some keys, so the look before them counts too.
+/// The writes that the final reads miss. The probes overwrite some keys, so the round before them counts too.
 fn lost(writes: &Writes, execution: &Execution) -> Option<usize> {
     let history = &execution.history;
-    let before_probes = looks::before_probes(history).and_then(|look| {
-        let until_probes = history.restricted_to(|id| history.operation(id).invoked() < look.end);
-        Writes::of(&until_probes).lost(look.start)
+    let before_probes = read_rounds::before_probes(history).and_then(|round| {
+        let until_probes = history.restricted_to(|id| history.operation(id).invoked() < round.end);
+        Writes::of(&until_probes).lost(round.start)
     });
     writes.lost(execution.quiet?).max(before_probes)
 }

@@ -2,8 +2,8 @@
 
 mod commands;
 mod inspector;
-mod looks;
 mod pace;
+mod rounds;
 mod run;
 mod schedule;
 
@@ -23,13 +23,13 @@ use crate::simulation::host_context;
 use crate::spec::RunSpec;
 use crate::untyped::{AnyClient, Planned};
 use commands::Commands;
-use looks::Looks;
+use rounds::Rounds;
 use schedule::Schedule;
 
 pub(crate) use commands::FaultCommand;
 pub use inspector::Inspector;
-pub use looks::Unread;
 pub use pace::{InvokedStep, Pace};
+pub use rounds::Unread;
 pub use run::ClientRun;
 
 /// The phases of a run. The runner decides when the next one begins.
@@ -56,7 +56,7 @@ pub struct Shared {
     pub phase: Cell<Phase>,
     /// The last phase that each client has finished.
     finished: Vec<Cell<Option<Phase>>>,
-    looks: Looks,
+    rounds: Rounds,
     /// The number of `churn` faults so far. Each makes all clients open new sessions.
     pub churns: Cell<u32>,
     /// Number of additional copies of each operation of an open load.
@@ -96,7 +96,7 @@ impl Shared {
         Shared {
             phase: Cell::new(Phase::Setup),
             finished: vec![Cell::new(None); clients as usize],
-            looks: Looks::default(),
+            rounds: Rounds::default(),
             churns: Cell::new(0),
             more: Cell::new(0),
             commands: Commands::default(),

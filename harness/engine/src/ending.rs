@@ -2,13 +2,13 @@
 //! clients read first.
 //!
 //! ```text
-//!   settle ──► look ──────► probes ──► settle ──► look
+//!   settle ──► read ──────► probes ──► settle ──► read
 //!              ▲  │                               ▲  │
 //!              └──┘ until the state converges     └──┘
 //! ```
 //!
-//! A *look* reads every object at every node. The first one shows what survived the faults, the probes show that the
-//! system accepts writes again, and the second look shows that these reach every node.
+//! A *round* reads every object at every node. The first one shows what survived the faults, the probes show that the
+//! system accepts writes again, and the second round shows that these reach every node.
 
 mod final_state;
 
@@ -22,7 +22,7 @@ pub use final_state::FinalState;
 /// The name of the finding that a system does not serve after the faults.
 pub const NO_RECOVERY: &str = "no-recovery";
 
-/// The shortest pause between two looks.
+/// The shortest pause between two rounds.
 const LEAST_PAUSE_MS: u64 = 100;
 
 /// The steps of an ending that each runner performs in its own way.
@@ -32,16 +32,16 @@ pub trait Steps {
 
     fn now_ms(&self) -> u64;
 
-    /// Gives the nodes time for background work before a look.
+    /// Gives the nodes time for background work before a round.
     async fn settle(&mut self);
 
     /// Lets time pass without requests. Returns false if the run can't continue.
     async fn pause(&mut self, milliseconds: u64) -> bool;
 
-    /// Lets all clients perform one look.
-    async fn look(&mut self);
+    /// Lets all clients perform one round.
+    async fn read_round(&mut self);
 
-    /// Lets each client retry its probe. Returns true if a second look is to follow.
+    /// Lets each client retry its probe. Returns true if a second round is to follow.
     async fn probe(&mut self) -> bool;
 }
 
@@ -58,28 +58,28 @@ pub struct Ended {
     pub skipped_probes: bool,
     /// The unclaimed rules that were broken before the probes.
     pub allowed: Vec<(Claim, Verdict)>,
-    /// A read that a look lacks.
+    /// A read that a round lacks.
     pub unread: Option<Unread>,
 }
 
 impl Ending {
     pub async fn perform(&self, steps: &mut impl Steps) -> Ended {
-        let first = self.look_until_converged(steps).await;
+        let first = self.read_until_converged(steps).await;
         let mut unread = steps.shared().unread();
         if first.breaks_claim {
             return Ended { skipped_probes: true, allowed: Vec::new(), unread };
         }
 
         if steps.probe().await {
-            self.look_until_converged(steps).await;
+            self.read_until_converged(steps).await;
             unread = unread.or_else(|| steps.shared().unread());
         }
         Ended { skipped_probes: false, allowed: first.allowed, unread }
     }
 
-    async fn look_until_converged(&self, steps: &mut impl Steps) -> Assessment {
+    async fn read_until_converged(&self, steps: &mut impl Steps) -> Assessment {
         steps.settle().await;
-        steps.look().await;
+        steps.read_round().await;
 
         let deadline_ms = steps.now_ms() + self.convergence_ms;
         let mut pause_ms = LEAST_PAUSE_MS.max(2 * self.quiet_ms);
@@ -90,11 +90,11 @@ impl Ending {
                 return assessment;
             }
 
-            // The last pause takes all the remaining time, so that no two looks follow each other closely.
+            // The last pause takes all the remaining time, so that no two rounds follow each other closely.
             if !steps.pause(if 2 * pause_ms > left_ms { left_ms } else { pause_ms }).await {
                 return assessment;
             }
-            steps.look().await;
+            steps.read_round().await;
             pause_ms *= 2;
         }
     }

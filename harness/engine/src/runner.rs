@@ -424,7 +424,7 @@ impl Run {
             figures: self.observers.figures(),
             faults: self.nemesis.records(),
             phases,
-            quiet: self.shared.last_look(),
+            quiet: self.shared.last_round(),
             before_probes: ended.allowed,
             unread: ended.unread,
             messages: self.fabric.counts,

@@ -89,8 +89,8 @@ pub trait AnyClient {
     fn probe(&self, client: u32, attempt: u32) -> Vec<Planned>;
     /// See [`Workload::last_look`].
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Planned>>;
-    /// See [`Workload::complete_look`].
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>>;
+    /// See [`Workload::reads_of_round`].
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>>;
     /// Opens a new session: replaces the client of the system and clears the state of the workload.
     fn open_session(&mut self);
     /// Chooses the next operation. Returns its form in the history.
@@ -154,8 +154,8 @@ impl<C: Invoke<W>, W: Workload> AnyClient for TypedClient<C, W> {
         untyped_reads(self.workload.last_look(client, clients, nodes))
     }
 
-    fn complete_look(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
-        untyped_reads(self.workload.complete_look(reader))
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
+        untyped_reads(self.workload.reads_of_round(reader))
     }
 
     fn open_session(&mut self) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use shakedown_checkers::{Claim, looks};
+use shakedown_checkers::{Claim, read_rounds};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::ending::FinalState;
 use shakedown_engine::faults::{Kind, Runner};
@@ -215,7 +215,7 @@ impl<W: Served> Pairing for RealPair<W> {
         let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload));
         let mut ran = cluster::execute(definition, &spec, &clients, further.clone(), &terms);
         // The ending judges this claim, if it gets as far as the probes.
-        if looks::before_probes(&ran.execution.history).is_some() {
+        if read_rounds::before_probes(&ran.execution.history).is_some() {
             ran.execution.judged_inside.push(RECOVERS.into());
         }
         if let Some(further) = further {

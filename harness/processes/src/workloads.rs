@@ -292,7 +292,7 @@ impl Served for MaelstromWorkload {
             Target::Servers if self.kind != WorkloadKind::Kafka => return,
             // Maelstrom's final polls also get ten seconds after the recovery.
             Target::MaelstromNodes { .. } if self.allows_lag() => sweep::PATIENCE,
-            // For servers that lag, the ending repeats the whole look.
+            // For servers that lag, the ending repeats the whole round.
             _ => Duration::ZERO,
         };
         Sweep { workload: self, nodes, catch_up_by: Instant::now() + lag, serve_by: deadline }.run(clients).await;

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use shakedown_checkers::{Anomaly, History, Rule, Verdict, looks};
+use shakedown_checkers::{Anomaly, History, Rule, Verdict, read_rounds};
 
 use super::{Call, Calls, unknown};
 use crate::Outcome;
@@ -53,11 +53,11 @@ pub fn judge_final<O: Debug, R>(
     own: Range<usize>,
     holds: &impl Fn(&Calls<'_, O, R>, &Calls<'_, O, R>) -> Result<(), String>,
 ) -> Verdict {
-    let looks = looks::all(history);
-    let Some(last) = looks.last() else { return unknown("the run ended before the final reads") };
+    let rounds = read_rounds::all(history);
+    let Some(last) = rounds.last() else { return unknown("the run ended before the final reads") };
 
     let mut earlier: Vec<_> = calls.iter().take_while(|call| call.events.0 < last.start).collect();
-    earlier.retain(|call| !looks.iter().any(|look| look.contains(&call.events.0)));
+    earlier.retain(|call| !rounds.iter().any(|round| round.contains(&call.events.0)));
     let earlier = calls.with(earlier);
 
     let mut verdict = if calls.clients == 0 { unknown("the run ended before the final reads") } else { Verdict::Valid };

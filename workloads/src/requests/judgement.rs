@@ -7,7 +7,7 @@ use std::time::Duration;
 use shakedown_checkers::requests::{
     Attempt, AttemptOutcome, IsolationOptions, Judgement, RecoveryOptions, Trigger, isolated, recovers,
 };
-use shakedown_checkers::{Anomaly, History, Operation, OperationId, Outcome, Undecided, Value, Verdict, looks};
+use shakedown_checkers::{Anomaly, History, Operation, OperationId, Outcome, Undecided, Value, Verdict, read_rounds};
 
 use super::{Class, REFUSED};
 
@@ -23,7 +23,7 @@ pub(super) struct Load {
 
 impl Load {
     pub fn of(history: &History) -> Load {
-        let is_end = |function: &str| function == "heal" || looks::is_note(function);
+        let is_end = |function: &str| function == "heal" || read_rounds::is_note(function);
         let notes = history.nemesis();
         let until = notes.iter().find(|note| is_end(&note.function)).map_or(u32::MAX, |note| note.position);
         let requests = history.operations().filter(|one| one.function() == "request" && one.invoked() < until);

@@ -1,4 +1,4 @@
-//! A client after its planned operations: it reads its share of each look, and probes the recovery.
+//! A client after its planned operations: it reads its share of each round, and probes the recovery.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -9,7 +9,7 @@ use shakedown_checkers::Outcome;
 use shakedown_workloads::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Reader};
 use tokio::time::sleep;
 
-use super::looks::Progress;
+use super::rounds::Progress;
 use super::{ClientRun, Connect, Phase, Shared};
 use crate::untyped::Planned;
 
@@ -40,7 +40,7 @@ impl Inspector {
         Inspector { client, nodes, visitors: visits.iter().map(|_| None).collect(), visits, connect }
     }
 
-    /// Takes part in the looks and the probes as the runner announces them. Never returns if the plan reads first.
+    /// Takes part in the rounds and the probes as the runner announces them. Never returns if the plan reads first.
     pub async fn follow_phases(&mut self, reads_first: bool) {
         if !reads_first {
             self.client.await_recovery().await;
@@ -49,12 +49,12 @@ impl Inspector {
         }
 
         let shared = Rc::clone(&self.client.seat.shared);
-        let mut looks = 0;
+        let mut rounds = 0;
         let mut has_probed = false;
         loop {
-            if shared.is_looking() && shared.looks.count.get() > looks {
-                looks = shared.looks.count.get();
-                self.look().await;
+            if shared.is_reading() && shared.rounds.count.get() > rounds {
+                rounds = shared.rounds.count.get();
+                self.read_round().await;
             } else if shared.phase.get() == Phase::Recovery && !has_probed {
                 has_probed = true;
                 self.client.await_recovery().await;
@@ -64,12 +64,12 @@ impl Inspector {
         }
     }
 
-    /// Performs this client's reads of the current look. Failed reads are retried while the look lasts.
-    pub async fn look(&mut self) {
+    /// Performs this client's reads of the current round. Failed reads are retried while the round lasts.
+    pub async fn read_round(&mut self) {
         let shared = Rc::clone(&self.client.seat.shared);
-        let look = shared.looks.count.get();
+        let round = shared.rounds.count.get();
         let mut queues = self.queues(&shared);
-        shared.report(look, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
+        shared.report(round, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
 
         let [mut pause_ms, longest_ms] = PAUSE_MS;
         loop {
@@ -80,10 +80,10 @@ impl Inspector {
                     continue;
                 }
 
-                self.read_until_failure(&mut queues[nth], look).await;
-                shared.report(look, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
+                self.read_until_failure(&mut queues[nth], round).await;
+                shared.report(round, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
             }
-            if queues.iter().all(|queue| queue.progress.is_done) || !shared.lasts(look) {
+            if queues.iter().all(|queue| queue.progress.is_done) || !shared.lasts(round) {
                 return;
             }
 
@@ -98,7 +98,7 @@ impl Inspector {
         let reader = Reader { client, clients: shared.clients, nodes: &self.nodes, history: history.so_far() };
 
         let mut queues: Vec<Queue> = Vec::new();
-        for FinalRead { operation, at } in self.client.system_client.complete_look(reader) {
+        for FinalRead { operation, at } in self.client.system_client.reads_of_round(reader) {
             match queues.iter_mut().find(|queue| queue.progress.node == at) {
                 Some(queue) => queue.reads.push_back(operation),
                 None => queues.push(Queue {
@@ -112,12 +112,12 @@ impl Inspector {
         queues
     }
 
-    async fn read_until_failure(&mut self, queue: &mut Queue, look: u32) {
+    async fn read_until_failure(&mut self, queue: &mut Queue, round: u32) {
         let shared = Rc::clone(&self.client.seat.shared);
         let node = queue.progress.node.as_deref();
 
         while let Some(read) = queue.reads.front() {
-            if !shared.lasts(look) {
+            if !shared.lasts(round) {
                 return;
             }
 

@@ -1,11 +1,11 @@
-//! Decides whether a look shows the state to which a system promises to converge. It asks the workload's own checks, as
-//! if the run had ended with that look.
+//! Decides whether a round shows the state to which a system promises to converge. It asks the workload's own checks, as
+//! if the run had ended with that round.
 
 use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 use shakedown_checkers::history::EventPosition;
-use shakedown_checkers::{Anomaly, Claim, History, Level, Outcome, Subject, Verdict, convergence, looks};
+use shakedown_checkers::{Anomaly, Claim, History, Level, Outcome, Subject, Verdict, convergence, read_rounds};
 use shakedown_system::ModeInfo;
 use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Check, Judge, Workload};
@@ -80,13 +80,13 @@ impl FinalState {
 
     pub(super) fn assess(&self, history: &History) -> Assessment {
         let mut assessment = Assessment::default();
-        let Some(look) = looks::last(history) else { return assessment };
-        if history.operations().all(|operation| operation.invoked() < look.start) {
+        let Some(round) = read_rounds::last(history) else { return assessment };
+        if history.operations().all(|operation| operation.invoked() < round.start) {
             return assessment;
         }
 
-        // The judge of the run sees the look after the probes anyway.
-        let precedes_probes = looks::before_probes(history).is_none();
+        // The judge of the run sees the round after the probes anyway.
+        let precedes_probes = read_rounds::before_probes(history).is_none();
         for condition in &self.conditions {
             let is_reported = precedes_probes && condition.judge.is_some();
             if !condition.is_awaited && !is_reported {
@@ -94,7 +94,7 @@ impl FinalState {
             }
 
             // Checkers may start threads, which are no part of the simulation.
-            let Some(verdict) = shakedown_machine::unsimulated(|| condition.objection(history, &look)) else {
+            let Some(verdict) = shakedown_machine::unsimulated(|| condition.objection(history, &round)) else {
                 continue;
             };
 
@@ -110,27 +110,28 @@ impl FinalState {
 }
 
 impl Condition {
-    /// The verdict, if the reads of this look keep the condition from holding.
-    fn objection(&self, history: &History, look: &Range<EventPosition>) -> Option<Verdict> {
+    /// The verdict, if the reads of this round keep the condition from holding.
+    fn objection(&self, history: &History, round: &Range<EventPosition>) -> Option<Verdict> {
         let Some(judge) = &self.judge else {
-            if reads_agree(history, look) {
+            if reads_agree(history, round) {
                 return None;
             }
-            return Some(convergence::check(history, None, look.start)).filter(|verdict| *verdict != Verdict::Valid);
+            return Some(convergence::check(history, None, round.start)).filter(|verdict| *verdict != Verdict::Valid);
         };
 
         let verdict = judge(history, &BUDGET);
-        verdict.anomalies().iter().any(|anomaly| may_involve(anomaly, history, look)).then_some(verdict)
+        verdict.anomalies().iter().any(|anomaly| may_involve(anomaly, history, round)).then_some(verdict)
     }
 }
 
-fn reads_agree(history: &History, look: &Range<EventPosition>) -> bool {
+fn reads_agree(history: &History, round: &Range<EventPosition>) -> bool {
     let mut first = FxHashMap::default();
-    let mut reads = history.operations().filter(|read| look.contains(&read.invoked()) && read.outcome() == Outcome::Ok);
+    let mut reads =
+        history.operations().filter(|read| round.contains(&read.invoked()) && read.outcome() == Outcome::Ok);
     reads.all(|read| *first.entry(read.key_id()).or_insert(read.result_id()) == read.result_id())
 }
 
-fn may_involve(anomaly: &Anomaly, history: &History, look: &Range<EventPosition>) -> bool {
+fn may_involve(anomaly: &Anomaly, history: &History, round: &Range<EventPosition>) -> bool {
     let operations = anomaly.operations();
-    operations.is_empty() || operations.into_iter().any(|id| look.contains(&history.operation(id).invoked()))
+    operations.is_empty() || operations.into_iter().any(|id| round.contains(&history.operation(id).invoked()))
 }

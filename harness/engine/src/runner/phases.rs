@@ -55,7 +55,7 @@ impl Run {
         let ended = steps.end().await;
 
         let phases = Phases { begun, healed, recovered: steps.recovered, ended: self.time() };
-        if phases.recovered.is_some() && self.shared.last_look().is_some() && !self.broken && heals_all {
+        if phases.recovered.is_some() && self.shared.last_round().is_some() && !self.broken && heals_all {
             self.observers.finish(phases.ended, &mut self.findings);
         }
         (phases, ended)
@@ -165,12 +165,12 @@ impl HealedRun<'_> {
     /// The final reads of a plan that does not read first.
     async fn read_once(&mut self) {
         let run = &mut *self.run;
-        run.shared.begin_look(self.limits.final_reads_ms);
+        run.shared.begin_round(self.limits.final_reads_ms);
 
         // In a system that may block, clients can still be in earlier phases. Each such phase that ends counts in place
         // of one client's final reads. The histories of stored runs end by this rule.
         let overdue = run.open_phases() - run.clients;
-        run.advance_until(u64::MAX, |run| run.open_phases() <= overdue || run.shared.is_look_over()).await;
+        run.advance_until(u64::MAX, |run| run.open_phases() <= overdue || run.shared.is_round_over()).await;
 
         let left = run.shared.unfinished(Phase::FinalReads);
         if run.must_recover() && left > 0 {
@@ -213,9 +213,9 @@ impl Steps for HealedRun<'_> {
         !self.run.broken
     }
 
-    async fn look(&mut self) {
-        self.run.shared.begin_look(self.limits.recovery_ms);
-        self.run.advance_until(u64::MAX, |run| run.shared.is_look_over()).await;
+    async fn read_round(&mut self) {
+        self.run.shared.begin_round(self.limits.recovery_ms);
+        self.run.advance_until(u64::MAX, |run| run.shared.is_round_over()).await;
     }
 
     async fn probe(&mut self) -> bool {

@@ -129,9 +129,9 @@ impl Steps for HealedNodes<'_> {
         true
     }
 
-    async fn look(&mut self) {
-        self.shared().begin_look(self.driver.spec.recovery_ms);
-        join_all(self.clients.iter_mut().map(Inspector::look)).await;
+    async fn read_round(&mut self) {
+        self.shared().begin_round(self.driver.spec.recovery_ms);
+        join_all(self.clients.iter_mut().map(Inspector::read_round)).await;
 
         let mut clients: Vec<&mut ClientRun> = self.clients.iter_mut().map(|inspector| &mut inspector.client).collect();
         self.driver.clients.finish_reading(&mut clients, &self.driver.recorder.nodes, self.deadline).await;

@@ -153,7 +153,7 @@ impl Recorder {
     /// The recording. An aborted run has the reason as its doubt.
     pub fn finish(&self) -> Ran {
         let mut execution = Execution::of(self.clients.history.take().finish(), self.trace.take(), self.phases.take());
-        execution.quiet = self.clients.last_look();
+        execution.quiet = self.clients.last_round();
         execution.record_ending(self.ended.take());
         execution.messages = self.packets.get();
         (execution.findings, execution.faults) = (self.findings.take(), self.nemesis.borrow().records());

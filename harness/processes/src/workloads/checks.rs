@@ -112,31 +112,31 @@ fn available(requests: &[Operation<'_>], share: f64) -> Verdict {
     }
 }
 
-/// The position at which the last look began. Servers may get several looks, with writes between them.
-fn last_look(history: &History) -> EventPosition {
+/// The position at which the last round began. Servers may get several rounds, with writes between them.
+fn last_round(history: &History) -> EventPosition {
     history.nemesis().iter().rfind(|note| note.function == LAST_LOOK).map_or(NEVER, |note| note.position)
 }
 
 /// The operations that count in Maelstrom's figures. Of the final reads, it has only one of a set or a counter by each
 /// process. The crash of a client is no request.
 pub fn requests(kind: WorkloadKind, history: &History) -> Vec<Operation<'_>> {
-    let look = last_look(history);
+    let round = last_round(history);
     let mut readers = BTreeSet::new();
 
     let sent = history.operations().filter(|operation| operation.function() != "crash");
-    sent.filter(|one| one.invoked() < look || kind.converges() && readers.insert(one.process())).collect()
+    sent.filter(|one| one.invoked() < round || kind.converges() && readers.insert(one.process())).collect()
 }
 
-/// The successful reads of a set or a counter in the last look.
+/// The successful reads of a set or a counter in the last round.
 pub fn final_reads(history: &History) -> Vec<Operation<'_>> {
-    let look = last_look(history);
-    history.operations().filter(|read| read.invoked() > look && read.function() == "read" && is_ok(read)).collect()
+    let round = last_round(history);
+    history.operations().filter(|read| read.invoked() > round && read.function() == "read" && is_ok(read)).collect()
 }
 
-/// The adds before the last look. None is in progress during a look.
+/// The adds before the last round. None is in progress during a round.
 fn adds(history: &History, outcome: Outcome) -> impl Iterator<Item = Operation<'_>> {
-    let look = last_look(history);
-    history.operations().filter(move |add| add.invoked() < look && add.function() == "add" && add.outcome() == outcome)
+    let round = last_round(history);
+    history.operations().filter(move |add| add.invoked() < round && add.function() == "add" && add.outcome() == outcome)
 }
 
 /// The acknowledged adds whose elements a read lacks.

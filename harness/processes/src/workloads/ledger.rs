@@ -30,7 +30,7 @@ pub struct Object {
     /// The number of writes with any outcome.
     pub attempts: usize,
     pub acknowledged: Vec<Write>,
-    /// By node, since the last look began.
+    /// By node, since the last round began.
     pub readings: BTreeMap<String, Reading>,
 }
 
@@ -160,7 +160,7 @@ impl Ledger {
     }
 
     /// Forgets earlier final reads. Each node now has to show the writes that are acknowledged so far.
-    pub fn begin_look(&mut self, nodes: &[String]) {
+    pub fn begin_round(&mut self, nodes: &[String]) {
         for object in self.objects.values_mut() {
             for node in nodes {
                 let reading = Reading { missing: object.acknowledged.clone(), ..Reading::default() };
@@ -177,7 +177,7 @@ impl Ledger {
         !self.added.is_empty() || self.objects.values().any(|object| !object.acknowledged.is_empty())
     }
 
-    /// Names the keys with acknowledged writes that the last look could read at no node.
+    /// Names the keys with acknowledged writes that the last round could read at no node.
     pub fn unread(&self) -> Option<String> {
         let keys = self.keys_where(&|object| {
             !object.acknowledged.is_empty() && !object.readings.is_empty() && !object.is_answered()

@@ -37,7 +37,7 @@ pub struct Sweep<'a> {
 
 impl Sweep<'_> {
     pub async fn run(&self, clients: &mut [&mut ClientRun]) {
-        self.workload.ledger().begin_look(self.nodes);
+        self.workload.ledger().begin_round(self.nodes);
         let mut queues = self.queues(|_, _| true);
 
         let mut pause = PAUSE;

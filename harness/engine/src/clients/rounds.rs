@@ -1,10 +1,10 @@
-//! The progress of the current look, which the clients share with the runner.
+//! The progress of the current round, which the clients share with the runner.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
 
 use shakedown_checkers::history::EventPosition;
-use shakedown_checkers::looks::{EARLIER_LOOK, LAST_LOOK, PROBES};
+use shakedown_checkers::read_rounds::{EARLIER_READS, LAST_LOOK, PROBES};
 use shakedown_results::visible;
 
 use super::{Phase, Shared};
@@ -12,15 +12,15 @@ use crate::runner::MILLISECOND;
 use crate::simulation::host_context;
 
 #[derive(Default)]
-pub(super) struct Looks {
-    /// The number of looks that have begun.
+pub(super) struct Rounds {
+    /// The number of rounds that have begun.
     pub count: Cell<u32>,
-    /// The first event of the last look.
+    /// The first event of the last round.
     position: Cell<Option<EventPosition>>,
-    /// A look ends when no read has succeeded for this time.
+    /// A round ends when no read has succeeded for this time.
     patience_ns: Cell<u64>,
     progressed_at: Cell<u64>,
-    /// By client. `None` until the client has begun the look.
+    /// By client. `None` until the client has begun the round.
     progress: RefCell<Vec<Option<Vec<Progress>>>>,
 }
 
@@ -56,48 +56,48 @@ pub(super) struct Progress {
 }
 
 impl Shared {
-    /// Marks a look in the history, and tells the clients to perform it.
-    pub fn begin_look(&self, patience_ms: u64) {
-        self.history.borrow_mut().rename_notes(LAST_LOOK, EARLIER_LOOK);
+    /// Marks a round in the history, and tells the clients to perform it.
+    pub fn begin_round(&self, patience_ms: u64) {
+        self.history.borrow_mut().rename_notes(LAST_LOOK, EARLIER_READS);
         self.note(LAST_LOOK.to_owned(), "all clients");
 
-        let looks = &self.looks;
-        looks.count.update(|count| count + 1);
-        looks.position.set(Some(self.history.borrow().next_position()));
-        looks.patience_ns.set(patience_ms * MILLISECOND);
-        looks.progress.replace(vec![None; self.clients as usize]);
+        let rounds = &self.rounds;
+        rounds.count.update(|count| count + 1);
+        rounds.position.set(Some(self.history.borrow().next_position()));
+        rounds.patience_ns.set(patience_ms * MILLISECOND);
+        rounds.progress.replace(vec![None; self.clients as usize]);
         self.note_progress();
 
         self.enter(if self.phase.get() < Phase::Recovery { Phase::FirstReads } else { Phase::FinalReads });
     }
 
-    /// Ends the look, if there was one, and tells the clients to write.
+    /// Ends the round, if there was one, and tells the clients to write.
     pub fn begin_probes(&self) {
-        if self.is_looking() {
-            // Judges may rely on no write following the last look.
-            self.history.borrow_mut().rename_notes(LAST_LOOK, EARLIER_LOOK);
-            self.looks.position.set(None);
+        if self.is_reading() {
+            // Judges may rely on no write following the last round.
+            self.history.borrow_mut().rename_notes(LAST_LOOK, EARLIER_READS);
+            self.rounds.position.set(None);
             self.note(PROBES.to_owned(), "all clients");
         }
         self.last_error.take();
         self.enter(Phase::Recovery);
     }
 
-    /// The first event of the last look, unless probes have followed it.
-    pub fn last_look(&self) -> Option<EventPosition> {
-        self.looks.position.get()
+    /// The first event of the last round, unless probes have followed it.
+    pub fn last_round(&self) -> Option<EventPosition> {
+        self.rounds.position.get()
     }
 
     /// True if all reads have succeeded, or none has for too long.
-    pub fn is_look_over(&self) -> bool {
-        let of_clients = self.looks.progress.borrow();
+    pub fn is_round_over(&self) -> bool {
+        let of_clients = self.rounds.progress.borrow();
         let is_done = |of_nodes: &Vec<Progress>| of_nodes.iter().all(|progress| progress.is_done);
-        !self.lasts(self.looks.count.get()) || of_clients.iter().all(|own| own.as_ref().is_some_and(is_done))
+        !self.lasts(self.rounds.count.get()) || of_clients.iter().all(|own| own.as_ref().is_some_and(is_done))
     }
 
-    /// A read that the last look lacks.
+    /// A read that the last round lacks.
     pub fn unread(&self) -> Option<Unread> {
-        let of_clients = self.looks.progress.borrow();
+        let of_clients = self.rounds.progress.borrow();
         if of_clients.iter().any(Option::is_none) {
             return Some(Unread { node: None, error: None, is_read_elsewhere: false });
         }
@@ -109,28 +109,28 @@ impl Shared {
         Some(Unread { node: first.node.clone(), error: first.error.clone(), is_read_elsewhere })
     }
 
-    /// True if the last look had reads, and all have succeeded.
+    /// True if the last round had reads, and all have succeeded.
     pub fn has_read_all(&self) -> bool {
-        self.looks.progress.borrow().iter().flatten().any(|of_nodes| !of_nodes.is_empty()) && self.unread().is_none()
+        self.rounds.progress.borrow().iter().flatten().any(|of_nodes| !of_nodes.is_empty()) && self.unread().is_none()
     }
 
-    pub(super) fn is_looking(&self) -> bool {
+    pub(super) fn is_reading(&self) -> bool {
         matches!(self.phase.get(), Phase::FirstReads | Phase::FinalReads)
     }
 
-    /// True if clients may still invoke reads of the look with this number.
-    pub(super) fn lasts(&self, look: u32) -> bool {
-        let Looks { count, progressed_at, patience_ns, .. } = &self.looks;
-        self.is_looking() && count.get() == look && host_context::now() < progressed_at.get() + patience_ns.get()
+    /// True if clients may still invoke reads of the round with this number.
+    pub(super) fn lasts(&self, round: u32) -> bool {
+        let Rounds { count, progressed_at, patience_ns, .. } = &self.rounds;
+        self.is_reading() && count.get() == round && host_context::now() < progressed_at.get() + patience_ns.get()
     }
 
     pub(super) fn note_progress(&self) {
-        self.looks.progressed_at.set(host_context::now());
+        self.rounds.progressed_at.set(host_context::now());
     }
 
-    pub(super) fn report<'a>(&self, look: u32, client: u32, progress: impl Iterator<Item = &'a Progress>) {
-        if self.looks.count.get() == look {
-            self.looks.progress.borrow_mut()[client as usize] = Some(progress.cloned().collect());
+    pub(super) fn report<'a>(&self, round: u32, client: u32, progress: impl Iterator<Item = &'a Progress>) {
+        if self.rounds.count.get() == round {
+            self.rounds.progress.borrow_mut()[client as usize] = Some(progress.cloned().collect());
         }
     }
 }
