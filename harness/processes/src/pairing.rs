@@ -130,7 +130,7 @@ impl Definition {
         } else {
             Recovery::Expected
         };
-        Terms { state: state.awaiting_agreement(), convergence_ms: self.converge_ms, recovery, ..Terms::default() }
+        Terms { state: state.awaiting_agreement(), convergence_ms: self.converge_ms, recovery }
     }
 
     fn invalid(&self, problem: String) -> PlanError {

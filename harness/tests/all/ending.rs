@@ -29,7 +29,7 @@ const LOSSES: [Flaw; 4] =
 fn plan(pairing: &dyn Pairing, clients: u32) -> Plan {
     let usual = Scenario::new("store", "only");
     let scenario = Scenario { nodes: Some(3), clients, operations: Some(21), faults: Some(Vec::new()), ..usual };
-    let mut plan = pairing.draw(&scenario, 1).unwrap();
+    let mut plan = pairing.draw(&scenario, 1).expect("the plan is valid");
 
     for (number, client) in (0..).zip(&mut plan.clients) {
         let [first, others @ .., last]: &mut [Step] = &mut client.operations else { panic!("too few operations") };
@@ -38,7 +38,7 @@ fn plan(pairing: &dyn Pairing, clients: u32) -> Plan {
         last.after_ms = 1_000;
     }
 
-    let restart = serde_json::from_value(json!({"kind": "kill", "nodes": ["n1"]})).unwrap();
+    let restart = serde_json::from_value(json!({"kind": "kill", "nodes": ["n1"]})).expect("the plan is valid");
     Plan { stop_ms: 350, quiet_ms: 50, recovery_ms: 400, faults: vec![at(0, 320, 5, restart)], ..plan }
 }
 
@@ -49,7 +49,7 @@ fn run<W: Workload<Operation: Applied<W::Value>>>(
     clients: u32,
 ) -> JudgedRun {
     let pairing = pair_of(Store::with(flaw), claims, workload.clone());
-    pairing.run(plan(&*pairing, clients)).unwrap()
+    pairing.run(plan(&*pairing, clients)).expect("the plan is valid")
 }
 
 fn finds_each_loss<W: Workload<Operation: Applied<W::Value>>>(workload: W, claims: &[Claim], clients: u32) {

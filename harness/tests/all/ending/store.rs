@@ -99,10 +99,10 @@ impl System for Store {
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
         let state = Arc::clone(&self.0);
         async move {
-            let flaw = if node.start > 1 { state.lock().unwrap().restart() } else { Flaw::None };
+            let flaw = if node.start > 1 { state.lock().expect("nothing panics").restart() } else { Flaw::None };
             if let Flaw::Lags(time) = flaw {
                 tokio::time::sleep(time).await;
-                state.lock().unwrap().apart = None;
+                state.lock().expect("nothing panics").apart = None;
             }
             std::future::pending().await
         }
@@ -122,6 +122,6 @@ pub struct Caller {
 impl<W: Workload<Operation: Applied<W::Value>>> Invoke<W> for Caller {
     async fn invoke(&mut self, operation: &W::Operation) -> Outcome<W::Value> {
         tokio::time::sleep(Duration::from_millis(1)).await;
-        self.state.lock().unwrap().execute(self.is_at_n3, operation)
+        self.state.lock().expect("nothing panics").execute(self.is_at_n3, operation)
     }
 }
