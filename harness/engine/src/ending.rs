@@ -48,7 +48,7 @@ pub trait Steps {
 pub struct Ending {
     pub state: FinalState,
     pub quiet_ms: u64,
-    /// The time after a look for which it is repeated.
+    /// The time for which a round is repeated.
     pub convergence_ms: u64,
 }
 

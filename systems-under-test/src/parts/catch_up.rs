@@ -64,7 +64,7 @@ impl Replica {
     }
 
     /// The latest step that the other nodes have had time to follow.
-    fn settled(&self, now: u64) -> Option<Step> {
+    fn overdue(&self, now: u64) -> Option<Step> {
         self.steps.iter().rfind(|step| step.at + GRACE <= now).copied()
     }
 }
@@ -91,8 +91,8 @@ impl CatchUp {
 
     fn lag(&self) -> Option<Lag<'_>> {
         let mut replicas = self.replicas.iter().filter(|replica| self.must_catch_up(replica));
-        let settled = replicas.clone().filter_map(|replica| Some((replica, replica.settled(self.now)?)));
-        let (ahead, missed) = settled.max_by_key(|(_, step)| step.index)?;
+        let overdue = replicas.clone().filter_map(|replica| Some((replica, replica.overdue(self.now)?)));
+        let (ahead, missed) = overdue.max_by_key(|(_, step)| step.index)?;
 
         let behind = replicas.find(|replica| replica.applied() < missed.index)?;
         Some(Lag { behind, ahead, missed })

@@ -5,12 +5,16 @@ use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 use shakedown_checkers::history::EventPosition;
-use shakedown_checkers::{Anomaly, Claim, History, Level, Outcome, Subject, Verdict, convergence, read_rounds};
+use shakedown_checkers::{Anomaly, Budget, Claim, History, Level, Outcome, Subject, Verdict, convergence, read_rounds};
 use shakedown_system::ModeInfo;
 use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Check, Judge, Workload};
 
 use crate::judge::{BUDGET, checks_of};
+
+/// The budget for rules other than `writes-kept`. A rule that searches longer judges the order of all operations, which
+/// waiting can't repair and probes can't hide. The judge of the run gives it the whole budget.
+const SHORT_SEARCH: Budget = Budget::of_configurations(20_000);
 
 /// The conditions on the final state. The default has none.
 #[derive(Clone, Default)]
@@ -119,7 +123,8 @@ impl Condition {
             return Some(convergence::check(history, None, round.start)).filter(|verdict| *verdict != Verdict::Valid);
         };
 
-        let verdict = judge(history, &BUDGET);
+        let budget = if self.claim == Claim::Rule(WRITES_KEPT) { BUDGET } else { SHORT_SEARCH };
+        let verdict = judge(history, &budget);
         verdict.anomalies().iter().any(|anomaly| may_involve(anomaly, history, round)).then_some(verdict)
     }
 }
