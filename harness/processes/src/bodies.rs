@@ -11,6 +11,7 @@ use shakedown_workloads::{Outcome, RegistersOperation, SetOperation};
 const DEFINITE: [i64; 9] = [1, NOT_SUPPORTED, 11, 12, 14, NO_SUCH_KEY, 21, 22, 30];
 pub const TIMEOUT: i64 = 0;
 const NOT_SUPPORTED: i64 = 10;
+pub const UNAVAILABLE: i64 = 11;
 pub const NO_SUCH_KEY: i64 = 20;
 /// The error codes with which a working node refuses an operation.
 const REFUSALS: [i64; 5] = [14, NO_SUCH_KEY, 21, 22, 30];

@@ -8,6 +8,7 @@ mod logs;
 mod operations;
 mod sweep;
 
+use std::cell::Cell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -26,6 +27,7 @@ use shakedown_workloads::{
 use strum::IntoStaticStr;
 use tokio::time::Instant;
 
+use crate::bodies::UNAVAILABLE;
 use crate::session::{Served, Session};
 pub use generator::{Generator, Shape};
 pub use ledger::Ledger;
@@ -112,7 +114,19 @@ impl MaelstromWorkload {
 
     async fn call(&self, session: &Session, node: Option<&str>, request: &Request) -> Outcome<Answer> {
         let body = request.body(self.kind);
-        session.call(node, &body, &|reply| request.outcome(self.kind, &self.target, &body, reply)).await
+        let is_refused = Cell::new(false);
+        let read = |reply: &Json| {
+            is_refused.set(reply["type"] == "error" && reply["code"] == UNAVAILABLE);
+            request.outcome(self.kind, &self.target, &body, reply)
+        };
+        let outcome = session.call(node, &body, &read).await;
+
+        if let Some(node) = node
+            && self.target != Target::Servers
+        {
+            self.ledger().set_follower(node, is_refused.get());
+        }
+        outcome
     }
 
     async fn assign(&self, session: &Session, node: Option<&str>, request: &Request, keys: &[u32]) -> Outcome<Answer> {

@@ -4,7 +4,8 @@
 Usage: journaled.py WORKLOAD BEHAVIOUR
 
 Wrong: forgets-everything, forgets-last-write (both at a restart), drops-old-keys,
-never-replicates. Right: correct, followers-refuse, followers-lag.
+never-replicates, followers-fail, never-commits.
+Right: correct, followers-refuse, followers-lag.
 """
 
 import copy
@@ -114,6 +115,10 @@ def serve(is_follower, body):
         return {}
     if is_follower and behaviour == "followers-refuse":
         return error(11)
+    if is_follower and behaviour == "followers-fail":
+        return error(13)
+    if body["type"] == "commit_offsets" and behaviour == "never-commits":
+        return error(14)
 
     before = load(1 if is_follower and behaviour == "followers-lag" else 0)
     store = copy.deepcopy(before)

@@ -44,7 +44,10 @@ impl Case {
         let arguments = format!("{usual} {flags} --bin journaled.py {workload} {behaviour}");
 
         let project = nodes().edit("journaled.py", "/usr/bin/env python3", python);
-        let ended = project.command(&arguments).output().unwrap();
+        let mut ended = project.command(&arguments).output().unwrap();
+        if String::from_utf8_lossy(&ended.stdout).contains("overloaded") {
+            ended = project.command(&arguments).output().unwrap();
+        }
         let text = String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap();
         let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
 
@@ -110,6 +113,14 @@ fn followers_may_refuse_the_final_reads_of_keys() {
     for output in run("followers-refuse", cases) {
         assert!(output.contains("n1 did not serve the final read"), "{output}");
     }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_node_that_fails_its_final_reads_or_all_commits_does_not_pass() {
+    let undecided = |workload, output| Case { status: 2, output, ..fails(workload, WITH_FOLLOWER) };
+    run("followers-fail", ["lin-kv", "kafka"].map(|workload| undecided(workload, "n1 did not serve the final read")));
+    run("never-commits", [undecided("kafka", "no commit_offsets succeeded")]);
 }
 
 #[test]

@@ -62,19 +62,18 @@ struct Line<'a> {
 
 impl Node {
     pub fn new(position: usize, host: Rc<Host>, program: Program, network: Rc<Network>) -> Rc<Node> {
-        let (incarnation, is_ready, has_sent, log, tail, first_error, lines) = Default::default();
         Rc::new(Node {
             position,
             host,
             program,
             network,
-            incarnation,
-            is_ready,
-            has_sent,
-            log,
-            tail,
-            first_error,
-            lines,
+            incarnation: Default::default(),
+            is_ready: Default::default(),
+            has_sent: Default::default(),
+            log: Default::default(),
+            tail: Default::default(),
+            first_error: Default::default(),
+            lines: Default::default(),
         })
     }
 

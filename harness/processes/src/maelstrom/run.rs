@@ -34,7 +34,7 @@ use crate::terms::Terms;
 use crate::workloads::checks::{never_succeeded, requests};
 use crate::workloads::{MaelstromWorkload, Operation, Request, WorkloadKind};
 
-/// The time between two looks at whether the nodes agree.
+/// The time between two checks of whether the nodes agree.
 const INTERVAL: Duration = Duration::from_millis(300);
 
 pub struct Recorded {
@@ -91,7 +91,7 @@ fn doubt(options: &Options, workload: &MaelstromWorkload, execution: &Execution)
 fn count_messages(execution: &mut Execution, [servers, clients]: [Counts; 2], reported: [Counts; 2]) {
     let sent = servers.sent + clients.sent;
     let delivered = servers.received + clients.received;
-    execution.messages = Messages { sent, delivered, lost: sent - delivered, bytes: 0 };
+    execution.messages = Messages { sent, delivered, lost: sent.saturating_sub(delivered), bytes: 0 };
 
     let [servers, clients] = reported;
     let counts = [clients.sent, clients.received, servers.sent, servers.received];

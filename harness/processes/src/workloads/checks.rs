@@ -207,7 +207,8 @@ fn counted(history: &History, target: &Target) -> Verdict {
 pub fn logs_kept(history: &History, ledger: &Ledger, target: &Target) -> Verdict {
     uncommitted_offset(history, ledger, target)
         .or_else(|| lost_message(history, ledger))
-        .or_else(|| unread_log(ledger, target).map(unknown))
+        .or_else(|| ledger.unread().map(unknown))
+        .or_else(|| ledger.commits.have_all_failed().then(|| unknown("no commit_offsets succeeded")))
         .unwrap_or(Verdict::Valid)
 }
 
@@ -238,18 +239,6 @@ fn lost_message(history: &History, ledger: &Ledger) -> Option<Verdict> {
         }
     }
     None
-}
-
-/// Each server must answer its final polls. Of Maelstrom's nodes, one is enough.
-fn unread_log(ledger: &Ledger, target: &Target) -> Option<String> {
-    if *target != Target::Servers {
-        return ledger.unread();
-    }
-
-    ledger.objects.iter().filter(|(_, log)| !log.acknowledged.is_empty()).find_map(|(key, log)| {
-        let (node, _) = log.readings.iter().find(|(_, reading)| !reading.is_answered)?;
-        Some(format!("{node} did not serve the final polls of log {key}"))
-    })
 }
 
 fn operation_at(history: &History, index: u64) -> Option<Operation<'_>> {

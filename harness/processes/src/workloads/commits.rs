@@ -13,6 +13,7 @@ pub struct Commits {
     /// The highest offsets that clients have asked to commit, with any outcome.
     requested: LogOffsets,
     acknowledged: BTreeSet<u32>,
+    has_succeeded: bool,
     /// The first listed offset that is too high.
     pub uncommitted: Option<UncommittedOffset>,
     /// The number of replies that lacked a log with an acknowledged commit.
@@ -38,7 +39,12 @@ impl Commits {
 
     /// Many nodes don't tell a commit of offset 0 from none.
     pub fn acknowledge(&mut self, offsets: &LogOffsets) {
+        self.has_succeeded = true;
         self.acknowledged.extend(offsets.iter().filter(|(_, offset)| **offset > 0).map(|(key, _)| *key));
+    }
+
+    pub fn have_all_failed(&self) -> bool {
+        !self.requested.is_empty() && !self.has_succeeded
     }
 
     pub fn acknowledged_among(&self, keys: &[u32]) -> Vec<u32> {

@@ -21,6 +21,8 @@ pub struct Ledger {
     /// The registers, lists and logs that a client has tried to write.
     pub objects: BTreeMap<u32, Object>,
     pub commits: Commits,
+    /// Maelstrom's nodes that refused their latest final read as unavailable. Other nodes may answer for them.
+    pub followers: BTreeSet<String>,
     /// True once a transaction has read what another one wrote.
     pub has_read_a_write: bool,
 }
@@ -177,17 +179,31 @@ impl Ledger {
         !self.added.is_empty() || self.objects.values().any(|object| !object.acknowledged.is_empty())
     }
 
-    /// Names the keys with acknowledged writes that the last round could read at no node.
+    pub fn set_follower(&mut self, node: &str, is_follower: bool) {
+        if is_follower {
+            self.followers.insert(node.to_owned());
+        } else {
+            self.followers.remove(node);
+        }
+    }
+
+    /// Names a key with acknowledged writes that the last round could not read.
     pub fn unread(&self) -> Option<String> {
-        let keys = self.keys_where(&|object| {
-            !object.acknowledged.is_empty() && !object.readings.is_empty() && !object.is_answered()
-        });
-        let first = keys.first()?;
-        Some(format!(
-            "no node answered the final read of key {first} ({} of {} keys), so lost writes would not be seen",
-            keys.len(),
-            self.objects.len()
-        ))
+        for (key, object) in self.objects.iter().filter(|(_, object)| !object.acknowledged.is_empty()) {
+            for (node, _) in object.readings.iter().filter(|(_, reading)| !reading.is_answered) {
+                if !object.is_answered() {
+                    return Some(format!(
+                        "no node answered the final read of key {key}, so lost writes would not be seen"
+                    ));
+                }
+                if !self.followers.contains(node) {
+                    return Some(format!(
+                        "{node} did not serve the final read of key {key}, so it may have lost writes"
+                    ));
+                }
+            }
+        }
+        None
     }
 
     /// True if a read of the set or the counter reflects all acknowledged adds.

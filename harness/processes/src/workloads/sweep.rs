@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::commits::LogOffsets;
 use super::ledger::Object;
-use super::{MaelstromWorkload, Operation, Target, WorkloadKind};
+use super::{MaelstromWorkload, Operation, WorkloadKind};
 
 /// The time for a node to answer again, for example after an election.
 pub const PATIENCE: Duration = Duration::from_secs(10);
@@ -92,7 +92,7 @@ impl Sweep<'_> {
             batch = 1;
             failures += 1;
             if failures >= FINAL_READ_ATTEMPTS {
-                if Instant::now() > self.limit(queue, last_success) {
+                if Instant::now() > self.limit(node, queue, last_success) {
                     return;
                 }
                 sleep(PAUSE).await;
@@ -100,10 +100,9 @@ impl Sweep<'_> {
         }
     }
 
-    fn limit(&self, queue: &Queue, last_success: Instant) -> Instant {
+    fn limit(&self, node: &str, queue: &Queue, last_success: Instant) -> Instant {
         let ledger = self.workload.ledger();
-        let may_refuse = self.workload.target != Target::Servers;
-        if may_refuse && queue.borrow().iter().all(|key| ledger.objects[key].is_answered()) {
+        if ledger.followers.contains(node) && queue.borrow().iter().all(|key| ledger.objects[key].is_answered()) {
             last_success + FOLLOWER_PATIENCE
         } else {
             self.serve_by.max(last_success + PATIENCE)
@@ -133,7 +132,9 @@ impl Sweep<'_> {
 
             fruitless = if self.positions(node, keys) == before { fruitless + 1 } else { 0 };
             let lags = keys.iter().any(|key| self.workload.ledger().objects[key].lags_at(node));
-            if !lags || fruitless == FINAL_READ_ATTEMPTS {
+            // Copies may follow the last acknowledged message, so the last poll must be empty.
+            let enough = if lags { FINAL_READ_ATTEMPTS } else { 1 };
+            if fruitless >= enough {
                 break;
             }
         }
