@@ -6,7 +6,7 @@ use serde_json::json;
 use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::workload::{nodes_read_last, unique, unique_for_probe};
-use crate::{Check, FinalRead, Invocation, Workload, final_state};
+use crate::{Check, FinalRead, Invocation, Reader, Workload, final_state};
 
 /// Clients read and append to strings under a few keys. No piece is appended twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,6 +102,11 @@ impl Workload for Append {
         nodes_read_last(client, clients, nodes)
             .flat_map(|node| (0..self.keys).map(move |key| look(key, node)))
             .collect()
+    }
+
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<AppendOperation>> {
+        let further = reader.share_of_keys_from(self.keys, |key| AppendOperation::Get { key });
+        [self.last_look(reader.client, reader.clients, reader.nodes), further].concat()
     }
 
     fn resolve(planned: &AppendOperation, (): &()) -> AppendOperation {

@@ -12,7 +12,7 @@ use crate::check::figures_of;
 use crate::final_state::EarlierReads;
 use crate::set::WRITES_KEPT;
 use crate::workload::{nodes_read_last, unique, unique_for_probe};
-use crate::{Check, FinalRead, Invocation, Outcome, Workload};
+use crate::{Check, FinalRead, Invocation, Outcome, Reader, Workload};
 
 /// Clients share a few carts. They add each item once, and remove items that they have seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,6 +134,11 @@ impl Workload for Cart {
         nodes_read_last(client, clients, nodes)
             .flat_map(|node| (0..self.carts).map(move |cart| look(cart, node)))
             .collect()
+    }
+
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
+        let further = reader.share_of_keys_from(self.carts, |cart| Planned::Read { cart });
+        [self.last_look(reader.client, reader.clients, reader.nodes), further].concat()
     }
 
     fn resolve(planned: &Planned, memory: &Memory) -> CartOperation {

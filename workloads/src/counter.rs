@@ -8,7 +8,7 @@ use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::set::WRITES_KEPT;
 use crate::workload::nodes_read_last;
-use crate::{Check, FinalRead, Invocation, Workload};
+use crate::{Check, FinalRead, Invocation, Reader, Workload};
 
 /// Clients increment a few counters, sometimes decrement them, and read them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +98,11 @@ impl Workload for Counter {
         nodes_read_last(client, clients, nodes)
             .flat_map(|node| (0..self.keys).map(move |key| look(key, node)))
             .collect()
+    }
+
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<CounterOperation>> {
+        let further = reader.share_of_keys_from(self.keys, |key| CounterOperation::Read { key });
+        [self.last_look(reader.client, reader.clients, reader.nodes), further].concat()
     }
 
     fn resolve(planned: &CounterOperation, (): &()) -> CounterOperation {

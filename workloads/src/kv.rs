@@ -8,7 +8,7 @@ use serde_json::json;
 use shakedown_checkers::{ModelName, Subject, Value};
 
 use crate::workload::{nodes_read_last, probed_key, unique, unique_for_probe};
-use crate::{Check, FinalRead, Invocation, Outcome, Workload, final_state};
+use crate::{Check, FinalRead, Invocation, Outcome, Reader, Workload, final_state};
 
 /// Clients read, write and compare-and-set integers under a few keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -194,6 +194,11 @@ impl Workload for Kv {
         let nodes = nodes_read_last(client, clients, nodes);
         let look = |key, node: &String| FinalRead { operation: Planned::Read { key }, at: Some(node.clone()) };
         nodes.flat_map(|node| (0..self.keys()).map(move |key| look(key, node))).collect()
+    }
+
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Planned>> {
+        let further = reader.share_of_keys_from(self.keys(), |key| Planned::Read { key });
+        [self.last_look(reader.client, reader.clients, reader.nodes), further].concat()
     }
 
     fn resolve(planned: &Planned, memory: &Memory) -> KvOperation {

@@ -8,7 +8,6 @@ use shakedown_checkers::invariants::{Invariant, Options};
 use shakedown_checkers::transactions::Workload as Transactions;
 use shakedown_checkers::{Level, Rule, Subject, Value};
 
-use crate::reader::numbers;
 use crate::txn::{self, Found, Step, Transaction};
 use crate::workload::Rounds;
 use crate::{Check, FinalRead, Invocation, Reader, Workload};
@@ -106,12 +105,7 @@ impl Workload for LongFork {
     }
 
     fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Transaction>> {
-        let keys = numbers(reader.unread().flat_map(|transaction| txn::written_keys(transaction.argument())));
-        let steps: Vec<Step> = keys.into_iter().map(Step::Read).collect();
-
-        let reads: Vec<_> =
-            steps.chunks(KEYS_PER_FINAL_READ).map(|steps| Transaction { steps: steps.into() }).collect();
-        reader.share_of(&reads)
+        txn::reads_of_written(reader, 0, KEYS_PER_FINAL_READ)
     }
 
     fn resolve(planned: &Transaction, (): &()) -> Transaction {

@@ -34,6 +34,13 @@ impl<'a> Reader<'a> {
         share
     }
 
+    /// This client's reads of the keys from `first` on that were used. A plan may name more keys than its parameters.
+    pub(crate) fn share_of_keys_from<P: Clone>(self, first: u32, read: fn(u32) -> P) -> Vec<FinalRead<P>> {
+        let keys = self.history.operations().filter_map(|operation| operation.key());
+        let further = numbers(keys.filter(|key| matches!(key, Value::Int(key) if *key >= first.into())));
+        self.share_of(&Vec::from_iter(further.into_iter().map(read)))
+    }
+
     /// The operations since the round before the probes, or all if there was none yet.
     pub(crate) fn unread(self) -> impl Iterator<Item = Operation<'a>> {
         let from = read_rounds::before_probes(self.history).map_or(0, |round| round.end);

@@ -128,7 +128,8 @@ impl Workload for Registers {
 
     fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<RegistersOperation>> {
         let reads: Vec<_> = (0..self.keys()).map(|key| RegistersOperation::Read { key }).collect();
-        reader.share_of(&reads)
+        let further = reader.share_of_keys_from(self.keys(), |key| RegistersOperation::Read { key });
+        [reader.share_of(&reads), further].concat()
     }
 
     fn resolve(planned: &RegistersOperation, (): &()) -> RegistersOperation {

@@ -12,7 +12,7 @@ use shakedown_checkers::{Consistency, Level, Question, Rule, Subject, Value};
 
 use crate::txn::{self, Contention, Found, Step, Transaction};
 use crate::workload::nodes_read_last;
-use crate::{Check, FinalRead, Invocation, Workload};
+use crate::{Check, FinalRead, Invocation, Reader, Workload};
 
 /// The part of read committed that holds although a transaction may commit at one shard and abort at another.
 pub const KEYS_COMMITTED: Rule = Rule {
@@ -122,6 +122,12 @@ impl<O: Objects> Workload for Transactional<O> {
 
     fn may_converge_to(&self, _: Rule) -> bool {
         false
+    }
+
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Transaction>> {
+        let keys = self.contention.keys;
+        let further = txn::reads_of_written(reader, keys, keys as usize);
+        [self.last_look(reader.client, reader.clients, reader.nodes), further].concat()
     }
 
     fn resolve(planned: &Transaction, (): &()) -> Transaction {

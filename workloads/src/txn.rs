@@ -41,9 +41,10 @@ use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::Value;
 
-use crate::Invocation;
 use crate::check::items;
+use crate::reader::numbers;
 use crate::workload::{unique, unique_for_probe};
+use crate::{FinalRead, Invocation, Reader};
 
 /// One step of a transaction, on one key. A key always holds either a list or a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -183,8 +184,17 @@ pub(crate) fn completion(steps: &[Step], found: &[Found]) -> Value {
     Value::List(steps.iter().enumerate().map(|(at, step)| step.shown(found.get(at))).collect())
 }
 
+/// A client's reads of the keys from `first` on that were written since the last probes began, or in the whole run.
+pub(crate) fn reads_of_written(reader: Reader<'_>, first: u32, per_transaction: usize) -> Vec<FinalRead<Transaction>> {
+    let keys = numbers(reader.unread().flat_map(|transaction| written_keys(transaction.argument())));
+    let steps: Vec<Step> = keys.range(first..).copied().map(Step::Read).collect();
+
+    let reads: Vec<_> = steps.chunks(per_transaction).map(|steps| Transaction { steps: steps.into() }).collect();
+    reader.share_of(&reads)
+}
+
 /// The keys that a recorded transaction changes.
-pub(crate) fn written_keys(steps: &Value) -> impl Iterator<Item = &Value> {
+fn written_keys(steps: &Value) -> impl Iterator<Item = &Value> {
     items(steps).iter().filter_map(|step| match items(step) {
         [Value::Text(kind), key, _] if &**kind != "r" => Some(key),
         _ => None,

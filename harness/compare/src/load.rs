@@ -16,9 +16,9 @@ use shakedown_workloads::{OpenLoad, RegistersOperation, SagaOperation, SetOperat
 const MOST_REQUESTS: f64 = 150_000.0;
 /// The most elements that the reads of one run may return, where values are growing lists.
 const MOST_ELEMENTS: f64 = 8_000_000.0;
-/// The most registers that the final reads visit, each at every node.
-pub const FINAL_REGISTERS: u32 = 2_000;
-/// The most lists that the final reads visit, all in one transaction.
+/// The most registers that the final reads visit even if nobody used them.
+const FINAL_REGISTERS: u32 = 2_000;
+/// The most lists that one final read visits, and that the probes write.
 const FINAL_LISTS: u32 = 100;
 
 /// A workload for which a load can be generated. A mode runs the first one that it serves.

@@ -147,6 +147,14 @@ fn a_loss_that_the_mode_allows_is_reported_although_the_probes_overwrite_it() {
 }
 
 #[test]
+fn keys_beyond_the_parameters_are_read_too() {
+    let pairing = pair_of(Store::with(Flaw::ForgetsLastWrite), &[Linearizable.into()], Kv::register());
+    let mut plan = plan(&*pairing, 1);
+    plan.clients[0].operations[19].operation = json!({"f": "write", "key": 7, "value": 1});
+    assert_eq!(pairing.run(plan).unwrap().record.verdict, Invalid);
+}
+
+#[test]
 fn only_a_stored_plan_begins_with_the_probes() {
     for (hash, expected) in [("of an earlier release", Valid), ("", Invalid)] {
         let pairing = pair_of(Store::with(Flaw::ForgetsEverything), &[Linearizable.into()], Kv::register());

@@ -12,7 +12,6 @@ use clap::Args;
 use shakedown_checkers::parallel;
 use shakedown_compare::contestant::Contestant;
 use shakedown_compare::guarantees;
-use shakedown_compare::load::FINAL_REGISTERS;
 use shakedown_engine::plan::offered;
 use shakedown_results::comparison::{COMPARISON_SCHEMA, LEAST_REQUESTS, LoadRecord, MeasuredMode, Report, Study};
 use shakedown_results::{directory, plural};
@@ -129,12 +128,6 @@ fn notes(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
     if let Some(rate) = short.map(|load| load.rate).reduce(f64::min) {
         let enough = ((question.sufficient_rate(1) / rate).ceil() as usize).max(plans + 1).next_multiple_of(nodes);
         notes.push(format!("Figures of fewer than {LEAST_REQUESTS} requests are left out: use --seeds {enough}"));
-    }
-    let seconds = question.setting.longest_ms() as f64 / 1e3;
-    let has_many_keys =
-        |load: &LoadRecord| load.keys > Some(FINAL_REGISTERS) && load.rate * seconds > FINAL_REGISTERS.into();
-    if loads().any(has_many_keys) {
-        notes.push(format!("Convergence and lost writes are judged on at most {FINAL_REGISTERS} keys"));
     }
     let syncing = |load: &LoadRecord| load.rate * (1.0 - load.reads) * question.setting.sync_ms[0] as f64 / 1e3;
     if loads().any(|load| syncing(load) > BUSY_DISK) {

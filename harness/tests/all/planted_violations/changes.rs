@@ -80,10 +80,15 @@ pub fn one_last_read(run: &mut Execution, answer: impl Fn(Operation<'_>, &Value)
         let is_read = |o: &Operation<'_>| matches!(o.function(), "read" | "get");
         *read.result() != Value::Nil
             && mine.iter().any(|o| !is_read(o) && *o.argument() != Value::Nil)
-            && mine.iter().any(|o| is_read(o) && o.result() == read.result())
+            && mine.iter().any(|o| is_read(o) && beginning(o.result()) == beginning(read.result()))
     });
     let chosen = chosen?.id();
     last_reads(run, |read| (read.id() == chosen).then(|| answer(read, read.result())))
+}
+
+/// The first element of a collection, or a plain value. The probes add elements before the last reads.
+fn beginning(value: &Value) -> &Value {
+    items(value).first().unwrap_or(value)
 }
 
 /// Returns a key with a value that has certainly been overwritten.
