@@ -35,8 +35,8 @@ use logs::Offsets;
 pub use operations::{Answer, Operation, Request, items, number};
 use sweep::Sweep;
 
-/// Probes write a key that no plan uses, so that they overwrite nothing.
-const PROBED_KEY: u32 = 1_000_000_000;
+/// Probes write an old key, because a store may accept only new ones. It has been read by then.
+const PROBED_KEY: u32 = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "kebab-case")]

@@ -217,7 +217,9 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
             Some("Clients saw harm in the original run. Reduction has kept only the violation inside the system.")
         }
         [] if held > 0 => Some(match record.anomalies.iter().find(|anomaly| anomaly.claimed)?.name.as_str() {
-            "no-recovery" => "Invalid all the same: after the faults, a client got no answer. All answers were right.",
+            "no-recovery" => {
+                "Invalid all the same: after the faults, a request never succeeded. All answers were right."
+            }
             "panic" | "failure" => "Invalid all the same: a node crashed. What clients were told was right.",
             _ => "Invalid all the same: the failure is inside the system, and no result of this run shows it.",
         }),

@@ -137,7 +137,7 @@ pub fn what_failed(record: &RunRecord) -> String {
     match &*anomaly.name {
         "panic" => format!("panic: a node of {subject} panicked{planted}"),
         "failure" if record.is_real() => format!("exit: a server of {subject} ended without a fault"),
-        "no-recovery" => format!("no recovery: {subject} did not answer after the faults had ended{planted}"),
+        "no-recovery" => format!("no recovery: {subject} did not recover after the faults had ended{planted}"),
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {
             format!("{words}: {subject} violates this invariant{planted}")

@@ -149,10 +149,7 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
             lines.extend(wrapped(&anomaly).lines().map(|line| format!("    {line}")));
             pages.extend(run.directory.as_ref().filter(|folder| !pages.contains(folder)));
         }
-        let most =
-            runs.iter().filter_map(|(run, _)| run.figures.get("lost").zip(run.figures.get("acknowledged"))).max();
-        let most = most.filter(|(lost, _)| **lost > 0);
-        lines.extend(most.map(|(lost, all)| format!("Lost    {lost} of {all} acknowledged writes, in the worst run")));
+        lines.extend(final_state(runs));
         lines.extend(pages.iter().map(|folder| format!("Page    {folder}/report.html")));
     }
     let sum = |of: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| of(&run.operations)).sum::<usize>();
@@ -165,6 +162,29 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
         (!modes.is_empty())
             .then(|| "Real runs do not repeat: `replay` and `shrink` run a plan several times".to_owned()),
     );
+    lines
+}
+
+/// Lines on the losses and differences that final reads have shown.
+fn final_state(runs: &[(&RunRecord, usize)]) -> Vec<String> {
+    let mut has_diverged = false;
+    let mut worst = None;
+    for (run, _) in runs {
+        if run.anomalies.iter().any(|anomaly| anomaly.name == "divergence") {
+            // The figures are those of one node, and another one may have the writes.
+            has_diverged = true;
+        } else if run.anomalies.iter().any(|anomaly| anomaly.breaks == "writes-kept") {
+            worst = worst.max(run.figures.get("lost").zip(run.figures.get("acknowledged")));
+        }
+    }
+
+    let mut lines = Vec::new();
+    if let Some((lost @ 1.., all)) = worst {
+        lines.push(format!("Lost    {lost} of {all} acknowledged writes, in the worst run"));
+    }
+    if has_diverged {
+        lines.push("Limit   replicas still differed at the end. If they may lag, see `converge_ms`".to_owned());
+    }
     lines
 }
 

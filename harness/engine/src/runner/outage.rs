@@ -25,8 +25,9 @@ impl Run {
         let waits = unanswered::describe(&self.fabric.passages, since, &self.nodes);
         let waits = waits.map(|waits| format!("; {waits}")).unwrap_or_default();
 
-        let error = self.shared.last_error.borrow();
-        let error = error.as_ref().map(|error| format!("; the last error was: {error}")).unwrap_or_default();
+        // A read that fails is closer to the cause than a probe.
+        let error = self.shared.unread().and_then(|unread| unread.error).or(self.shared.last_error.take());
+        let error = error.map(|error| format!("; the last error was: {error}")).unwrap_or_default();
         format!("{missing} within {seconds:.1} s after healing ({nodes}){waits}{error}{}", self.last_complaint())
     }
 

@@ -13,7 +13,7 @@ use shakedown_engine::ending::Ended;
 use shakedown_engine::faults::DiskLoss;
 use shakedown_engine::nemesis::{Action, Nemesis};
 use shakedown_engine::runner::{Execution, Finding, MILLISECOND, TraceEvent};
-use shakedown_engine::simulation::host_context::{FieldValue, Recording};
+use shakedown_engine::simulation::host_context::{self, FieldValue, Recording};
 use shakedown_engine::spec::RunSpec;
 use shakedown_results::real::RealRun;
 use shakedown_results::traffic::{Message, Traffic};
@@ -129,7 +129,8 @@ impl Recorder {
     pub fn heal(&self, perform: impl Fn(Action)) {
         let actions = self.nemesis.borrow_mut().heal(&self.nodes, self.step.get());
         actions.into_iter().filter_map(|action| self.record(action)).for_each(perform);
-        self.phases.borrow_mut().healed = self.now();
+        // The history uses this clock, so no final read seems to precede the healing.
+        self.phases.borrow_mut().healed = host_context::now();
     }
 
     /// Adds an action to the trace or the history. Returns it if the cluster has to carry it out.

@@ -9,6 +9,9 @@ use super::Options;
 use crate::workloads::checks::by_function;
 use crate::workloads::{Ledger, WorkloadKind};
 
+/// The number of failures in a row at the end of a test that is worth a warning.
+const LONG_OUTAGE: usize = 10;
+
 pub fn of_options(options: &Options) -> Vec<String> {
     let mut warnings: Vec<String> = options.arguments.iter().filter_map(|argument| mistyped_flag(argument)).collect();
 
@@ -63,6 +66,13 @@ pub fn of_requests(workload: WorkloadKind, requests: &[Operation<'_>], ledger: &
     }
     if by_function(requests).get("cas").is_some_and(|all| all.iter().all(|cas| cas.outcome() != Outcome::Ok)) {
         warnings.push("no cas succeeded, and Maelstrom does not pass such a test".to_owned());
+    }
+    for (function, all) in by_function(requests) {
+        let failures = all.iter().rev().take_while(|request| request.outcome() != Outcome::Ok).count();
+        if failures >= LONG_OUTAGE && function != "cas" {
+            warnings
+                .push(format!("the last {failures} `{function}` requests did not succeed, so no recovery was seen"));
+        }
     }
     if ledger.commits.incomplete_lists > 0 {
         let times = plural(ledger.commits.incomplete_lists, "time");
