@@ -54,7 +54,7 @@ fn a_client_that_crashes_hangs_or_chatters_is_an_error() {
 #[ignore = "needs Python"]
 fn a_run_in_which_no_read_succeeds_is_unknown() {
     let project = client_that("if request['type'] == 'read': return error(11, 'shy')");
-    project.edit(FILE, "timeout_ms = 500", "timeout_ms = 50").expect(RUN, 3, "reads succeeded; the last error was");
+    project.edit(FILE, "workloads = [", "ready_ms = 10000\nworkloads = [").expect(RUN, 3, "the last error was: shy");
 }
 
 #[test]

@@ -95,7 +95,6 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
     Ok(match study.modes.iter().any(|mode| mode.failed > 0) {
         true => Status::Broken,
         false if unwritten > 0 => Status::Bad,
-        false if study.modes.iter().any(|mode| mode.undecided() > 0) => Status::Undecided,
         false => Status::Held,
     })
 }
