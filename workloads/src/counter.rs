@@ -147,9 +147,9 @@ mod tests {
     #[test]
     fn every_add_counts_once_at_the_end() {
         let add = |process, outcome| (process, CounterOperation::Add { key: 2, amount: 1 }, outcome);
-        let broken = |reads: [i64; 2]| {
-            let mut ran = vec![add(0, Ok(0)), add(1, Info("timeout".to_owned())), add(2, Ok(0))];
-            ran.extend(reads.map(|value| (9, CounterOperation::Read { key: 2 }, Ok(value))));
+        let read = |value| (9, CounterOperation::Read { key: 2 }, Ok(value));
+        let broken = |[early, last]: [i64; 2]| {
+            let ran = [add(0, Ok(0)), add(2, Ok(0)), read(early), add(1, Info("timeout".to_owned())), read(last)];
             Judged::of(&Counter::default(), &ran).broken()
         };
         assert!(broken([0, 2]).is_empty() && broken([2, 3]).is_empty(), "a late read loses nothing");

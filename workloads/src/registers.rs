@@ -209,7 +209,7 @@ mod tests {
         let read = |value| (1, RegistersOperation::Read { key: 3 }, Ok(value));
         let lost = Judged::of(&Registers::default(), &[write(1), write(2), read(Some(1))]);
         assert_eq!(lost.broken(), ["stale-read"]);
-        let late = Judged::of(&Registers::default(), &[write(1), write(2), read(Some(1)), read(Some(2))]);
+        let late = Judged::of(&Registers::default(), &[write(1), write(2), read(Some(1)), write(3), read(Some(3))]);
         assert!(late.broken().is_empty() && !late.holds(Level::Linearizable), "late is not lost");
     }
 
