@@ -53,8 +53,8 @@ def execute(request, data):
         case {"element": element} | {"message": element}:
             data[str(element)] = element
         case {"delta": delta}:
-            # The loss of a sum of 0 could not be seen.
-            if data.get(key, 0) + delta == 0:
+            # The loss of a sum of 0 could not be seen, and a probe adds 1.
+            if data.get(key, 0) + delta <= 0:
                 return error(ABORT)
             data[key] = data.get(key, 0) + delta
         case {"type": "read"} if workload == "broadcast":
