@@ -1,6 +1,7 @@
 //! The counterpart of `linux.rs` on platforms without interception. The operating system answers every call.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::{Answers, Process, Shared};
 
@@ -11,6 +12,16 @@ pub fn begin(_: &'static Answers) {}
 pub fn finish() {}
 
 pub fn run_others() {}
+
+pub fn take_turns() {}
+
+pub fn suspend_threads(_: usize, _: bool) {}
+
+pub fn reset_thread_clocks(_: usize) {}
+
+pub fn threads_due_in() -> Option<Duration> {
+    None
+}
 
 pub fn start_process(_: usize, _: Process) {}
 

@@ -28,6 +28,8 @@ use rustix as _;
 mod allocator;
 mod apart;
 mod files;
+#[doc(hidden)]
+pub mod kernel;
 #[cfg(unix)]
 #[cfg_attr(
     any(not(all(target_os = "linux", target_env = "gnu")), shakedown_no_interception),
@@ -113,6 +115,12 @@ pub struct Simulating {
 pub fn simulate(answers: &'static Answers) -> Simulating {
     platform::begin(answers);
     Simulating { before: ANSWERS.replace(Some(answers)), here: PhantomData }
+}
+
+/// True if a simulation answers the calls of this thread.
+#[doc(hidden)]
+pub fn is_simulating() -> bool {
+    IS_SUPPORTED && ANSWERS.get().is_some()
 }
 
 /// Lets the threads that this simulation started run until they wait. Call it at the end of each simulated step.

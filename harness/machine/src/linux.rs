@@ -33,7 +33,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use process::{send_sigterm, start_process};
 pub use sockets::close_in_order;
-pub use threads::{run_others, share, shared, unsimulated};
+pub use threads::{
+    reset_thread_clocks, run_others, share, shared, suspend_threads, take_turns, threads_due_in, unsimulated,
+};
 
 use crate::{ANSWERS, Answers, Opened};
 
@@ -88,6 +90,7 @@ fn link() {
         random::getrandom as *const (),
         sockets::epoll_wait as *const (),
         sockets::getaddrinfo as *const (),
+        sockets::sendmsg as *const (),
         sockets::socket as *const (),
         syscall::syscall as *const (),
         threads::pthread_create as *const (),

@@ -4,6 +4,9 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
+use std::time::Duration;
+
+use crate::kernel::KernelSocket;
 
 /// The network of the simulated machines.
 pub trait Network: fmt::Debug + Sync {
@@ -14,6 +17,16 @@ pub trait Network: fmt::Debug + Sync {
     /// Called when events on sockets are about to wake tasks of the machine whose code runs, so that its clock stands
     /// still until they have run.
     fn wakes_tasks(&self);
+
+    /// True if the current reactor must never wait, and calls [`Network::reactor_polled`] instead.
+    #[doc(hidden)]
+    fn steps_reactor(&self) -> bool {
+        false
+    }
+
+    /// Reports how long the reactor would wait now. `None` is forever.
+    #[doc(hidden)]
+    fn reactor_polled(&self, _idle_for: Option<Duration>) {}
 }
 
 /// A socket. The functions with a context call its waker when it is worth to try again.
@@ -67,4 +80,10 @@ pub trait Socket: Send + Sync {
     /// # Errors
     /// If it is not connected.
     fn peer_address(&self) -> io::Result<SocketAddr>;
+
+    /// Without a kernel, options have no effect.
+    #[doc(hidden)]
+    fn kernel(&self) -> Option<&dyn KernelSocket> {
+        None
+    }
 }

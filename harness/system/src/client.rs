@@ -44,13 +44,13 @@ impl Client {
     }
 
     /// The node assigned to this client: one in its own region, or else the nearest. Without regions, clients are spread
-    /// over the nodes round-robin.
+    /// over the nodes round-robin, except in the seeds that send all of them to one node.
     pub fn home(&self) -> &Arc<str> {
         let nearest = self.route().and_then(<[usize]>::first).copied();
         &self.cluster[nearest.unwrap_or(self.number as usize % self.cluster.len())]
     }
 
-    /// The indices of all nodes in [`Client::cluster`], nearest first. `None` if the plan has no regions.
+    /// The indices of all nodes in [`Client::cluster`], nearest first. `None` if the clients are spread round-robin.
     pub fn route(&self) -> Option<&[usize]> {
         self.route.as_deref()
     }

@@ -17,6 +17,8 @@ pub struct Clock(Arc<Inner>);
 struct Inner {
     elapsed: fn() -> Duration,
     sleep: Option<fn(Duration) -> Sent<'static, ()>>,
+    /// True if tokio's timers run at the rate of this clock.
+    drives_timers: bool,
     state: Mutex<State>,
     /// False while the state is the initial one. Most clocks never change, and are read without the lock.
     has_changed: AtomicBool,
@@ -55,17 +57,27 @@ impl Clock {
     /// Creates a clock without offset or drift, which sleeps on tokio's timers. `elapsed` returns the time since the
     /// simulation began.
     pub fn new(elapsed: fn() -> Duration) -> Clock {
-        Clock::create(elapsed, None)
+        Clock::create(elapsed, None, false)
+    }
+
+    /// Like [`Clock::new`], for a machine whose tokio runtime reads this clock.
+    #[doc(hidden)]
+    pub fn driving_timers(elapsed: fn() -> Duration) -> Clock {
+        Clock::create(elapsed, None, true)
     }
 
     /// Creates a clock without offset or drift, for a simulator without tokio's timers.
     pub fn with_sleep(elapsed: fn() -> Duration, sleep: fn(Duration) -> Sent<'static, ()>) -> Clock {
-        Clock::create(elapsed, Some(sleep))
+        Clock::create(elapsed, Some(sleep), false)
     }
 
-    fn create(elapsed: fn() -> Duration, sleep: Option<fn(Duration) -> Sent<'static, ()>>) -> Clock {
+    fn create(
+        elapsed: fn() -> Duration,
+        sleep: Option<fn(Duration) -> Sent<'static, ()>>,
+        drives_timers: bool,
+    ) -> Clock {
         let (state, has_changed) = (Mutex::new(State::CORRECT), AtomicBool::new(false));
-        Clock(Arc::new(Inner { elapsed, sleep, state, has_changed, changed: Arc::default() }))
+        Clock(Arc::new(Inner { elapsed, sleep, drives_timers, state, has_changed, changed: Arc::default() }))
     }
 
     /// The wall-clock time, counted from the start of the simulation. It can be set ahead and back, but never reads
@@ -90,7 +102,7 @@ impl Clock {
         loop {
             tokio::select! {
                 biased;
-                () = self.sleep_truly(self.true_time(left)) => return,
+                () = self.sleep_at_present_rate(left) => return,
                 () = self.0.changed.notified() => left = until.saturating_sub(self.monotonic()),
             }
             // A sleep of zero awaits the timer too, like `tokio::time::sleep`.
@@ -106,16 +118,18 @@ impl Clock {
         true_time(duration, self.state().rate)
     }
 
-    /// Completes when the clock is next set or changes its rate. `None` if the clock does not use tokio's timers.
+    /// Completes when the clock is next set or changes its rate. `None` unless it sleeps on tokio's timers, and
+    /// those run in true time.
     #[doc(hidden)]
     pub fn next_change(&self) -> Option<tokio::sync::futures::OwnedNotified> {
-        self.0.sleep.is_none().then(|| Arc::clone(&self.0.changed).notified_owned())
+        (self.0.sleep.is_none() && !self.0.drives_timers).then(|| Arc::clone(&self.0.changed).notified_owned())
     }
 
-    async fn sleep_truly(&self, duration: Duration) {
+    async fn sleep_at_present_rate(&self, duration: Duration) {
         match self.0.sleep {
-            Some(sleep) => sleep(duration).await,
-            None => tokio::time::sleep(duration).await,
+            Some(sleep) => sleep(self.true_time(duration)).await,
+            None if self.0.drives_timers => tokio::time::sleep(duration).await,
+            None => tokio::time::sleep(self.true_time(duration)).await,
         }
     }
 

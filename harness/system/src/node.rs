@@ -85,6 +85,7 @@ impl Node {
     }
 
     /// Spawns a task that runs until it ends or the process dies. A panic in the task counts as a panic of the node.
+    #[track_caller]
     pub fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         self.backend.spawn(Box::pin(task));
     }
@@ -98,5 +99,6 @@ pub trait Backend: Send + Sync {
     /// If the port is taken.
     fn bind(&self, port: u16) -> io::Result<Socket>;
     /// Spawns a task that runs until the process dies.
+    #[track_caller]
     fn spawn(&self, task: Local<'static, ()>);
 }

@@ -4,6 +4,8 @@ use std::cell::Cell;
 use std::ffi::c_void;
 use std::io;
 
+use libc::iovec;
+
 thread_local! {
     /// Reused, because filling a new buffer with zeros would cost more than most reads.
     static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
@@ -39,4 +41,30 @@ pub unsafe fn fill(
     }
     _ = SCRATCH.try_with(|kept| kept.set(scratch));
     length
+}
+
+/// Joins buffers, so that they become one message on the network, as with a real socket.
+///
+/// # Safety
+/// Each buffer must be initialised in its whole length.
+pub unsafe fn gather(parts: &[iovec]) -> Vec<u8> {
+    // SAFETY: the caller vouches for each buffer.
+    let bytes = |part: &iovec| unsafe { slice(part.iov_base.cast_const().cast::<u8>(), part.iov_len) };
+    parts.iter().map(bytes).collect::<Vec<_>>().concat()
+}
+
+/// Reads once for all buffers, so that a datagram is not cut at the end of the first.
+///
+/// # Safety
+/// Each buffer must be writable in its whole length.
+pub unsafe fn scatter(parts: &[iovec], read: impl FnOnce(&mut [u8]) -> io::Result<usize>) -> io::Result<usize> {
+    let mut bytes = vec![0_u8; parts.iter().map(|part| part.iov_len).sum()];
+    let length = read(&mut bytes)?;
+
+    let mut rest = &bytes[..length];
+    for part in parts {
+        // SAFETY: the caller vouches for each buffer.
+        unsafe { fill(part.iov_base, part.iov_len, |into| io::Read::read(&mut rest, into)) }?;
+    }
+    Ok(length)
 }

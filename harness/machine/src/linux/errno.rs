@@ -51,6 +51,8 @@ pub fn number(error: &io::Error) -> c_int {
         ErrorKind::ConnectionRefused => libc::ECONNREFUSED,
         ErrorKind::ConnectionReset => libc::ECONNRESET,
         ErrorKind::NotConnected => libc::ENOTCONN,
+        ErrorKind::NetworkUnreachable => libc::ENETUNREACH,
+        ErrorKind::TimedOut => libc::ETIMEDOUT,
         ErrorKind::WouldBlock => libc::EAGAIN,
         ErrorKind::Unsupported => libc::EOPNOTSUPP,
         _ => libc::EIO,

@@ -8,10 +8,31 @@
 //! Only the thread of the simulation has simulated sockets. They never block: a call that would have to wait fails with
 //! `EAGAIN`, and `epoll` reports when to try again. Their descriptors are larger than those of simulated files.
 
+/// Defines calls with a socket that the C library answers for all others.
+macro_rules! of_socket {
+    ($($name:ident $text:literal: fn($($argument:ident: $kind:ty),*) -> $result:ty, $act:expr;)*) => { $(
+        /// # Safety
+        /// As for the function of the C library.
+        #[unsafe(no_mangle)]
+        pub unsafe extern "C" fn $name(descriptor: c_int $(, $argument: $kind)*) -> $result {
+            type Call = unsafe extern "C" fn(c_int $(, $kind)*) -> $result;
+            let simulate: unsafe fn(&Open $(, $kind)*) -> io::Result<i64> = $act;
+            match open_socket(descriptor) {
+                // SAFETY: each of these functions expects what the call of the same name promises.
+                Some(open) => answer(open.and_then(|open| unsafe { simulate(&open $(, $argument)*) })) as $result,
+                // SAFETY: the call is passed on unchanged.
+                None => unsafe { real!($text as Call)(descriptor $(, $argument)*) },
+            }
+        }
+    )* };
+}
+
 mod addresses;
 mod calls;
 mod events;
+mod messages;
 mod open;
+mod options;
 mod unix;
 
 use std::cell::{Cell, RefCell};
@@ -28,6 +49,7 @@ use open::Open;
 pub use addresses::getaddrinfo;
 pub use calls::socket;
 pub use events::{epoll_wait, report_signal};
+pub use messages::sendmsg;
 
 /// The first descriptor of a simulated socket.
 pub const FIRST: c_int = 0x6000_0000;
@@ -52,6 +74,11 @@ enum Descriptor {
 /// The network of the machine whose code runs on this thread.
 fn network() -> Option<&'static dyn Network> {
     (ANSWERS.get()?.network)()
+}
+
+/// Reports a call that is not simulated, and returns its error.
+fn unsupported(what: &str) -> io::Error {
+    super::process::current().map_or(io::Error::from_raw_os_error(libc::EOPNOTSUPP), |process| process.refuse(what))
 }
 
 fn add(descriptor: Descriptor) -> c_int {

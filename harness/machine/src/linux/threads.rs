@@ -24,7 +24,7 @@ mod turns;
 
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -58,6 +58,8 @@ struct State {
     random: u64,
     /// The clocks of each machine, as the thread of the simulation last read them.
     clocks: BTreeMap<usize, Clocks>,
+    /// The machines whose processes are suspended.
+    suspended: BTreeSet<usize>,
     /// Files and sockets that other threads opened, to be reported by the thread of the simulation.
     opened: Vec<Option<PathBuf>>,
     /// See [`share`].
@@ -212,10 +214,27 @@ impl State {
         happened || known.waits.deadline.is_some_and(|deadline| deadline <= self.clocks_of(known.owner).uptime)
     }
 
+    fn ready(&self, is_meant: impl Fn(u64, &Known) -> bool) -> Vec<u64> {
+        self.known
+            .iter()
+            .filter(|(id, known)| is_meant(**id, known) && self.is_ready(known))
+            .map(|(id, _)| *id)
+            .collect()
+    }
+
+    /// The threads that can run, and are not suspended.
+    fn runnable(&self, only_others: bool) -> Vec<u64> {
+        self.ready(|id, known| if id == SIMULATION { !only_others } else { !self.suspended.contains(&known.owner) })
+    }
+
     /// Draws one of the threads that can run.
     fn choose(&mut self, only_others: bool) -> Option<u64> {
-        let is_candidate = |(id, known): &(&u64, &Known)| (!only_others || **id != SIMULATION) && self.is_ready(known);
-        let ready: Vec<u64> = self.known.iter().filter(is_candidate).map(|(id, _)| *id).collect();
+        let mut ready = self.runnable(only_others);
+        if ready.is_empty() && !only_others {
+            // A suspended thread may hold a lock that all machines share.
+            ready = self.ready(|_, known| self.suspended.contains(&known.owner));
+        }
+
         match ready.len() {
             0 | 1 => ready.first().copied(),
             count => Some(ready[(draw(&mut self.random) % count as u64) as usize]),
@@ -234,6 +253,7 @@ pub fn begin(answers: &Answers) {
         next: SIMULATION + 1,
         random: u64::from_le_bytes(random),
         clocks: BTreeMap::new(),
+        suspended: BTreeSet::new(),
         opened: Vec::new(),
         shared: None,
         processes: Default::default(),
@@ -284,6 +304,38 @@ pub fn run_others() {
         here.receive();
     }
     here.report_opened();
+}
+
+/// See [`threads_due_in`](crate::kernel::threads_due_in).
+pub fn threads_due_in() -> Option<Duration> {
+    if !HAS_OTHERS.get() {
+        return None;
+    }
+    let here = here()?;
+    here.read_clocks();
+
+    let state = here.threads.lock();
+    if !state.runnable(true).is_empty() {
+        return Some(Duration::ZERO);
+    }
+    let owner = state.known[&here.id].owner;
+    state.time_left(|known| known.owner == owner)
+}
+
+pub fn suspend_threads(owner: usize, is_suspended: bool) {
+    let Some(here) = here() else { return };
+    let suspended = &mut here.threads.lock().suspended;
+    if is_suspended {
+        suspended.insert(owner);
+    } else {
+        suspended.remove(&owner);
+    }
+}
+
+pub fn reset_thread_clocks(owner: usize) {
+    if let Some(here) = here() {
+        here.threads.lock().clocks.remove(&owner);
+    }
 }
 
 /// Lets other threads run, if there are any, and this one too.

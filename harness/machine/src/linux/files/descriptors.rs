@@ -128,7 +128,7 @@ macro_rules! transfers {
                 return unsafe { real!($writev_text as Call)(descriptor, parts, count $(, $offset)?) };
             }
             // SAFETY: the caller of `writev` provides `count` initialised buffers.
-            let bytes = unsafe { gather(buffers::slice(parts, count.max(0) as usize)) };
+            let bytes = unsafe { buffers::gather(buffers::slice(parts, count.max(0) as usize)) };
             length(write_from(descriptor, &bytes, $at))
         }
     )* };
@@ -140,30 +140,15 @@ transfers! {
     pread64 c"pread64", pwrite64 c"pwrite64", preadv64 c"preadv64", pwritev64 c"pwritev64", (offset), Some(offset);
 }
 
-/// Reads once for all buffers, so that a datagram is not cut at the end of the first.
-///
 /// # Safety
 /// Each buffer must be writable in its whole length.
 unsafe fn scatter(descriptor: c_int, parts: &[iovec], at: Option<off64_t>) -> io::Result<usize> {
-    let mut bytes = vec![0_u8; parts.iter().map(|part| part.iov_len).sum()];
-    // SAFETY: the pointer and the length are those of the vector.
-    let length = unsafe { read_into(descriptor, bytes.as_mut_ptr().cast(), bytes.len(), at) }.unwrap_or(Ok(0))?;
-    let mut rest = &bytes[..length];
-    for part in parts {
-        // SAFETY: the caller vouches for each buffer.
-        unsafe { buffers::fill(part.iov_base, part.iov_len, |into| io::Read::read(&mut rest, into)) }?;
+    // SAFETY: the caller vouches for each buffer, and `read_into` gets the pointer and the length of a slice.
+    unsafe {
+        buffers::scatter(parts, |bytes| {
+            read_into(descriptor, bytes.as_mut_ptr().cast(), bytes.len(), at).unwrap_or(Ok(0))
+        })
     }
-    Ok(length)
-}
-
-/// Joins buffers, so that they become one message on the network, as with a real socket.
-///
-/// # Safety
-/// Each buffer must be initialised in its whole length.
-unsafe fn gather(parts: &[iovec]) -> Vec<u8> {
-    // SAFETY: the caller vouches for each buffer.
-    let bytes = |part: &iovec| unsafe { buffers::slice(part.iov_base.cast_const().cast::<u8>(), part.iov_len) };
-    parts.iter().map(bytes).collect::<Vec<_>>().concat()
 }
 
 fn seek(descriptor: c_int, offset: off64_t, whence: c_int) -> Option<off64_t> {

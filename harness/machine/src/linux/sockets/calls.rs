@@ -1,18 +1,18 @@
-//! The calls with the descriptor of a socket.
+//! The calls that create, connect and configure a socket.
 
 use std::ffi::{c_int, c_ulong, c_void};
 use std::io;
 use std::sync::atomic::Ordering;
 
-use libc::{size_t, sockaddr, socklen_t, ssize_t};
+use libc::{sockaddr, socklen_t};
 
-use super::super::errno::{answer, done, error, number};
+use super::super::errno::{answer, done, error};
 use super::super::real::real;
 use super::super::{buffers, process, report};
-use super::addresses::{self, Address};
+use super::addresses;
 use super::open::Open;
 use super::unix::Unix;
-use super::{Descriptor, add, network, open_socket};
+use super::{Descriptor, add, network, open_socket, unsupported};
 use crate::{ANSWERS, Opened};
 
 const IN_THREAD: &str = "socket in a thread of its own: use tokio::net in a task of the node, and in place of a \
@@ -87,50 +87,22 @@ pub unsafe extern "C" fn socketpair(domain: c_int, kind: c_int, protocol: c_int,
     0
 }
 
-/// Defines calls with a socket that the C library answers for all others.
-macro_rules! of_socket {
-    ($($name:ident $text:literal: fn($($argument:ident: $kind:ty),*) -> $result:ty, $act:expr;)*) => { $(
-        /// # Safety
-        /// As for the function of the C library.
-        #[unsafe(no_mangle)]
-        pub unsafe extern "C" fn $name(descriptor: c_int $(, $argument: $kind)*) -> $result {
-            type Call = unsafe extern "C" fn(c_int $(, $kind)*) -> $result;
-            let simulate: unsafe fn(&Open $(, $kind)*) -> io::Result<i64> = $act;
-            match open_socket(descriptor) {
-                // SAFETY: each of these functions expects what the call of the same name promises.
-                Some(open) => answer(open.and_then(|open| unsafe { simulate(&open $(, $argument)*) })) as $result,
-                // SAFETY: the call is passed on unchanged.
-                None => unsafe { real!($text as Call)(descriptor $(, $argument)*) },
-            }
-        }
-    )* };
-}
-
 of_socket! {
     bind c"bind": fn(address: *const sockaddr, length: socklen_t) -> c_int, bind_to;
-    listen c"listen": fn(backlog: c_int) -> c_int, |open, _| open.listen().map(|()| 0);
+    listen c"listen": fn(backlog: c_int) -> c_int, |open, backlog| open.listen(backlog).map(|()| 0);
     connect c"connect": fn(address: *const sockaddr, length: socklen_t) -> c_int, connect_to;
     accept4 c"accept4": fn(address: *mut sockaddr, length: *mut socklen_t, flags: c_int) -> c_int, accept_from;
     getsockname c"getsockname": fn(address: *mut sockaddr, length: *mut socklen_t) -> c_int, give_address::<false>;
     getpeername c"getpeername": fn(address: *mut sockaddr, length: *mut socklen_t) -> c_int, give_address::<true>;
     setsockopt c"setsockopt": fn(level: c_int, name: c_int, value: *const c_void, length: socklen_t) -> c_int,
-        |_, _, _, _, _| Ok(0);
+        set_option;
     getsockopt c"getsockopt": fn(level: c_int, name: c_int, value: *mut c_void, length: *mut socklen_t) -> c_int, option;
-    shutdown c"shutdown": fn(how: c_int) -> c_int,
-        |open, how| if how == libc::SHUT_RD { Ok(0) } else { open.socket.shut_down().map(|()| 0) };
-    sendto c"sendto":
-        fn(bytes: *const c_void, length: size_t, flags: c_int, to: *const sockaddr, size: socklen_t) -> ssize_t, send_to;
-    recvfrom c"recvfrom":
-        fn(into: *mut c_void, space: size_t, flags: c_int, from: *mut sockaddr, size: *mut socklen_t) -> ssize_t, receive;
+    shutdown c"shutdown": fn(how: c_int) -> c_int, |open, how| open.shut_down(how).map(|()| 0);
 }
 
 forwarded! {
     accept: fn(descriptor: c_int, address: *mut sockaddr, length: *mut socklen_t) -> c_int =
         accept4(descriptor, address, length, 0);
-    send: fn(descriptor: c_int, bytes: *const c_void, length: size_t, flags: c_int) -> ssize_t =
-        sendto(descriptor, bytes, length, flags, std::ptr::null(), 0);
-    recv: fn(descriptor: c_int, into: *mut c_void, space: size_t, flags: c_int) -> ssize_t =
-        recvfrom(descriptor, into, space, flags, std::ptr::null_mut(), std::ptr::null_mut());
 }
 
 /// # Safety
@@ -165,8 +137,22 @@ unsafe fn give_address<const OF_PEER: bool>(open: &Open, to: *mut sockaddr, leng
     Ok(0)
 }
 
-/// Options have no effect, and read as zero. `SO_ERROR` tells why a socket could not connect.
-///
+/// # Safety
+/// As for `setsockopt(2)`.
+unsafe fn set_option(
+    open: &Open,
+    level: c_int,
+    name: c_int,
+    value: *const c_void,
+    length: socklen_t,
+) -> io::Result<i64> {
+    if value.is_null() && length > 0 {
+        return Err(error(libc::EFAULT));
+    }
+    // SAFETY: the value of `setsockopt` has this length.
+    open.set_option(level, name, unsafe { buffers::slice(value.cast(), length as usize) }).map(|()| 0)
+}
+
 /// # Safety
 /// As for `getsockopt(2)`.
 unsafe fn option(
@@ -179,63 +165,19 @@ unsafe fn option(
     if value.is_null() || length.is_null() {
         return Err(error(libc::EFAULT));
     }
-    let failure = ((level, name) == (libc::SOL_SOCKET, libc::SO_ERROR)).then(|| open.set_error(None)).flatten();
-    let bytes = failure.map_or(0, |failure| number(&failure)).to_ne_bytes();
+    let bytes = open.option(level, name)?;
     // SAFETY: neither pointer is null, and `value` has the length at `length`.
     unsafe {
         let space = *length as usize;
         value.write_bytes(0, space);
         std::ptr::copy_nonoverlapping(bytes.as_ptr(), value.cast(), space.min(bytes.len()));
+        if !bytes.is_empty() {
+            length.write(space.min(bytes.len()) as socklen_t);
+        }
     }
     Ok(0)
 }
 
-/// # Safety
-/// As for `sendto(2)`.
-unsafe fn send_to(
-    open: &Open,
-    bytes: *const c_void,
-    length: size_t,
-    _: c_int,
-    to: *const sockaddr,
-    size: socklen_t,
-) -> io::Result<i64> {
-    // SAFETY: the address of `sendto` has this size if it is not null.
-    let to = match (!to.is_null()).then(|| unsafe { addresses::read(to, size) }).transpose()? {
-        Some(Address::Internet(to)) => Some(to),
-        Some(Address::Unix(_)) | None => None,
-    };
-    // SAFETY: the caller sends `length` bytes, so it has written them.
-    open.send(unsafe { buffers::slice(bytes.cast(), length) }, to).map(|sent| sent as i64)
-}
-
-/// # Safety
-/// As for `recvfrom(2)`.
-unsafe fn receive(
-    open: &Open,
-    into: *mut c_void,
-    space: size_t,
-    flags: c_int,
-    from: *mut sockaddr,
-    size: *mut socklen_t,
-) -> io::Result<i64> {
-    let mut sender = None;
-    let read = |bytes: &mut [u8]| {
-        let (length, from) = open.receive(bytes, flags & libc::MSG_PEEK != 0)?;
-        sender = from;
-        Ok(length)
-    };
-    // SAFETY: the buffer of `recvfrom` has `space` bytes.
-    let length = unsafe { buffers::fill(into, space, read) }?;
-    if let Some(sender) = sender {
-        // SAFETY: the address of `recvfrom` is null, or has the length at `size`.
-        unsafe { addresses::write(&Address::Internet(sender), from, size) };
-    }
-    Ok(length as i64)
-}
-
-/// Lets sockets return at once instead of waiting.
-///
 /// # Safety
 /// As for `ioctl(2)`.
 #[unsafe(no_mangle)]
@@ -245,12 +187,19 @@ pub unsafe extern "C" fn ioctl(descriptor: c_int, request: c_ulong, argument: *m
         // SAFETY: the call is passed on unchanged.
         return unsafe { real!(c"ioctl" as Call)(descriptor, request, argument) };
     };
-    done(open.and_then(|open| match request {
-        libc::FIONBIO => {
+    done(open.and_then(|open| match (request, open.socket.kernel()) {
+        (libc::FIONBIO, _) => {
             // SAFETY: the argument of this request is the address of a number.
             open.never_waits.store(unsafe { *argument.cast::<c_int>() } != 0, Ordering::Relaxed);
             Ok(())
         }
-        _ => Err(error(libc::ENOTTY)),
+        (libc::FIONREAD, Some(kernel)) => {
+            // SAFETY: the argument of this request is the address of a number.
+            unsafe { argument.cast::<c_int>().write(kernel.status().unread_bytes as c_int) };
+            Ok(())
+        }
+        (libc::FIOCLEX, Some(_)) => Ok(()),
+        (_, Some(_)) => Err(unsupported(&format!("ioctl({request:#x}) on a socket"))),
+        (_, None) => Err(error(libc::ENOTTY)),
     }))
 }

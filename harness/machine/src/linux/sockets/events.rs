@@ -13,6 +13,7 @@ use super::super::errno::{done, error};
 use super::super::real::real;
 use super::super::{lock, process, threads};
 use super::{Descriptor, FIRST, OPEN, REACTOR_OF_THREAD, WAKER, add, find, network};
+use crate::kernel::Status;
 
 thread_local! {
     /// True once a socket of this thread has changed. Saves the rest of the work in simulations without sockets.
@@ -168,7 +169,8 @@ pub unsafe extern "C" fn epoll_ctl(
         return 0;
     };
     // A reactor tries again after a report without a reason.
-    let events = if open.is_connecting.load(Ordering::Relaxed) { 0 } else { libc::EPOLLIN | libc::EPOLLOUT };
+    let is_pending = open.is_connecting.load(Ordering::Relaxed) && open.socket.kernel().is_none();
+    let events = if is_pending { 0 } else { libc::EPOLLIN | libc::EPOLLOUT };
     open.changes.register(Registered { queue, descriptor, interests, token }, events);
     0
 }
@@ -182,34 +184,62 @@ pub unsafe extern "C" fn epoll_wait(reactor: c_int, events: *mut epoll_event, sp
         // SAFETY: the call is passed on unchanged.
         return unsafe { real!(c"epoll_wait" as Call)(reactor, events, space, timeout) };
     }
-    if timeout == 0 && !HAS_CHANGES.get() {
+
+    let time = u64::try_from(timeout).ok().map(Duration::from_millis);
+    let is_stepped = network().is_some_and(|network| network.steps_reactor());
+    if timeout == 0 && !HAS_CHANGES.get() && !is_stepped {
         return 0;
     }
-    let time = u64::try_from(timeout).ok().map(Duration::from_millis);
+
     let Some(Descriptor::Reactor(queue)) = find(reactor) else {
         // Only the thread of the simulation knows reactors. On others, they wait for timers and tasks.
         WAKES.with(|seen| threads::wait_in_reactor(seen, time));
         return 0;
     };
-    if timeout != 0 && lock(&queue.changed).is_empty() {
+    if timeout != 0 && !is_stepped && lock(&queue.changed).is_empty() {
         threads::wait_in_reactor(&queue.wakes, time);
     }
-    let mut changed = std::mem::take(&mut *lock(&queue.changed)).into_iter();
-    let signals = std::mem::take(&mut lock(&queue.real)[1]).into_iter();
-    let signals = signals.map(|token| epoll_event { events: libc::EPOLLIN as u32, u64: token });
-    let mut count = 0;
-    for event in signals.chain(changed.by_ref().filter_map(event_of)).take(space.max(0) as usize) {
-        // SAFETY: the caller provides room for `space` events, and `take` keeps the count below that.
-        unsafe { events.add(count).write(event) };
-        count += 1;
+
+    let taken = queue.take_events(space.max(0) as usize);
+    if !taken.is_empty() {
+        // SAFETY: the caller provides room for `space` events, and no more were taken.
+        unsafe { std::ptr::copy_nonoverlapping(taken.as_ptr(), events, taken.len()) };
     }
-    lock(&queue.changed).extend(changed);
-    if count > 0
-        && let Some(network) = network()
-    {
-        network.wakes_tasks();
+
+    match network() {
+        Some(network) if is_stepped => {
+            network.reactor_polled(if taken.is_empty() { time } else { Some(Duration::ZERO) })
+        }
+        Some(network) if !taken.is_empty() => network.wakes_tasks(),
+        _ => {}
     }
-    count as c_int
+    taken.len() as c_int
+}
+
+impl Queue {
+    fn take_events(&self, most: usize) -> Vec<epoll_event> {
+        let changed = std::mem::take(&mut *lock(&self.changed));
+        let signals = std::mem::take(&mut lock(&self.real)[1]);
+        if changed.is_empty() && signals.is_empty() {
+            return Vec::new();
+        }
+
+        let mut changed = changed.into_iter();
+        let signals = signals.into_iter().map(|token| epoll_event { events: libc::EPOLLIN as u32, u64: token });
+        let events = signals.chain(changed.by_ref().filter_map(event_of)).take(most).collect();
+        lock(&self.changed).extend(changed);
+        events
+    }
+}
+
+fn flags_of(status: Status) -> u32 {
+    let flag = |flag: c_int, is_set: bool| if is_set { flag as u32 } else { 0 };
+
+    flag(libc::EPOLLIN, status.is_readable)
+        | flag(libc::EPOLLOUT, status.is_writable)
+        | flag(libc::EPOLLRDHUP, status.is_read_closed)
+        | flag(libc::EPOLLHUP, status.is_read_closed && status.is_write_closed)
+        | flag(libc::EPOLLERR, status.has_error)
 }
 
 /// Takes the pending events of a socket. Returns `None` if its reactor has registered for none of them.
@@ -217,7 +247,9 @@ fn event_of(descriptor: c_int) -> Option<epoll_event> {
     let Some(Descriptor::Socket(open)) = find(descriptor) else { return None };
     let (mut happened, known) = open.changes.take()?;
     open.fill_backlog();
-    if open.is_connecting.load(Ordering::Relaxed) {
+    if let Some(kernel) = open.socket.kernel() {
+        happened = flags_of(kernel.status());
+    } else if open.is_connecting.load(Ordering::Relaxed) {
         happened = (libc::EPOLLIN | libc::EPOLLOUT) as u32;
         if let Err(error) = open.is_connected()? {
             happened |= (libc::EPOLLERR | libc::EPOLLHUP) as u32;

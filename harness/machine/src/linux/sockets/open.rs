@@ -1,6 +1,7 @@
 //! An open socket: turns the polling functions of a [`Socket`] into calls that return at once.
 
 use std::collections::VecDeque;
+use std::ffi::c_int;
 use std::io::{self, SeekFrom};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -9,15 +10,20 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use super::super::errno::error;
+use super::super::errno::{error, number};
 use super::super::{lock, process};
 use super::addresses::Address;
 use super::events::{self, Changes};
+use super::options::{StoredOptions, bytes_of};
 use super::unix::Unix;
+use super::unsupported;
 use crate::{File, Metadata, Socket};
 
 /// The connections that a listener holds before they are accepted, as on Linux by default.
 const BACKLOG: usize = 4_096;
+
+/// The largest payload of UDP over IPv4.
+const LARGEST_DATAGRAM: usize = 65_507;
 
 /// An open socket.
 pub struct Open {
@@ -27,10 +33,11 @@ pub struct Open {
     /// True if its calls return `EAGAIN` instead of waiting.
     pub never_waits: AtomicBool,
     pub is_connecting: AtomicBool,
-    /// For a TCP listener: the connections that are established, but not accepted yet.
+    /// For a TCP listener without a kernel: the connections that are established, but not accepted yet.
     backlog: Mutex<Option<VecDeque<Accepted>>>,
     /// The reason why it could not connect, until it is asked for.
     error: Mutex<Option<io::Error>>,
+    options: Mutex<StoredOptions>,
     pub changes: Arc<Changes>,
     reader: Waker,
     writer: Waker,
@@ -41,9 +48,14 @@ type Accepted = io::Result<(Box<dyn Socket>, SocketAddr)>;
 impl Open {
     pub fn new(socket: Box<dyn Socket>) -> Open {
         let changes = Arc::new(Changes::default());
-        let (reader, writer) = (events::waker(&changes, libc::EPOLLIN), events::waker(&changes, libc::EPOLLOUT));
-        let (never_waits, is_connecting, backlog, error) = Default::default();
-        Open { socket, unix: None, never_waits, is_connecting, backlog, error, changes, reader, writer }
+        let reader = events::waker(&changes, libc::EPOLLIN);
+        let writer = events::waker(&changes, libc::EPOLLOUT);
+        if let Some(kernel) = socket.kernel() {
+            kernel.watch(reader.clone());
+        }
+
+        let (never_waits, is_connecting, backlog, error, options) = Default::default();
+        Open { socket, unix: None, never_waits, is_connecting, backlog, error, options, changes, reader, writer }
     }
 
     pub fn of_unix(unix: Unix) -> Open {
@@ -56,7 +68,7 @@ impl Open {
         match polled {
             Poll::Ready(result) => result,
             Poll::Pending if self.never_waits.load(Ordering::Relaxed) => Err(error(libc::EAGAIN)),
-            Poll::Pending => Err(process::current().map_or(error(libc::EOPNOTSUPP), |process| process.refuse(BLOCKS))),
+            Poll::Pending => Err(unsupported(BLOCKS)),
         }
     }
 
@@ -68,7 +80,13 @@ impl Open {
         }
     }
 
-    pub fn listen(&self) -> io::Result<()> {
+    pub fn listen(&self, length: c_int) -> io::Result<()> {
+        if let Some(kernel) = self.socket.kernel() {
+            self.socket.listen()?;
+            kernel.set_backlog(usize::try_from(length).map_or(BACKLOG, |length| length.min(BACKLOG)));
+            return Ok(());
+        }
+
         let mut backlog = lock(&self.backlog);
         if backlog.is_none() {
             self.socket.listen()?;
@@ -96,7 +114,9 @@ impl Open {
         let established = lock(&self.backlog).as_mut().and_then(VecDeque::pop_front);
         let (socket, from) = established.unwrap_or_else(|| self.now(self.socket.poll_accept(&mut context)))?;
         self.fill_backlog();
-        Ok((Open::new(socket), Address::Internet(from)))
+
+        let options = Mutex::new(lock(&self.options).clone());
+        Ok((Open { options, ..Open::new(socket) }, Address::Internet(from)))
     }
 
     pub fn connect(&self, to: Address) -> io::Result<()> {
@@ -135,6 +155,10 @@ impl Open {
     pub fn receive(&self, into: &mut [u8], peek: bool) -> io::Result<(usize, Option<SocketAddr>)> {
         let mut context = Context::from_waker(&self.reader);
         let first = self.now(self.socket.poll_receive(&mut context, into, peek))?;
+        if self.socket.kernel().is_some() {
+            return Ok(first);
+        }
+
         let (mut length, from) = first;
         // tokio takes a buffer that is not filled as a sign that there is no more data, and waits for the next event.
         while !peek && from.is_none() && 0 < length && length < into.len() {
@@ -151,7 +175,43 @@ impl Open {
     }
 
     pub fn send(&self, bytes: &[u8], to: Option<SocketAddr>) -> io::Result<usize> {
+        if bytes.len() > LARGEST_DATAGRAM && self.socket.kernel().is_some_and(|kernel| !kernel.status().is_stream) {
+            return Err(error(libc::EMSGSIZE));
+        }
         self.now(self.socket.poll_send(&mut Context::from_waker(&self.writer), bytes, to))
+    }
+
+    pub fn shut_down(&self, how: c_int) -> io::Result<()> {
+        if how != libc::SHUT_WR
+            && let Some(kernel) = self.socket.kernel()
+        {
+            kernel.shut_down_reading()?;
+        }
+        if how == libc::SHUT_RD { Ok(()) } else { self.socket.shut_down() }
+    }
+
+    pub fn set_option(&self, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
+        let Some(kernel) = self.socket.kernel() else { return Ok(()) };
+
+        let mut options = lock(&self.options);
+        options.set(level, name, value)?;
+        kernel.configure(options.effects());
+        Ok(())
+    }
+
+    /// Returns no bytes for an option that reads as zero in any size.
+    pub fn option(&self, level: c_int, name: c_int) -> io::Result<Vec<u8>> {
+        match (level, name, self.socket.kernel()) {
+            (libc::SOL_SOCKET, libc::SO_ERROR, kernel) => {
+                let failure = self.set_error(None).or_else(|| kernel?.take_error());
+                Ok(bytes_of(failure.as_ref().map_or(0, number)))
+            }
+            (libc::SOL_SOCKET, libc::SO_TYPE, Some(kernel)) => {
+                Ok(bytes_of(if kernel.status().is_stream { libc::SOCK_STREAM } else { libc::SOCK_DGRAM }))
+            }
+            (.., Some(_)) => lock(&self.options).get(level, name),
+            (.., None) => Ok(Vec::new()),
+        }
     }
 
     pub fn set_error(&self, error: Option<io::Error>) -> Option<io::Error> {

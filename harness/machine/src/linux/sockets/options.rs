@@ -1,0 +1,155 @@
+//! The options of TCP and UDP sockets. Each is simulated, or changes nothing that a process could rely on, or is refused.
+
+use std::collections::BTreeMap;
+use std::ffi::c_int;
+use std::io;
+
+use libc::*;
+
+use super::super::errno::error;
+use super::unsupported;
+use crate::kernel::{Keepalive, Options};
+
+/// The default of `net.core.wmem_max` and `net.core.rmem_max`.
+const LARGEST_BUFFER: c_int = 212_992;
+
+/// The values that an option accepts.
+enum Values {
+    Flag {
+        default: bool,
+    },
+    Number {
+        default: c_int,
+        least: c_int,
+        most: c_int,
+    },
+    /// Linux doubles the size, and keeps it within its limits.
+    Buffer {
+        default: usize,
+        least: c_int,
+    },
+    /// A structure of this size, with zeros by default.
+    Structure(usize),
+}
+
+impl Values {
+    fn of(level: c_int, name: c_int) -> io::Result<Values> {
+        Ok(match (level, name) {
+            (SOL_SOCKET, SO_KEEPALIVE | SO_REUSEPORT) => Values::Flag { default: false },
+            (SOL_SOCKET, SO_SNDBUF) => Values::Buffer { default: Options::FIRST_SEND_BUFFER, least: 4_608 },
+            (SOL_SOCKET, SO_RCVBUF) => Values::Buffer { default: Options::FIRST_RECEIVE_BUFFER, least: 2_304 },
+            (SOL_SOCKET, SO_LINGER) => Values::Structure(size_of::<linger>()),
+            (IPPROTO_TCP, TCP_KEEPIDLE) => Values::Number { default: 7_200, least: 1, most: 32_767 },
+            (IPPROTO_TCP, TCP_KEEPINTVL) => Values::Number { default: 75, least: 1, most: 32_767 },
+            (IPPROTO_TCP, TCP_KEEPCNT) => Values::Number { default: 9, least: 1, most: 127 },
+            (IPPROTO_TCP, TCP_SYNCNT) => Values::Number { default: 6, least: 1, most: 127 },
+            (IPPROTO_TCP, TCP_USER_TIMEOUT) => Values::Number { default: 0, least: 0, most: c_int::MAX },
+
+            // These are only stored.
+            (SOL_SOCKET, SO_REUSEADDR | SO_BROADCAST) | (IPPROTO_TCP, TCP_NODELAY) | (IPPROTO_IPV6, IPV6_V6ONLY) => {
+                Values::Flag { default: false }
+            }
+            (IPPROTO_TCP, TCP_QUICKACK) => Values::Flag { default: true },
+            (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => Values::Structure(size_of::<timeval>()),
+            (SOL_SOCKET, SO_PRIORITY) | (IPPROTO_IP, IP_TOS) | (IPPROTO_IPV6, IPV6_TCLASS) => {
+                Values::Number { default: 0, least: 0, most: 255 }
+            }
+            (IPPROTO_IP, IP_TTL) | (IPPROTO_IPV6, IPV6_UNICAST_HOPS) => {
+                Values::Number { default: 64, least: 1, most: 255 }
+            }
+
+            _ => return Err(unsupported(&format!("the socket option {}", refused_name(level, name)))),
+        })
+    }
+}
+
+fn refused_name(level: c_int, name: c_int) -> String {
+    macro_rules! names {
+        ($($level:ident: $($name:ident)*;)*) => {
+            match (level, name) {
+                $($((libc::$level, libc::$name) => stringify!($name).to_owned(),)*)*
+                _ => format!("{name} of level {level}"),
+            }
+        };
+    }
+
+    names! {
+        SOL_SOCKET: SO_ACCEPTCONN SO_BINDTODEVICE SO_BUSY_POLL SO_DOMAIN SO_DONTROUTE SO_MARK SO_OOBINLINE SO_PASSCRED
+            SO_PROTOCOL SO_RCVLOWAT SO_SNDLOWAT SO_TIMESTAMP;
+        IPPROTO_TCP: TCP_CONGESTION TCP_CORK TCP_DEFER_ACCEPT TCP_FASTOPEN TCP_FASTOPEN_CONNECT TCP_INFO TCP_LINGER2
+            TCP_MAXSEG TCP_NOTSENT_LOWAT TCP_THIN_LINEAR_TIMEOUTS TCP_WINDOW_CLAMP;
+        IPPROTO_UDP: UDP_GRO UDP_SEGMENT;
+        IPPROTO_IP: IP_ADD_MEMBERSHIP IP_BIND_ADDRESS_NO_PORT IP_DROP_MEMBERSHIP IP_FREEBIND IP_MTU_DISCOVER IP_MULTICAST_IF
+            IP_MULTICAST_LOOP IP_MULTICAST_TTL IP_PKTINFO IP_RECVERR IP_RECVTOS IP_TRANSPARENT;
+        IPPROTO_IPV6: IPV6_ADD_MEMBERSHIP IPV6_MULTICAST_LOOP IPV6_RECVPKTINFO IPV6_RECVTCLASS;
+    }
+}
+
+/// The options that were set on a socket, by level and name.
+#[derive(Clone, Default)]
+pub struct StoredOptions(BTreeMap<(c_int, c_int), Vec<u8>>);
+
+impl StoredOptions {
+    pub fn set(&mut self, level: c_int, name: c_int, value: &[u8]) -> io::Result<()> {
+        let stored = match (Values::of(level, name)?, number_in(value)) {
+            (Values::Flag { .. }, Some(number)) => bytes_of((number != 0).into()),
+            (Values::Number { least, most, .. }, Some(number)) if (least..=most).contains(&number) => bytes_of(number),
+            (Values::Buffer { least, .. }, Some(size)) => bytes_of(least.max(2 * size.clamp(0, LARGEST_BUFFER))),
+            (Values::Structure(size), _) if value.len() >= size => value[..size].to_vec(),
+            _ => return Err(error(EINVAL)),
+        };
+
+        self.0.insert((level, name), stored);
+        Ok(())
+    }
+
+    pub fn get(&self, level: c_int, name: c_int) -> io::Result<Vec<u8>> {
+        if let Some(stored) = self.0.get(&(level, name)) {
+            return Ok(stored.clone());
+        }
+
+        Ok(match Values::of(level, name)? {
+            Values::Flag { default } => bytes_of(default.into()),
+            Values::Number { default, .. } => bytes_of(default),
+            Values::Buffer { default, .. } => bytes_of(default as c_int),
+            Values::Structure(size) => vec![0; size],
+        })
+    }
+
+    pub fn effects(&self) -> Options {
+        let keepalive = Keepalive {
+            idle_ms: 1_000 * u64::from(self.number(IPPROTO_TCP, TCP_KEEPIDLE)),
+            interval_ms: 1_000 * u64::from(self.number(IPPROTO_TCP, TCP_KEEPINTVL)),
+            probes: self.number(IPPROTO_TCP, TCP_KEEPCNT),
+        };
+        let user_timeout_ms = self.number(IPPROTO_TCP, TCP_USER_TIMEOUT).into();
+        let linger_time =
+            self.0.get(&(SOL_SOCKET, SO_LINGER)).and_then(|value| number_in(&value[size_of::<c_int>()..]));
+
+        Options {
+            keepalive: (self.number(SOL_SOCKET, SO_KEEPALIVE) != 0).then_some(keepalive),
+            user_timeout_ms: (user_timeout_ms > 0).then_some(user_timeout_ms),
+            syn_retries: self.number(IPPROTO_TCP, TCP_SYNCNT),
+            send_buffer: self.fixed_buffer(SO_SNDBUF),
+            receive_buffer: self.fixed_buffer(SO_RCVBUF),
+            resets_on_close: self.number(SOL_SOCKET, SO_LINGER) != 0 && linger_time == Some(0),
+            reuses_port: self.number(SOL_SOCKET, SO_REUSEPORT) != 0,
+        }
+    }
+
+    fn number(&self, level: c_int, name: c_int) -> u32 {
+        self.get(level, name).ok().as_deref().and_then(number_in).unwrap_or(0) as u32
+    }
+
+    fn fixed_buffer(&self, name: c_int) -> Option<usize> {
+        number_in(self.0.get(&(SOL_SOCKET, name))?).map(|size| size as usize)
+    }
+}
+
+fn number_in(value: &[u8]) -> Option<c_int> {
+    value.first_chunk().copied().map(c_int::from_ne_bytes)
+}
+
+pub fn bytes_of(number: c_int) -> Vec<u8> {
+    number.to_ne_bytes().to_vec()
+}
