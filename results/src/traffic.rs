@@ -10,6 +10,16 @@ use crate::trace::TraceLine;
 pub const COMMITTED: &str = "server-committed";
 /// The event of a real server in which a statement waits. Its fields are `connection`, `lock` and `behind`.
 pub const LOCK_WAIT: &str = "server-lock-wait";
+/// The event of a task that the plan makes yield. Its fields are `task`, `after` and `wait_ms`.
+pub const TASK_YIELDED: &str = "task-yielded";
+/// The event of a thread whose turn the plan ends. Its fields are `when`, `call`, `file` and `wait_ms`.
+pub const THREAD_PREEMPTED: &str = "thread-preempted";
+/// The event of a write that the plan splits. Its fields are `bytes`, `after` and `wait_ms`.
+pub const WRITE_SPLIT: &str = "write-split";
+/// The event of a connection's first write that did not fit into its buffer. Its fields are `written` and `bytes`.
+pub const SHORT_WRITE: &str = "short-write";
+/// The effect of a power loss on connections whose peers get neither FIN nor RST.
+pub const CONNECTIONS_LOST: &str = "connections lost without notice";
 
 /// A recording of one run. Times are in simulated nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -77,6 +77,10 @@ pub struct Shared {
     /// A workload with an open load overrides it.
     pace: Pace,
     schedule: Schedule,
+    /// The earliest time of the step at each position, under [`Pace::AfterAnswer`].
+    not_before_ms: Vec<u64>,
+    /// True if the run may last for minutes. Clients then neither poll, nor retry at a constant rate.
+    pub(crate) skips_idle_time: bool,
     /// The newest process number of each client.
     processes: Vec<Cell<u32>>,
     /// `None` unless the runner [asks for them](Shared::recording_steps).
@@ -108,10 +112,20 @@ impl Shared {
             stop_ms,
             pace: Pace::AfterAnswer,
             schedule: Schedule::default(),
+            not_before_ms: Vec::new(),
+            skips_idle_time: false,
             processes: (0..clients).map(Cell::new).collect(),
             invoked: None,
             further_steps: None,
             last_of_session: RefCell::default(),
+        }
+    }
+
+    pub(crate) fn of_simulation(spec: &RunSpec) -> Shared {
+        let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
+        match &spec.harsh {
+            Some(harsh) => Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, ..shared },
+            None => shared,
         }
     }
 

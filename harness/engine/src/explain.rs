@@ -6,6 +6,8 @@
 //!               ──► experiments    the faults that it needs, and the nearest run that passes
 //! ```
 
+mod choices;
+
 use std::collections::BTreeSet;
 
 use shakedown_results::cause::Cause;
@@ -16,6 +18,7 @@ use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
 use shakedown_system::{FailedRun, Observation};
 
 use crate::catalogue::{JudgedRun, Pairing};
+use crate::runner::is_warning;
 use crate::{capture, experiments};
 
 /// Runs the plan of a failing run again, with and without changes, to explain its failure.
@@ -29,6 +32,10 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     let (history, trace) = (&failing.execution.history, &failing.described_trace());
     let diagram = Diagram::of(&failing.record, history, trace, &traffic, &explanation.cause);
     failing.set_explanation(Explanation { experiments, nearest, diagram, ..explanation.clone() });
+
+    if failing.plan.harsh().is_some() {
+        failing.add_facts(choices::facts(pairing, failing));
+    }
 }
 
 impl JudgedRun {
@@ -108,6 +115,8 @@ impl JudgedRun {
             (cause.rule, cause.risk) = (meaning.rule.map(str::to_owned), Some(meaning.risk.to_owned()));
         }
         cause.facts.extend(self.facts_of_the_system(anomaly, &trace));
+        let warnings = record.anomalies.iter().filter(|other| is_warning(other));
+        cause.facts.extend(warnings.map(|warning| format!("In this run, {}", warning.sentence)));
         Some(cause)
     }
 

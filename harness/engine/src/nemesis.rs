@@ -110,6 +110,10 @@ impl ActiveFault {
         }
     }
 
+    fn is_steady_pause(&self) -> bool {
+        matches!(self.effect, Some(Impact::Pause { rhythm_ms: None, .. }))
+    }
+
     /// The earliest time at which the fault begins, acts or ends. `None` if it has ended, or waits for an event.
     fn idle_until(&self) -> Option<u64> {
         match (self.began, self.ended) {
@@ -230,6 +234,38 @@ impl Nemesis {
         actions
     }
 
+    /// The first time at which [`Nemesis::advance`] may return an action. It may lie in the past.
+    pub(crate) fn next_action(&self) -> u64 {
+        let of_faults = if self.healed.is_some() {
+            u64::MAX
+        } else if self.idle_until > self.now {
+            self.idle_until
+        } else {
+            self.faults.iter().filter_map(|fault| self.next_action_of(fault)).min().unwrap_or(u64::MAX)
+        };
+        self.restarting.iter().map(|(at, _)| *at).fold(of_faults, u64::min)
+    }
+
+    fn next_action_of(&self, fault: &ActiveFault) -> Option<u64> {
+        match fault.began {
+            Some(began) if fault.is_steady_pause() => Some(began + fault.spec.lasts_ms),
+            None if fault.due? <= self.now && self.is_aimless(fault) => None,
+            _ => fault.idle_until(),
+        }
+    }
+
+    /// Accounts for a time before [`Nemesis::next_action`], in which [`Nemesis::advance`] is not called.
+    pub(crate) fn skip(&mut self, milliseconds: u64) {
+        if self.healed.is_some() || self.idle_until > self.now {
+            return;
+        }
+        for fault in self.faults.iter_mut().filter(|fault| fault.is_steady_pause()) {
+            if let Some(still) = fault.effects.get_mut(effects::STANDING_STILL) {
+                *still += milliseconds;
+            }
+        }
+    }
+
     /// Starts the faults that follow an event without delay, before any message sent after the event is delivered.
     pub fn follow_at_once(&mut self) -> Vec<Action> {
         let mut actions = Vec::new();
@@ -252,8 +288,11 @@ impl Nemesis {
     /// True if a fault starts now. A fault that targets a role waits until the role has a holder.
     fn is_due(&self, at: usize) -> bool {
         let fault = &self.faults[at];
-        let is_aimless = || fault.spec.names().any(|name| !self.cluster.knows(name));
-        fault.began.is_none() && fault.due.is_some_and(|due| due <= self.now) && !is_aimless()
+        fault.began.is_none() && fault.due.is_some_and(|due| due <= self.now) && !self.is_aimless(fault)
+    }
+
+    fn is_aimless(&self, fault: &ActiveFault) -> bool {
+        fault.spec.names().any(|name| !self.cluster.knows(name))
     }
 
     /// Heals the given nodes. Faults on the other nodes continue, and faults that have not started never do.

@@ -12,7 +12,7 @@ use crate::untyped::Cluster;
 pub async fn run(shared: Rc<Shared>, cluster: Rc<dyn Cluster>, begin: impl Fn() -> Client) {
     let commands = &shared.commands;
     while commands.are_expected(shared.phase.get()) {
-        tokio::time::sleep(Duration::from_millis(1)).await;
+        tokio::time::sleep(Duration::from_millis(if shared.skips_idle_time { 10 } else { 1 })).await;
         let Some(first) = commands.first() else { continue };
         let (name, nodes) = (first.command.name, first.command.nodes.join(" "));
         let done = cluster.operate(begin(), first.command.clone()).await.map_err(|error| error.to_string());

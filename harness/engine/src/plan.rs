@@ -6,6 +6,7 @@
 
 mod deployment;
 mod ending;
+mod harsh;
 mod regions;
 mod settings;
 mod simulation;
@@ -26,6 +27,7 @@ use crate::faults::HALVES;
 pub use crate::faults::FaultKind;
 pub(crate) use deployment::MOST_REGIONS;
 pub use deployment::{Deployment, Region};
+pub(crate) use harsh::Harsh;
 pub use regions::{Regions, RegionsError};
 pub(crate) use settings::Setting;
 pub use simulation::{Network, Simulation};

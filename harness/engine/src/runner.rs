@@ -6,6 +6,7 @@ mod digest;
 mod execution;
 mod exits;
 mod hosts;
+mod idle;
 mod observers;
 mod outage;
 mod phases;
@@ -30,6 +31,7 @@ use crate::ending::{Ended, FinalState};
 use crate::faults::{CLIENTS, Need, Runner};
 use crate::nemesis::Nemesis;
 use crate::plan::{Network, Plan, PlanError, Simulation, invalid_at};
+use crate::simulation::engine::runtimes::Runtimes;
 use crate::simulation::engine::{self, Engine, StepError};
 use crate::simulation::fabric::Fabric;
 pub use crate::simulation::fabric::Passage;
@@ -43,6 +45,7 @@ use crate::simulation::process::Variable;
 use crate::simulation::shared;
 use crate::simulation::spans;
 use crate::simulation::tap::Depth;
+use crate::simulation::usage::{self, Usage};
 use crate::spec::RunSpec;
 use crate::untyped::{self, Begin, Cluster};
 use digest::Digest;
@@ -55,6 +58,7 @@ use processes::Processes;
 use trace_file::TraceFile;
 
 pub use execution::{Execution, Finding};
+pub(crate) use exits::is_warning;
 pub use hosts::names as host_names;
 
 pub fn host_name(nodes: &[String], host: Host) -> &str {
@@ -157,6 +161,12 @@ fn check_simulated(spec: &RunSpec, cluster: &dyn Cluster) -> Result<(), PlanErro
         return Err(invalid_at("parameters", problem.to_owned()));
     }
 
+    if spec.harsh.is_some() && (cluster.shares_runtime() || !shakedown_machine::is_simulating()) {
+        let problem = "the harsh simulation needs 64-bit Linux with glibc, and a test of a system that does not set \
+                       `Properties::shares_runtime`";
+        return Err(invalid_at("parameters", problem.to_owned()));
+    }
+
     for (at, fault) in spec.faults.iter().enumerate() {
         let kind = fault.kind();
         let problem = if !kind.runs_in(Runner::Simulation) {
@@ -181,6 +191,10 @@ struct Run {
     facts: Arc<shared::Shared>,
     /// The number of nodes, from the first on, that have a supervisor.
     supervised: usize,
+    /// The number of nodes without the stand-ins.
+    own_nodes: usize,
+    /// The exits after which a supervisor has started the process again.
+    restarts: Vec<ProcessExit>,
     /// For each process, the first panic of a thread of its own. The process survives that, as a real one does.
     thread_panics: FxHashMap<Host, ProcessExit>,
     machines: Vec<Machine>,
@@ -193,11 +207,14 @@ struct Run {
     nodes: Vec<String>,
     seed: u64,
     simulation: Simulation,
+    closes_at_power_loss: bool,
     clients: usize,
     /// True if the system may stop answering and still be correct.
     may_block: bool,
     /// The current step: simulated milliseconds since the start.
     step: u64,
+    /// The steps among these that were skipped, because nothing was due.
+    skipped: u64,
     /// True once the hosts have run in the current step.
     has_stepped: bool,
     /// The events that have not been moved to `trace_file`.
@@ -222,8 +239,7 @@ impl Run {
         supervisor: &Supervisor,
         options: Options<'_>,
     ) -> (Box<Run>, Option<engine::Driver>) {
-        let shared =
-            Rc::new(Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load));
+        let shared = Rc::new(Shared::of_simulation(spec));
         let names = hosts::names(spec);
         let recording = Recording::begin(names.to_vec());
         spans::begin(options.plan_hash);
@@ -239,12 +255,19 @@ impl Run {
         let mut all = processes.of_nodes(spec, &machines);
         all.extend(processes.of_clients(spec, load.operations, &load.begin, &shared));
         let all = processes.started_by(supervisor, own_nodes, all);
-        let (engine, driver) = hosts::engine(spec, cluster.shares_runtime(), all, &mailboxes);
+
+        let chooser = hosts::chooser(spec, &names, own_nodes);
+        let (engine, driver) = match &chooser {
+            Some(chooser) => (Box::new(Runtimes::new(spec.seed, all, own_nodes, chooser)) as _, None),
+            None => hosts::mild_engine(spec, cluster.shares_runtime(), all, &mailboxes),
+        };
 
         let run = Box::new(Run {
             recording,
             shared,
-            facts: shared::share(disks, engine.addresses()),
+            facts: shared::share(disks, engine.addresses(), chooser),
+            own_nodes,
+            restarts: Vec::new(),
             supervised: if supervisor.restarts { own_nodes } else { 0 },
             thread_panics: FxHashMap::default(),
             machines,
@@ -257,9 +280,11 @@ impl Run {
             nodes: spec.nodes.to_vec(),
             seed: spec.seed,
             simulation: spec.simulation,
+            closes_at_power_loss: spec.harsh.as_ref().is_some_and(|harsh| harsh.closes_at_power_loss),
             clients: spec.clients.len(),
             may_block: cluster.may_block(),
             step: 0,
+            skipped: 0,
             has_stepped: false,
             trace: Vec::new(),
             trace_file: None,
@@ -386,6 +411,11 @@ impl Run {
     fn take_events(&mut self) {
         let known = self.trace.len();
         self.recording.move_events(&mut self.trace);
+        if let Some(chooser) = &self.facts.chooser {
+            for event in chooser.take_events() {
+                self.trace.push(TraceEvent { time: self.step * MILLISECOND, ..event });
+            }
+        }
         self.observe_from(known);
     }
 
@@ -403,8 +433,21 @@ impl Run {
         }
     }
 
+    fn usage(&self) -> Usage {
+        let own_nodes = self.own_nodes;
+        Usage {
+            disk: self.machines[..own_nodes].iter().any(|machine| machine.disk.is_used()),
+            peers: self.fabric.passages.iter().any(|passage| passage.from < own_nodes && passage.to < own_nodes),
+            ..usage::take()
+        }
+    }
+
     fn finish(mut self, phases: Phases, ended: Ended, cluster: &dyn Cluster) -> Execution {
         let tap = self.take_content(cluster);
+        let usage = self.usage();
+        let choices = self.facts.chooser.as_ref().map(|chooser| chooser.take_choices()).unwrap_or_default();
+        self.warn_of_restarts();
+
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
 
@@ -435,6 +478,9 @@ impl Run {
             evidence: self.observers.evidence,
             glossary: Default::default(),
             tap,
+            usage,
+            choices,
+            skipped_ms: self.skipped,
             explanation: None,
         }
     }

@@ -1,6 +1,7 @@
 //! Draws a plan from a seed.
 
 mod details;
+pub(crate) mod harsh;
 mod incidents;
 mod kinds;
 #[doc(hidden)]

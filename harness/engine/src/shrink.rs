@@ -4,7 +4,7 @@
 //!   failing run ──► cut what follows the detection ──► keep the operations of the proof ──► cut what happened long before
 //!     ──► faults ──► if many remain: more latencies, merged faults ──► clients ──► keys ──► milder faults
 //!     ──► operations ──► nodes ──► shorter faults ──► repeat until nothing changes
-//!     ──► the same again with the final reads, and with other message latencies
+//!     ──► the same again with the final reads, and with other message latencies ──► yields and split writes
 //! ```
 //!
 //! Removing a part does not change the rest: every fault has its own seed and time, and an operation keeps the time at
@@ -12,6 +12,7 @@
 //! on all threads, and the first accepted one in order is taken, so the result does not depend on the number of
 //! threads. The method follows Zeller & Hildebrandt, "Simplifying and isolating failure-inducing input" (2002).
 
+mod choices;
 mod cuts;
 mod failure;
 mod simpler;
@@ -85,6 +86,7 @@ pub fn shrink_and_report(
             search.reduce(quiet_ms);
         }
     }
+    search.list_choices();
     let is_finished = !search.is_spent();
     let Search { best, spent, failure, .. } = search;
     let left = Size::of(&best.plan);
@@ -186,6 +188,8 @@ impl Search<'_> {
         self.fix_fault_times();
         self.keep_proof();
         self.cut_keys();
+        self.cut_chances();
+        self.raise_chances();
         for timings in [1, TIMINGS] {
             self.timings = timings;
             self.cut_early_events();
@@ -193,23 +197,31 @@ impl Search<'_> {
                 // Restores the final reads, since some parts of the plan may affect only those reads.
                 self.best.plan.quiet_ms = quiet_ms;
             }
-            loop {
-                let before = self.best.plan.content_hash();
-                self.cut_faults();
-                self.cut_many_faults();
-                self.cut_clients();
-                self.cut_keys();
-                self.weaken_faults();
-                self.weaken_simulation();
-                self.cut_operations();
-                self.cut_nodes();
-                self.shorten_faults();
-                if timings == TIMINGS {
-                    self.cut_delaying_faults();
-                }
-                if self.best.plan.content_hash() == before {
-                    break;
-                }
+            self.cut_until_stable();
+        }
+    }
+
+    fn cut_until_stable(&mut self) {
+        loop {
+            let before = self.best.plan.content_hash();
+            self.cut_faults();
+            self.cut_many_faults();
+            self.cut_clients();
+            self.cut_keys();
+            self.weaken_faults();
+            self.weaken_simulation();
+            self.cut_operations();
+            self.cut_chances();
+            self.cut_choices();
+            self.weaken_harshness();
+            self.cut_nodes();
+            self.shorten_faults();
+            if self.timings == TIMINGS {
+                self.cut_delaying_faults();
+            }
+
+            if self.best.plan.content_hash() == before {
+                return;
             }
         }
     }
@@ -231,9 +243,11 @@ impl Search<'_> {
         }
         let run = |at: &usize| {
             let judged = self.pairing.run(candidates[*at].clone()).ok();
-            // Slowed clocks lengthen a run, but add no work.
+            // Slowed clocks and idle time lengthen a run, but add no work.
             let factor = u64::from(candidates[*at].deployment().timeout_factor);
-            let took_ms = judged.as_ref().map_or(0, |judged| judged.record.phases.ended / MILLISECOND / factor);
+            let took_ms = judged
+                .as_ref()
+                .map_or(0, |judged| (judged.record.phases.ended / MILLISECOND - judged.execution.skipped_ms) / factor);
             (took_ms, judged.filter(|judged| self.failure.is_in(judged) && !failure::adds_exit(judged, &self.best)))
         };
         let mut results = parallel::map_until(self.effort.threads, fresh, run, |(_, failing)| failing.is_some());
@@ -256,8 +270,8 @@ impl Search<'_> {
     fn take_smaller(&mut self, smaller: impl Iterator<Item = (usize, Plan)>) -> Option<usize> {
         let (mut numbers, mut candidates) = (Vec::new(), Vec::new());
         for (number, plan) in smaller.filter(|(_, plan)| *plan != self.best.plan) {
-            numbers.extend([number].repeat(self.timings));
             candidates.extend(timings(&plan, self.timings));
+            numbers.resize(candidates.len(), number);
         }
         self.take_first(candidates).map(|place| numbers[place])
     }
@@ -317,6 +331,7 @@ const USUAL_MS: u64 = 400;
 /// The plan itself, followed by copies with other message latencies. Many parts of a plan matter only for the timing of
 /// the others.
 fn timings(plan: &Plan, count: usize) -> impl Iterator<Item = Plan> + use<> {
+    let count = if choices::has_timings(plan) { count } else { 1 };
     let (plan, seed) = (plan.clone(), plan.branch.map_or(0, |branch| branch.seed));
     let branch = move |nth: u64| Some(Branch { at_ms: 0, seed: seed.wrapping_add(nth) });
     (0..count as u64).map(move |nth| Plan { branch: if nth == 0 { plan.branch } else { branch(nth) }, ..plan.clone() })

@@ -6,11 +6,16 @@
 //!      ▼
 //!   fabric             numbers each message and decides its delivery from seed, sender, receiver, number and faults
 //!
+//!   engine/runtimes    the harsh simulation: a tokio runtime for each host, which runs only when it has work
+//!   kernel             its TCP and UDP, which behave as those of Linux
+//!   choices            its yields of tasks, preemptions of threads, and split writes
+//!   usage              the parts of the simulation that a service has used
+//!
 //!   engine/shared_host one host of turmoil for all nodes, for systems with `shares_runtime`
 //!   engine/udp_hosts   a host for each of their nodes instead, with `--network turmoil`
 //!   mailboxes          datagrams between sender and receiver
 //!   udp                the turmoil sockets that carry those datagrams, with `--network turmoil`
-//!   streams            the TCP API for services: turmoil's, with connections that can be reset
+//!   streams            the TCP of the mild simulation: turmoil's, with connections that can be reset
 //!   sockets            the same for `tokio::net`: answers the system calls for sockets and `epoll`, so that tokio's
 //!                      reactor runs unchanged
 //!
@@ -37,6 +42,7 @@
 //! API for systems. `docs/simulation.md` describes the behaviour, and what makes a run repeat.
 
 pub(crate) mod admission;
+pub(crate) mod choices;
 pub mod current;
 pub mod disk;
 pub mod engine;
@@ -46,6 +52,7 @@ pub mod file_system;
 pub(crate) mod files;
 pub mod host;
 pub mod host_context;
+pub(crate) mod kernel;
 pub mod machine;
 pub mod mailboxes;
 pub mod process;
@@ -59,6 +66,7 @@ pub mod streams;
 pub mod tap;
 pub mod time;
 mod udp;
+pub(crate) mod usage;
 
 // Earlier names of these modules.
 pub use {host as ground, host_context as stage};

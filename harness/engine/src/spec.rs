@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use crate::faults::{HALVES, Need};
-use crate::plan::{Branch, ClientPlan, Deployment, Plan, PlanError, Setting, Simulation};
+use crate::plan::{Branch, ClientPlan, Deployment, Harsh, Plan, PlanError, Setting, Simulation};
 use crate::stand_ins::ServerBuild;
 
 pub use fault::FaultSpec;
@@ -49,6 +49,8 @@ pub struct RunSpec<'p> {
 
     pub deployment: Deployment,
     pub simulation: Simulation,
+    /// `None` in the mild simulation.
+    pub(crate) harsh: Option<Harsh>,
     /// The builds of the real servers inside the simulation, by node.
     pub servers: BTreeMap<String, ServerBuild>,
     /// The system file, if the nodes are real processes.
@@ -70,6 +72,9 @@ impl<'p> RunSpec<'p> {
 
         spec.deployment.validate(spec.nodes)?;
         plan.validate_faults(&spec.faults)?;
+        if let Some(harsh) = &spec.harsh {
+            harsh.validate(spec.nodes)?;
+        }
         if spec.waits.is_some() && spec.origin.is_none() {
             return Err(Setting::Waits.invalid("failover_ms", "only the runs of a system file can wait".to_owned()));
         }
@@ -101,6 +106,7 @@ impl<'p> RunSpec<'p> {
             reads_first: plan.reads_first()?,
             deployment: plan.setting(Setting::Deployment)?.unwrap_or_default(),
             simulation: plan.setting(Setting::Simulation)?.unwrap_or_default(),
+            harsh: plan.setting(Setting::Harsh)?,
             servers: plan.setting(Setting::Servers)?.unwrap_or_default(),
             origin: plan.setting(Setting::Processes)?,
             waits: plan.setting(Setting::Waits)?,

@@ -1,5 +1,7 @@
 //! Dependencies of the service under test, such as an object store or a cache. Each runs as a node with its own faults.
 
+#[doc(hidden)]
+mod listener;
 mod servers;
 
 use std::sync::Arc;
@@ -8,6 +10,8 @@ use shakedown_system::{
     Client, Command, Failure, Glossary, Invariant, Local, MessageSummary, Node, Properties, System,
 };
 
+#[doc(hidden)]
+pub use listener::{Listener, Stream};
 pub(crate) use servers::{STUCK, Servers};
 #[doc(hidden)]
 pub use servers::{ServerBuild, ServerEvent};

@@ -3,6 +3,7 @@
 mod aims;
 mod claims;
 mod execution;
+mod plans;
 mod progress;
 mod seeds;
 mod service;
@@ -31,6 +32,7 @@ use crate::stand_ins::{Servers, StandIn, Surrounded};
 
 pub use claims::{ClaimFor, Recovers};
 use execution::{CALL, ErasedTest, REPLAY, folder_of, name_of_the_test, target, test_failure};
+use plans::Plans;
 pub use seeds::parse_shard;
 use service::Service;
 pub use summary::{Summary, TestFailure};
@@ -165,7 +167,7 @@ impl<S, W> Test<S, W> {
         Test { operations: Some(operations), ..self }
     }
 
-    /// Sets the simulated time during which clients invoke operations and faults occur.
+    /// Sets the simulated time during which clients invoke operations and faults occur. Long outages are added to it.
     pub fn time(self, time: Duration) -> Test<S, W> {
         Test { time, ..self }
     }
@@ -187,7 +189,7 @@ impl<S, W> Test<S, W> {
         Test { heal_all: true, ..self }
     }
 
-    /// Sets how the tasks of a node take turns. Random schedules find races between tasks, and repeat.
+    /// Sets how the tasks of a node take turns.
     pub fn schedules(self, schedules: Schedules) -> Test<S, W> {
         Test { schedules, ..self }
     }
@@ -260,7 +262,7 @@ where
             Err(problem) => Err(TestFailure(problem)),
         };
         match checked {
-            Ok(summary) if summary.has_claims() || summary.unclaimed().is_empty() => println!("{summary}"),
+            Ok(summary) if !summary.needs_attention() => println!("{summary}"),
             // `cargo test` hides what a passing test prints with the macros.
             Ok(summary) => _ = writeln!(io::stderr(), "{}: {summary}", name_of_the_test()),
             // `unwrap` would put a prefix before the report.
@@ -292,11 +294,13 @@ where
             stand_ins: self.stand_ins,
             invariants: service.invariants(),
         };
+        let is_harsh = shakedown_machine::IS_SUPPORTED && !service.is_mild && !system.properties().shares_runtime;
         let conditions =
             Conditions { schedules: self.schedules, supervisor: service.supervisor.clone(), ..Conditions::default() };
         let is_alone = &Arc::clone(&conditions.is_alone);
         let pairing = pair_with(system, &claims, workload, conditions);
-        let pairing = service.apply_to(Deployed::new(&*pairing, self.regions), servers);
+        let deployed = Deployed::new(&*pairing, self.regions);
+        let pairing = Plans::new(&deployed, &service, self.schedules, servers);
         validate_for(pairing.system(), faults.as_deref().unwrap_or_default(), rollout).map_err(test_failure)?;
         if seeds.is_empty() {
             return Err(test_failure(invalid_at("seeds", format!("the range {seeds:?} is empty"))));
@@ -317,7 +321,7 @@ where
         let call = CALLS.replace(CALLS.get() + 1) + 1;
         let test = ErasedTest {
             pairing: &pairing,
-            servers: &pairing.servers,
+            plans: &pairing,
             scenario,
             out,
             name,
@@ -328,6 +332,10 @@ where
         let wanted = env::var(CALL).ok().and_then(|call| call.parse().ok()).unwrap_or(1);
         if let Some(path) = env::var_os(REPLAY).filter(|_| call == wanted) {
             return test.replay(Path::new(&path));
+        }
+
+        if is_harsh && pairing.make_harsh(&test.scenario).map_err(test_failure)?.turmoil {
+            test.fall_back_to_mild();
         }
         if self.verify_determinism {
             test.diagnose(seeds.start)?;

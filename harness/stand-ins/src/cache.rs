@@ -11,8 +11,7 @@ use redis_protocol::resp2::decode::decode;
 use redis_protocol::resp2::encode::encode;
 use redis_protocol::resp2::types::{OwnedFrame as Frame, Resp2Frame};
 use shakedown_engine::fs::{File, OpenOptions};
-use shakedown_engine::net::{TcpListener, TcpStream};
-use shakedown_engine::stand_ins::StandIn;
+use shakedown_engine::stand_ins::{Listener, StandIn, Stream};
 use shakedown_system::{Failure, Local, Node};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Mutex;
@@ -64,12 +63,12 @@ impl StandIn for Cache {
     fn node(&self, node: Node) -> Local<'static, Result<(), Failure>> {
         let is_durable = self.is_durable;
         Box::pin(async move {
-            let listener = TcpListener::bind(("0.0.0.0", 6379)).await?;
+            let listener = Listener::bind(6379).await?;
             let mut data = Data::new(node.clock.clone());
             let log = if is_durable { Some(open(&mut data).await?) } else { None };
             let server = Rc::new(Server { state: Mutex::new(State { data, log, channels: BTreeMap::new() }) });
             for id in 1.. {
-                let (stream, _) = listener.accept().await?;
+                let stream = listener.accept().await?;
                 let server = Rc::clone(&server);
                 node.spawn(async move {
                     // A client may disconnect at any time.
@@ -133,7 +132,7 @@ fn put(frame: &Frame, into: &mut Vec<u8>) -> io::Result<()> {
 }
 
 impl Server {
-    async fn serve(&self, mut stream: TcpStream, id: i64) -> io::Result<()> {
+    async fn serve(&self, mut stream: Box<dyn Stream>, id: i64) -> io::Result<()> {
         let (messages, mut published) = unbounded_channel();
         let mut session = Session {
             id,

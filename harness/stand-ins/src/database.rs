@@ -23,8 +23,7 @@ mod values;
 
 use std::rc::Rc;
 
-use shakedown_engine::net::TcpListener;
-use shakedown_engine::stand_ins::StandIn;
+use shakedown_engine::stand_ins::{Listener, StandIn};
 use shakedown_system::{Failure, Local, Node};
 use sqlparser::ast::Statement;
 use sqlparser::dialect::PostgreSqlDialect;
@@ -79,10 +78,10 @@ impl StandIn for Database {
     fn node(&self, node: Node) -> Local<'static, std::result::Result<(), Failure>> {
         Box::pin(async move {
             // It listens first, so that a service that starts at the same time is not refused.
-            let listener = TcpListener::bind(("0.0.0.0", 5432)).await?;
+            let listener = Listener::bind(5432).await?;
             let engine = Rc::new(Engine::open(node.clone()).await?);
             for number in 1.. {
-                let (stream, _) = listener.accept().await?;
+                let stream = listener.accept().await?;
                 node.spawn(Connection::new(Rc::clone(&engine), stream, number).serve());
             }
             Ok(())

@@ -16,8 +16,7 @@ use hyper::service::service_fn;
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use shakedown_engine::fs::{self, File};
-use shakedown_engine::net::TcpListener;
-use shakedown_engine::stand_ins::StandIn;
+use shakedown_engine::stand_ins::{Listener, StandIn};
 use shakedown_system::{Failure, Local, Node};
 use tokio::io::AsyncWriteExt;
 use tokio::sync::Mutex;
@@ -70,10 +69,10 @@ impl StandIn for ObjectStore {
     fn node(&self, node: Node) -> Local<'static, Result<(), Failure>> {
         let errors = self.errors;
         Box::pin(async move {
-            let listener = TcpListener::bind(("0.0.0.0", 80)).await?;
+            let listener = Listener::bind(80).await?;
             let store = Rc::new(Store::open(node.clone(), errors).await?);
             loop {
-                let (stream, _) = listener.accept().await?;
+                let stream = listener.accept().await?;
                 let store = Rc::clone(&store);
                 let answer = service_fn(move |request| {
                     let store = Rc::clone(&store);

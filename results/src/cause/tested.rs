@@ -3,6 +3,7 @@
 use crate::explanation::{Change, Experiment, Trial};
 use crate::page::text::{clipped, counted, seconds};
 use crate::record::{FaultRecord, RunRecord};
+use crate::traffic::CONNECTIONS_LOST;
 
 /// Returns a sentence for each conclusion from the experiments. Without experiments, it names no fault.
 pub fn sentences(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
@@ -43,14 +44,25 @@ fn milder(fault: &FaultRecord, kind: &str, result: Trial, is_only: bool) -> Opti
     };
     match result {
         Trial::Passed => {
-            let lost = fault.effects.get("bytes lost").filter(|bytes| **bytes > 0).map(|bytes| counted(*bytes, "byte"));
-            let data = if fault.kind == "wipe" { "the disk" } else { "unsynced data" };
-            let detail = lost.map(|lost| format!(": the failure needs the loss of {data} ({lost} in all)"));
+            let detail = losses(fault).map(|losses| format!(": the failure needs {losses}"));
             Some(format!("With a {kind} {place}, it passes too{}", detail.unwrap_or_default()))
         }
         Trial::Failed => Some(format!("With a {kind} {place}, it fails alike")),
         Trial::FailedOtherwise | Trial::Undecided => None,
     }
+}
+
+/// What a power loss or a wipe did beyond ending the process.
+fn losses(fault: &FaultRecord) -> Option<String> {
+    let mut losses = Vec::new();
+    if let Some(&bytes @ 1..) = fault.effects.get("bytes lost") {
+        let data = if fault.kind == "wipe" { "the disk" } else { "unsynced data" };
+        losses.push(format!("the loss of {data} ({} in all)", counted(bytes, "byte")));
+    }
+    if let Some(&connections @ 1..) = fault.effects.get(CONNECTIONS_LOST) {
+        losses.push(format!("a machine that goes silent (it left {} half-open)", counted(connections, "connection")));
+    }
+    (!losses.is_empty()).then(|| losses.join(", or "))
 }
 
 /// Describes a change of the plan: `without the kill (n2, 0.300..0.310 s)`.

@@ -13,7 +13,7 @@ use super::scene::{Actor, Scene};
 use super::{Delivery, Kind};
 use crate::page::witness::Proof;
 use crate::trace::TraceLine;
-use crate::traffic::{DiskSync, LOCK_WAIT};
+use crate::traffic::{DiskSync, LOCK_WAIT, TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
 
 /// The points of the failure itself, which no other item reaches.
 const FAILURE: i64 = 1_000;
@@ -201,6 +201,7 @@ impl<'a> Scorer<'a> {
     fn event(&self, line: &TraceLine) -> i64 {
         let own = match line.event.as_str() {
             _ if is_takeover(self.scene, line) => 65,
+            TASK_YIELDED | THREAD_PREEMPTED | WRITE_SPLIT => 65,
             LOCK_WAIT => 50,
             "started" => 35,
             // The row of the fault and the lane show these already.

@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 
 use super::text;
 use crate::trace::TraceLine;
+use crate::traffic::{SHORT_WRITE, TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
 use crate::transactions::{Transaction, transactions};
 
 /// An event of a node.
@@ -52,6 +53,11 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("paused", "was paused"),
     ("resumed", "was resumed"),
     ("lost-power", "lost power, and with it {bytes|byte} not yet on disk"),
+    (TASK_YIELDED, "let {task} yield after {after|ready await}[, and wait for {wait_ms} ms]"),
+    (TASK_YIELDED, "ran other tasks before {task}[, which waited for {wait_ms} ms]"),
+    (THREAD_PREEMPTED, "ended the turn of a thread {when} its {call} of {file}[, for {wait_ms} ms]"),
+    (WRITE_SPLIT, "wrote {bytes|byte}, of which the first {after} arrived before the rest"),
+    (SHORT_WRITE, "could write only {written} of {bytes|byte}, because the socket's buffer was full"),
     ("wiped", "lost its disk"),
     ("installed", "got version {version}, for its next start"),
     ("collects", "began {transaction} as coordinator"),

@@ -10,7 +10,7 @@ use shakedown_workloads::{FINAL_READ_ATTEMPTS, FinalRead, Invocation, Reader};
 use tokio::time::sleep;
 
 use super::rounds::Progress;
-use super::{ClientRun, Connect, Phase, Shared};
+use super::{ClientRun, Connect, Phase, Shared, pace};
 use crate::untyped::Planned;
 
 /// The pause after failed reads doubles from the first of these times to the second.
@@ -71,6 +71,7 @@ impl Inspector {
         let mut queues = self.queues(&shared);
         shared.report(round, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
 
+        let since_ms = pace::now_ms();
         let [mut pause_ms, longest_ms] = PAUSE_MS;
         loop {
             for nth in 0..queues.len() {
@@ -88,6 +89,7 @@ impl Inspector {
             }
 
             sleep(Duration::from_millis(pause_ms)).await;
+            pace::back_off(&shared, since_ms).await;
             pause_ms = longest_ms.min(2 * pause_ms);
         }
     }

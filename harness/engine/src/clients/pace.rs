@@ -55,7 +55,8 @@ pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
         }
         let Some(step) = steps.next() else { break };
 
-        pause(&shared, step.after_ms).await;
+        let earliest_ms = shared.not_before_ms.get(position).copied().unwrap_or(0);
+        pause(&shared, step.after_ms.max(earliest_ms.saturating_sub(now_ms()))).await;
         if client.phase() != Phase::Faults {
             break;
         }
@@ -146,6 +147,15 @@ async fn invoke(client: &mut ClientRun, step: &Step, owner: u32, position: usize
             due_ms,
             resumed_ms,
         });
+    }
+}
+
+/// An additional pause before a retry, which grows with the time since the first attempt.
+pub(super) async fn back_off(shared: &Shared, since_ms: u64) {
+    const LONGEST_MS: u64 = 2_000;
+
+    if shared.skips_idle_time {
+        sleep_until(now_ms() + LONGEST_MS.min((now_ms() - since_ms) / 8)).await;
     }
 }
 

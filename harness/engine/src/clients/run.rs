@@ -85,11 +85,13 @@ impl ClientRun {
     pub(super) async fn await_recovery(&mut self) {
         self.wait_for(Phase::Recovery).await;
 
+        let since_ms = pace::now_ms();
         for attempt in 0.. {
             let probe = self.system_client.probe(self.seat.number, attempt);
             if self.phase() != Phase::Recovery || self.perform_with_pause(&probe, None).await {
                 break;
             }
+            pace::back_off(&self.seat.shared, since_ms).await;
         }
         self.finish(Phase::Recovery);
     }
@@ -187,7 +189,7 @@ impl ClientRun {
     async fn wait_for(&self, phase: Phase) {
         let shared = &self.seat.shared;
         while self.phase() < phase {
-            if shared.all_rest.get() {
+            if shared.all_rest.get() || shared.skips_idle_time {
                 // Polling through the idle phase would take a twentieth of the time of a run.
                 shared.entered.notified().await;
             } else {

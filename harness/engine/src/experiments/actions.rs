@@ -4,15 +4,18 @@ use std::collections::{BTreeMap, HashMap};
 
 use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_results::traffic::{DiskSync, Message, Traffic};
+use shakedown_results::traffic::{DiskSync, Message, TASK_YIELDED, THREAD_PREEMPTED, Traffic, WRITE_SPLIT};
 use shakedown_results::{TraceLine, event_words};
 
 use super::operations;
 use crate::catalogue::JudgedRun;
 use crate::runner::MILLISECOND;
 
-/// Events that a fault causes directly, and the mark of a planted defect, which no real service has.
-const NOT_ACTIONS: [&str; 11] = [
+/// Events that the plan causes directly, and the mark of a planted defect, which no real service has.
+const NOT_ACTIONS: [&str; 14] = [
+    TASK_YIELDED,
+    THREAD_PREEMPTED,
+    WRITE_SPLIT,
     "stopped",
     "terminated",
     "started",

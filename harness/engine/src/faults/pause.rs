@@ -12,7 +12,8 @@ pub struct Pause {
 
 impl FaultFamily for Pause {
     const NAME: &'static str = "pause";
-    const SUMMARY: &'static str = "processes are suspended, and messages arrive when they resume; tasks of `tokio::spawn` keep running, but receive nothing";
+    const SUMMARY: &'static str =
+        "processes are suspended, and messages arrive when they resume; their timers then fire late";
     const GROUP: Group = Group::Process;
     const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[];

@@ -13,6 +13,8 @@ use super::{Action, ActiveFault, Nemesis};
 pub(super) const MILLISECOND: i64 = 1_000_000;
 /// The speed of a stopped clock. It cannot be zero.
 const FROZEN: f64 = 1e-6;
+/// The effect of a pause.
+pub(super) const STANDING_STILL: &str = "milliseconds of standing still";
 
 impl Nemesis {
     pub(super) fn begin(&mut self, at: usize, actions: &mut Vec<Action>) {
@@ -117,7 +119,7 @@ impl Nemesis {
                     }
                 }
                 let is_still = rhythm_ms.is_none_or(|(still, running)| since % (still + running) < still);
-                self.count_effect(id, "milliseconds of standing still", u64::from(is_still && !nodes.is_empty()));
+                self.count_effect(id, STANDING_STILL, u64::from(is_still && !nodes.is_empty()));
             }
             Impact::Clock { nodes, fault: ClockFault::Strobe(by, each_ms) }
                 if since > 0 && since.is_multiple_of(each_ms) =>

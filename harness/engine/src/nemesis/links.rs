@@ -14,6 +14,10 @@ pub(super) struct ActiveRule {
 }
 
 impl ActiveRule {
+    fn stalls(&self, from: Host, to: Host) -> bool {
+        matches!(&self.rule, LinkRule::Stall(hosts) if hosts.contains(from) || hosts.contains(to))
+    }
+
     fn cuts(&self, from: Host, to: Host, now: u64) -> bool {
         match &self.rule {
             LinkRule::Cut(rows) => rows[from].contains(to),
@@ -108,7 +112,7 @@ impl LinkRules for Nemesis {
             return false;
         }
         for active in &self.rules {
-            let stalls = matches!(&active.rule, LinkRule::Stall(hosts) if hosts.contains(from) || hosts.contains(to));
+            let stalls = active.stalls(from, to);
             if stalls {
                 count(&mut self.faults, active.fault, "milliseconds of parts held", 1);
             }
@@ -117,6 +121,17 @@ impl LinkRules for Nemesis {
             }
         }
         false
+    }
+
+    fn stalls(&mut self, from: Host, to: Host) -> bool {
+        let stall = self.rules.iter().find(|active| active.stalls(from, to));
+        let Some(stall) = stall else { return false };
+        if self.is_healed(from, to) {
+            return false;
+        }
+
+        count(&mut self.faults, stall.fault, "messages delayed", 1);
+        true
     }
 
     fn are_linked(&mut self, from: Instance, to: Instance) -> bool {

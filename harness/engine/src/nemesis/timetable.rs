@@ -185,8 +185,7 @@ impl Nemesis {
             return Some(Condition::Service);
         }
 
-        let is_aimless = next.spec.names().any(|name| !self.cluster.knows(name));
-        (is_aimless && timetable.waits_for_leaders()).then_some(Condition::Leader)
+        (self.is_aimless(next) && timetable.waits_for_leaders()).then_some(Condition::Leader)
     }
 
     fn awaited_in_fault(&self, timetable: &Timetable) -> Option<Condition> {

@@ -14,6 +14,7 @@ pub(crate) enum Setting {
     Deployment,
     Ending,
     Faults,
+    Harsh,
     Processes,
     Servers,
     Simulation,
@@ -21,10 +22,11 @@ pub(crate) enum Setting {
 }
 
 impl Setting {
-    const ALL: [Setting; 7] = [
+    const ALL: [Setting; 8] = [
         Setting::Deployment,
         Setting::Ending,
         Setting::Faults,
+        Setting::Harsh,
         Setting::Processes,
         Setting::Servers,
         Setting::Simulation,
@@ -36,6 +38,7 @@ impl Setting {
             Setting::Deployment => DEPLOYMENT_KEY,
             Setting::Ending => "shakedown:ending",
             Setting::Faults => "shakedown:faults",
+            Setting::Harsh => "shakedown:harsh",
             Setting::Processes => "shakedown:processes",
             Setting::Servers => "shakedown:servers",
             Setting::Simulation => "shakedown:simulation",

@@ -1,12 +1,14 @@
 //! Carries out the actions of the nemesis on processes, disks and clocks.
 
+use shakedown_results::traffic::CONNECTIONS_LOST;
+
 use super::Run;
 use crate::chance::{Seed, mix};
 use crate::clients::FaultCommand;
 use crate::faults::DiskLoss;
 use crate::nemesis::Action;
 use crate::simulation::host::Host;
-use crate::simulation::host_context::{self, FieldValue};
+use crate::simulation::host_context::FieldValue;
 use crate::simulation::tap::Cut;
 
 impl Run {
@@ -21,6 +23,7 @@ impl Run {
             match action {
                 Action::Terminate { node } => {
                     terminated.get_or_insert(node);
+                    self.engine.wake(node);
                     self.emit(node, "terminated", Vec::new());
                 }
                 Action::Stop { node, loss, fault } => self.interrupt(node, loss, fault, sudden),
@@ -42,7 +45,7 @@ impl Run {
                     self.emit(node, "installed", vec![("version", FieldValue::Number(version.into()))]);
                 }
                 Action::Pause { node, suspended } => {
-                    host_context::pause(node, suspended);
+                    self.engine.suspend(node, suspended);
                     self.emit(node, if suspended { "paused" } else { "resumed" }, Vec::new());
                 }
                 Action::Disk { node, fault, what } => match what {
@@ -54,7 +57,10 @@ impl Run {
                     None => self.machines[node].disk.end_fault(fault.0),
                 },
                 Action::MoveClock { node, by } => self.machines[node].clock.jump(by),
-                Action::SpeedClock { node, factor } => self.machines[node].clock.speed_up(factor),
+                Action::SpeedClock { node, factor } => {
+                    self.machines[node].clock.speed_up(factor);
+                    self.engine.wake(node);
+                }
                 Action::Operate { fault, command, ends_fault } => {
                     self.shared.commands.push(FaultCommand { fault, command, ends_fault });
                 }
@@ -86,8 +92,14 @@ impl Run {
         } else if sudden {
             self.mailboxes.drop_sent(node);
         }
+
+        if loss != DiskLoss::Nothing && !self.closes_at_power_loss {
+            let connections = self.engine.cut_power(node);
+            self.nemesis.count_effect(fault, CONNECTIONS_LOST, connections);
+        }
         self.stop(node, sudden);
         self.emit(node, "stopped", Vec::new());
+
         let disk = &self.machines[node].disk;
         if loss == DiskLoss::Unsynced && self.simulation.keeps_unsynced_names {
             self.nemesis.count_effect(fault, "unsynced files kept", disk.persist_some_names());

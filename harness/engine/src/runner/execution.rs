@@ -18,8 +18,10 @@ use super::{Passage, TraceEvent};
 use crate::clients::{InvokedStep, Unread};
 use crate::ending::Ended;
 use crate::plan::Plan;
+use crate::simulation::choices::Choice;
 use crate::simulation::spans::Span;
 use crate::simulation::tap::Tap;
+use crate::simulation::usage::Usage;
 use crate::spec::RunSpec;
 
 /// The recording of a run.
@@ -67,6 +69,11 @@ pub struct Execution {
     pub(crate) glossary: Glossary,
     /// The content of the messages, if the run recorded it.
     pub(crate) tap: Option<Box<Tap>>,
+    pub(crate) usage: Usage,
+    /// The choices of the harsh simulation that took effect.
+    pub(crate) choices: Vec<Choice>,
+    /// The idle time that was not simulated step by step.
+    pub(crate) skipped_ms: u64,
     pub(crate) explanation: Option<Box<Explanation>>,
 }
 
@@ -104,6 +111,9 @@ impl Execution {
             evidence: Vec::new(),
             glossary: Glossary::default(),
             tap: None,
+            usage: Usage::default(),
+            choices: Vec::new(),
+            skipped_ms: 0,
             explanation: None,
         }
     }

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use shakedown_system::Clock;
 
-use crate::chance::Seed;
+use crate::chance::{Seed, mix};
 use crate::faults::{CLIENTS, HALVES};
 use crate::plan::{Deployment, Network, Region};
+use crate::simulation::choices::Chooser;
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::engine::{Driver, Engine, Process, SharedHost, Turmoil, UdpHosts};
 use crate::simulation::fabric::Fabric;
@@ -27,8 +28,16 @@ pub fn names(spec: &RunSpec) -> Arc<[Arc<str>]> {
     spec.nodes.iter().chain(&of_clients).map(|name| Arc::from(name.as_str())).collect()
 }
 
-/// Creates the simulator that runs the processes. A shared host comes with the driver of its steps.
-pub(super) fn engine(
+/// Creates the source of a harsh run's choices. A plan with other latencies makes other choices too.
+pub(super) fn chooser(spec: &RunSpec, hosts: &Arc<[Arc<str>]>, own_nodes: usize) -> Option<Arc<Chooser>> {
+    let harsh = spec.harsh.as_ref()?;
+    let from_start = spec.branch.filter(|branch| branch.at_ms == 0);
+    let seed = mix(&[Seed(spec.seed).below("choices").0, from_start.map_or(0, |branch| branch.seed)]);
+    Some(Arc::new(Chooser::new(seed, hosts, own_nodes, &harsh.chances, &harsh.choices)))
+}
+
+/// Creates the engine of the mild simulation. A shared host comes with the driver of its steps.
+pub(super) fn mild_engine(
     spec: &RunSpec,
     shares_runtime: bool,
     processes: Vec<(Arc<str>, Process)>,
@@ -62,7 +71,10 @@ pub(super) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Mach
     of_nodes
         .map(|disk| Machine {
             disk,
-            clock: clock(&spec.deployment),
+            clock: match spec.harsh {
+                Some(_) => slowed(Clock::driving_timers(time::elapsed), &spec.deployment),
+                None => clock(&spec.deployment),
+            },
             version: Rc::new(Cell::new(1)),
             second: Rc::default(),
         })
@@ -71,7 +83,10 @@ pub(super) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Mach
 
 /// Creates the clock of a machine, at the start of the run.
 pub(super) fn clock(deployment: &Deployment) -> Clock {
-    let clock = Clock::new(time::elapsed);
+    slowed(Clock::new(time::elapsed), deployment)
+}
+
+fn slowed(clock: Clock, deployment: &Deployment) -> Clock {
     if deployment.timeout_factor > 1 {
         clock.speed_up(1.0 / f64::from(deployment.timeout_factor));
     }

@@ -9,10 +9,13 @@ use crate::spec::RunSpec;
 
 /// In a plan that does not read first, the final reads end when none has succeeded for this time.
 const FINAL_READS_MS: u64 = 10_000;
+/// The time for the setup in the harsh simulation. Its time to recover would leave none for the faults.
+const SETUP_MS: u64 = 5_000;
 
 /// The part of a plan that decides when each phase ends.
 pub(super) struct Limits {
-    has_setup: bool,
+    /// `None` if the workload has no setup.
+    setup_ms: Option<u64>,
     stop_ms: u64,
     recovery_ms: u64,
     healed: Vec<String>,
@@ -25,7 +28,7 @@ impl Limits {
     pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Limits {
         let RunSpec { stop_ms, recovery_ms, quiet_ms, reads_first, .. } = *spec;
         Limits {
-            has_setup,
+            setup_ms: has_setup.then_some(if spec.harsh.is_some() { SETUP_MS } else { recovery_ms }),
             stop_ms,
             recovery_ms,
             healed: spec.healed.to_vec(),
@@ -38,8 +41,8 @@ impl Limits {
 
 impl Run {
     pub(super) async fn through_all_phases(&mut self, limits: Limits) -> (Phases, Ended) {
-        if limits.has_setup {
-            self.set_up(limits.recovery_ms).await;
+        if let Some(setup_ms) = limits.setup_ms {
+            self.set_up(setup_ms).await;
         }
 
         let begun = self.time();
@@ -62,8 +65,9 @@ impl Run {
     }
 
     /// Advances to a step, unless the simulation fails or `is_over` becomes true.
-    async fn advance_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) {
+    pub(super) async fn advance_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) {
         while !self.broken && self.step < end && !is_over(self) {
+            self.skip_idle_steps(end);
             self.advance().await;
         }
     }
@@ -201,8 +205,9 @@ impl Steps for HealedRun<'_> {
         }
 
         // A fault may have delayed messages by seconds, and replicas may differ until these arrive.
-        let last_arrival = self.run.mailboxes.last_arrival().unwrap_or(0);
-        self.run.advance_until((self.run.step + quiet_ms).max(last_arrival + quiet_ms / 2), |_| false).await;
+        let retransmission = if self.heals_all { self.run.engine.last_retransmission() } else { None };
+        let last_arrival = self.run.mailboxes.last_arrival().max(retransmission).unwrap_or(0);
+        self.run.rest_until((self.run.step + quiet_ms).max(last_arrival + quiet_ms / 2)).await;
     }
 
     async fn pause(&mut self, milliseconds: u64) -> bool {

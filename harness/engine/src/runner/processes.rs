@@ -72,8 +72,11 @@ impl Processes {
         let stand_ins = self.cluster.stand_ins();
         let own_nodes = spec.own_nodes(&stand_ins);
         let clients = 0..spec.clients.len() as u32;
-        let routes: Rc<[Route]> =
-            clients.map(|client| spec.deployment.route(own_nodes, client).map(Arc::from)).collect();
+        let home = spec.harsh.as_ref().and_then(|harsh| harsh.home.as_deref());
+        let common_route = home.and_then(|home| self.route_from(home, own_nodes.len()));
+        let routes: Rc<[Route]> = clients
+            .map(|client| spec.deployment.route(own_nodes, client).map(Arc::from).or(common_route.clone()))
+            .collect();
 
         // An operator polls in each step, so it runs only if a fault may need it.
         let needs_operator = spec.has_fault_that_needs(Need::Operator) || spec.has_fault_that_needs(Need::Versions);
@@ -95,6 +98,11 @@ impl Processes {
             processes.push(Box::new(move || clients.start()));
         }
         processes
+    }
+
+    fn route_from(&self, home: &str, own_nodes: usize) -> Route {
+        let first = self.nodes[..own_nodes].iter().position(|node| **node == *home)?;
+        Some((first..own_nodes).chain(0..first).collect())
     }
 
     /// Spreads the clients over their hosts, round-robin.
@@ -236,7 +244,7 @@ impl ClientHost {
 
         let connect: Connect = Box::new(move |home| {
             let sessions = Rc::clone(&sessions);
-            let route = home.and_then(|home| sessions.host.route_from(home));
+            let route = home.and_then(|home| sessions.host.run.route_from(home, sessions.host.own_nodes));
             begin(Box::new(move || sessions.open(route.clone())))
         });
 
@@ -244,11 +252,6 @@ impl ClientHost {
         let reads_first = self.reads_first;
         let all_phases = async move { client.await.follow_phases(reads_first).await };
         tokio::task::spawn_local(host_context::run_on(self.host, all_phases));
-    }
-
-    fn route_from(&self, home: &str) -> Route {
-        let first = self.run.nodes.iter().position(|node| **node == *home)?;
-        Some((first..self.own_nodes).chain(0..first).collect())
     }
 
     fn context(&self, client: u32, session: u32, stream: &str) -> Client {

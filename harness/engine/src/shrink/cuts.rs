@@ -312,6 +312,8 @@ fn busy_clients(clients: &[ClientPlan], regions: usize) -> Vec<ClientPlan> {
 /// Keeps only the operations for which `stays` is true. They keep their times, counted from `from`, the new start.
 fn keep_operations(plan: &mut Plan, times: &[Vec<Invoked>], from: u64, stays: impl Fn(usize, usize) -> bool) {
     let is_open = plan.deployment().open_load;
+    plan.change_harsh(|harsh| harsh.not_before_ms.clear());
+
     for (number, client) in plan.clients.iter_mut().enumerate() {
         let (mut free_at, mut left) = (from, Vec::new());
         for (nth, mut step) in client.operations.drain(..).enumerate().filter(|(nth, _)| stays(number, *nth)) {

@@ -10,13 +10,26 @@ thread_local! {
     pub(super) static TIME: Cell<u64> = const { Cell::new(0) };
     /// The host and the operation whose future is being polled.
     pub(super) static CURRENT: Cell<(Host, Option<u64>)> = const { Cell::new((NOBODY, None)) };
-    /// The host that turmoil is running.
+    /// The host whose runtime is running.
     pub(super) static STEPPED: Cell<Host> = const { Cell::new(NOBODY) };
 }
 
 /// The time of this thread's run, in simulated nanoseconds.
 pub fn now() -> u64 {
     TIME.get()
+}
+
+/// The same time in milliseconds.
+pub(super) fn step() -> u64 {
+    TIME.get() / 1_000_000
+}
+
+/// Runs the runtime of a host. `act` must not panic.
+pub(super) fn stepping<R>(host: Host, act: impl FnOnce() -> R) -> R {
+    STEPPED.set(host);
+    let result = act();
+    STEPPED.set(NOBODY);
+    result
 }
 
 /// The host whose code runs on this thread.

@@ -53,6 +53,8 @@ struct State {
     is_replacement: bool,
     /// See [`SimulatedDisk::set_stopped`].
     is_stopped: bool,
+    /// True once a process has asked for a file of `file_system`.
+    is_used: bool,
     /// The syncs since the last call of `take_syncs`. `None` before the first call.
     syncs: Option<Vec<BegunSync>>,
 }
@@ -79,6 +81,7 @@ impl SimulatedDisk {
             effects: Vec::new(),
             is_replacement: false,
             is_stopped: false,
+            is_used: false,
             syncs: None,
         };
         SimulatedDisk { state: Mutex::new(state), sync_ms, is_of_clients: false }
@@ -100,6 +103,7 @@ impl SimulatedDisk {
             effects: Vec::new(),
             is_replacement: false,
             is_stopped: false,
+            is_used: false,
             syncs: None,
         };
         SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms, is_of_clients: false }
@@ -246,7 +250,14 @@ impl SimulatedDisk {
 
     /// Runs an action on the files of services that use [`fs`](crate::fs).
     pub fn with_files<R>(&self, act: impl FnOnce(&mut FileSystem) -> R) -> R {
-        act(&mut self.state().file_system)
+        let mut state = self.state();
+        state.is_used = true;
+        act(&mut state.file_system)
+    }
+
+    pub(crate) fn is_used(&self) -> bool {
+        let state = self.state();
+        state.is_used || !state.files.is_empty()
     }
 
     /// Makes the content of an open file durable.

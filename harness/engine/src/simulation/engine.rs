@@ -1,5 +1,6 @@
 //! Runs the hosts with turmoil. The trait [`Engine`] hides turmoil, so that another simulator can replace it.
 
+pub(crate) mod runtimes;
 mod shared_host;
 mod udp_hosts;
 
@@ -22,7 +23,7 @@ use super::fabric::{Carriage, Due, Fabric};
 use super::host::{Exit, Host, Instance, LinkRules, ProcessExit};
 use super::mailboxes::Mailboxes;
 use super::tap::Content;
-use super::{host_context, spans, streams, time};
+use super::{host_context, spans, streams, time, usage};
 
 pub use shared_host::{Driver, SharedHost};
 pub use udp_hosts::UdpHosts;
@@ -54,6 +55,34 @@ pub trait Engine {
 
     /// Resets all connections from and to these hosts. Returns their number.
     fn reset(&mut self, hosts: &[Host]) -> u64;
+
+    /// Makes a machine silent until its next start, before its process is stopped. Returns the number of connections
+    /// whose peers learn nothing.
+    fn cut_power(&mut self, _host: Host) -> u64 {
+        0
+    }
+
+    fn suspend(&mut self, host: Host, is_suspended: bool) {
+        host_context::pause(host, is_suspended);
+    }
+
+    /// Makes a process run in the next step, because it has got a signal or its clock has another rate.
+    fn wake(&mut self, _host: Host) {}
+
+    /// The first step in which a host or the network has work. It may lie in the past.
+    fn next_step(&self) -> u64 {
+        0
+    }
+
+    /// The number of times that a process has run, if idle ones do not.
+    fn turns(&self) -> u64 {
+        0
+    }
+
+    /// The step by which connections have sent their lost data again.
+    fn last_retransmission(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// The reason for which a step did not complete.
@@ -75,7 +104,8 @@ pub fn at_once<T>(future: impl Future<Output = T>) -> T {
 /// Creates the future of a process. Called again for each restart.
 pub type Process = Box<dyn Fn() -> Local<'static, ()>>;
 
-/// An engine with one turmoil host for each host. Every link is held, so that turmoil never delivers messages itself.
+/// The engine of the mild simulation, with one turmoil host for each host. Every link is held, so that turmoil never
+/// delivers messages itself.
 pub struct Turmoil {
     sim: Sim<'static>,
     names: Vec<Arc<str>>,
@@ -143,7 +173,7 @@ impl Turmoil {
 }
 
 /// A simulation in steps of a millisecond.
-fn simulation(seed: u64) -> Builder {
+pub(super) fn simulation(seed: u64) -> Builder {
     time::follow_turmoil(false);
     let mut settings = Builder::new();
     settings.tick_duration(STEP).simulation_duration(Duration::MAX).epoch(std::time::UNIX_EPOCH).rng_seed(seed);
@@ -374,6 +404,7 @@ impl HostBackend {
 
 impl Backend for HostBackend {
     fn bind(&self, port: u16) -> io::Result<Socket> {
+        usage::record(|usage| usage.datagrams = true);
         self.mailboxes.bind(self.process, port)
     }
 

@@ -125,9 +125,7 @@ impl Fabric {
         self.passages.push(Passage { from, to, sent: step, arrived: None, bytes: 0, cause: None });
         let (direction, number) = (self.direction(from, to), self.number(from, to, step));
         self.counts.sent += 1;
-        let [least, most] = self.latency_ms;
-        let seed = self.then.filter(|(from, _)| step >= *from).map_or(self.seed, |(_, seed)| seed);
-        let latency = self.least_ms[direction] + mix(&[seed, number]) % (most - least + 1);
+        let latency = self.latency(direction, number, step);
         let delivery = rules.delivery(from, to, number);
         let due = match (carriage, delivery) {
             (Carriage::Stream | Carriage::StreamEnd, _) if rules.holds(from, to) => Due::Held,
@@ -154,6 +152,55 @@ impl Fabric {
         };
         self.digest.update(&mix(&[number, code]).to_le_bytes());
         (due, number)
+    }
+
+    fn latency(&self, direction: usize, number: u64, step: u64) -> u64 {
+        let [least, most] = self.latency_ms;
+        let seed = self.then.filter(|(from, _)| step >= *from).map_or(self.seed, |(_, seed)| seed);
+        self.least_ms[direction] + mix(&[seed, number]) % (most - least + 1)
+    }
+
+    /// Returns the arrival of a TCP segment whose sender retransmits, or `None` if it is lost. Acknowledgements and
+    /// retransmissions are not recorded as messages.
+    pub(super) fn take_segment(
+        &mut self,
+        rules: &mut dyn LinkRules,
+        from: Host,
+        to: Host,
+        step: u64,
+        is_recorded: bool,
+    ) -> Option<u64> {
+        let number = self.number(from, to, step);
+        let on_time = step + self.latency(self.direction(from, to), number, step).max(1);
+        let arrival = match rules.delivery(from, to, number) {
+            Delivery::Late(more) if !rules.stalls(from, to) => Some(on_time + more),
+            _ => None,
+        };
+
+        if is_recorded {
+            self.passages.push(Passage { from, to, sent: step, arrived: None, bytes: 0, cause: None });
+            self.counts.sent += 1;
+            self.digest.update(&(number ^ arrival.unwrap_or(u64::MAX)).to_le_bytes());
+            if let Some(tap) = &mut self.tap {
+                tap.messages.push(Tapped::new(on_time, arrival.map_or(Due::Held, Due::At), arrival != Some(on_time)));
+            }
+        }
+        arrival
+    }
+
+    /// Like [`Fabric::deliver`], but only the first copy counts.
+    pub(super) fn deliver_segment(&mut self, rules: &dyn LinkRules, message: usize, step: u64) {
+        if self.passages[message].arrived.is_none() {
+            self.postpone(message, step + 1);
+            self.deliver(rules, message, step);
+        }
+    }
+
+    /// Records that a message arrives later than was decided.
+    pub(super) fn postpone(&mut self, message: usize, arrival: u64) {
+        if let Some(tap) = &mut self.tap {
+            tap.messages[message].due = Due::At(arrival);
+        }
     }
 
     /// A unique number for a message in this direction and step. Only clients on different hosts may share numbers,

@@ -4,4 +4,5 @@
 pub mod calls;
 pub mod handle;
 pub mod mount;
+mod preemption;
 mod real;

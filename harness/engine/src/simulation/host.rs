@@ -58,6 +58,9 @@ pub trait LinkRules {
     /// True if streams between these hosts are held back.
     fn holds(&mut self, from: Host, to: Host) -> bool;
 
+    /// True if a `stall` keeps a TCP segment from arriving, until it is sent again.
+    fn stalls(&mut self, from: Host, to: Host) -> bool;
+
     /// True if datagrams of one process reach the other. This matters only for hosts with two processes.
     fn are_linked(&mut self, from: Instance, to: Instance) -> bool;
 

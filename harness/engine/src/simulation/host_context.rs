@@ -25,7 +25,7 @@ use shakedown_system::Local;
 use super::current::{CURRENT, STEPPED, TIME};
 use super::host::{Exit, Host, KILLED, NOBODY, ProcessExit};
 use super::process::{self, Report};
-use super::time;
+use super::{time, usage};
 use listener::Listener;
 
 pub use super::current::{current, current_operation, now};
@@ -147,6 +147,8 @@ fn record<R>(act: impl FnOnce(&mut Recorder) -> R) -> Option<R> {
 /// would never let time pass.
 const MAX_ACTIVITY: u32 = 1_000_000;
 
+pub(super) const ENDLESS_LOOP: &str = "it is in an endless loop";
+
 /// Counts a wake-up, message or event.
 ///
 /// # Panics
@@ -155,7 +157,7 @@ pub fn count_activity() {
     let activity = ACTIVITY.get() + 1;
     // Resets the count, so that the panic hits only this process.
     ACTIVITY.set(activity % MAX_ACTIVITY);
-    assert!(activity < MAX_ACTIVITY, "it is in an endless loop: a million steps within a millisecond");
+    assert!(activity < MAX_ACTIVITY, "{ENDLESS_LOOP}: a million steps within a millisecond");
 }
 
 /// Suspends or resumes a host. Tasks that were woken meanwhile run when it resumes.
@@ -166,6 +168,11 @@ pub fn pause(host: Host, suspended: bool) {
         let wakers = SUSPENDED.with_borrow_mut(|hosts| hosts.remove(&host));
         wakers.into_iter().flatten().for_each(Waker::wake);
     }
+}
+
+/// Adds an event of the current host to the trace.
+pub(super) fn emit(event: &'static str, fields: Vec<(&'static str, FieldValue)>) {
+    record(|recorder| recorder.events.push(TraceEvent { time: now(), host: current(), event, fields }));
 }
 
 /// Records the exit of a process.
@@ -320,6 +327,10 @@ fn catch_panics() {
                 }
                 return;
             }
+            if panicked.payload_as_str().is_some_and(advice::is_outside_turmoil) {
+                usage::record(|usage| usage.turmoil = true);
+            }
+
             // tokio catches panics of directly spawned tasks itself, and then ends the whole process.
             if CURRENT.get().0 == NOBODY && STEPPED.get() != NOBODY {
                 let host = STEPPED.get();

@@ -19,7 +19,7 @@ use shakedown_results::trace::START_SECONDS;
 use shakedown_system::Clock;
 
 use super::files::calls::DISKS;
-use super::host::NOBODY;
+use super::host::{Host, NOBODY};
 use super::real_resources::opens;
 use super::sockets::SOCKETS;
 use super::{host_context, schedules, shared, time};
@@ -158,6 +158,33 @@ fn date() -> Duration {
 fn sleep(duration: Duration) {
     let until = uptime().saturating_add(duration);
     with_current(|machine| machine.busy_until = until);
+}
+
+/// The time by which blocking calls have advanced the current machine's clock.
+fn lead() -> Duration {
+    let lead = |machine: &mut Machine| match machine.busy_until {
+        until if until <= machine.last.0 => Duration::ZERO,
+        until => until.saturating_sub(START_UPTIME + RUNTIME_START + machine.clock.monotonic()),
+    };
+    with_current(lead).unwrap_or_default()
+}
+
+/// True if a blocking call of the current process lasts beyond this step.
+pub(super) fn is_blocked() -> bool {
+    lead() >= Duration::from_millis(1)
+}
+
+/// The number of steps until the clock of the current process has advanced by this time.
+pub(super) fn steps_until(duration: Duration) -> u64 {
+    let left = lead().saturating_add(duration);
+    let true_time = with_current(|machine| machine.clock.true_time(left)).unwrap_or(left);
+    true_time.as_nanos().div_ceil(1_000_000).try_into().unwrap_or(u64::MAX)
+}
+
+/// Ends the blocking calls of a process that has ended.
+pub(super) fn unblock(host: Host) {
+    MACHINES.with_borrow_mut(|machines| machines[host].busy_until = Duration::ZERO);
+    shakedown_machine::kernel::reset_thread_clocks(host);
 }
 
 /// Advances the clock of the host's runtime, because tokio does not while a blocking task runs. If the duration does

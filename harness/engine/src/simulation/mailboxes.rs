@@ -201,6 +201,15 @@ impl Mailboxes {
         lock(&self.state).in_flight.by_arrival.back().map(|(due, _)| *due)
     }
 
+    /// The first step in which [`Mailboxes::carry`] has work. It may lie in the past.
+    pub(crate) fn next_step(&self) -> u64 {
+        let state = lock(&self.state);
+        if !state.sent.is_empty() {
+            return 0;
+        }
+        state.in_flight.by_arrival.front().map_or(u64::MAX, |(due, _)| due.saturating_sub(1))
+    }
+
     /// Passes the datagrams sent since the last call to the fabric, and delivers those that arrive in the next step.
     pub fn carry(&self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
         let State { sent, in_flight, ports, has_twins, udp, .. } = &mut *lock(&self.state);

@@ -1,4 +1,4 @@
-//! Random schedules: delays that change the order in which the tasks of a node run.
+//! Random schedules of the mild simulation: delays that change the order in which the tasks of a node run.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use crate::chance::Seed;
 /// The order in which the tasks of a node run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Schedules {
-    /// In the order in which they became ready, as tokio does.
+    /// Tasks race in most seeds. In the mild simulation, they run in the order in which they became ready.
     #[default]
     Fair,
-    /// Drawn from the seed: before it reads from or writes to a connection, a task may have to wait for some
-    /// milliseconds while others run.
+    /// Tasks race in every seed. In the mild simulation, a task may have to wait for some milliseconds before it reads
+    /// from or writes to a connection.
     Random,
 }
 

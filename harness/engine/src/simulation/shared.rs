@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::choices::Chooser;
 use super::disk::SimulatedDisk;
 use super::host::Host;
 use super::process::Reports;
@@ -13,11 +14,17 @@ pub struct Shared {
     /// The name and the address of each host.
     pub hosts: Vec<(Arc<str>, IpAddr)>,
     pub reports: Reports,
+    /// `None` in the mild simulation.
+    pub(crate) chooser: Option<Arc<Chooser>>,
 }
 
 /// Gives these facts to the threads that this run will start.
-pub fn share(disks: Vec<Arc<SimulatedDisk>>, hosts: Vec<(Arc<str>, IpAddr)>) -> Arc<Shared> {
-    let shared = Arc::new(Shared { disks, hosts, reports: Reports::at_start() });
+pub(crate) fn share(
+    disks: Vec<Arc<SimulatedDisk>>,
+    hosts: Vec<(Arc<str>, IpAddr)>,
+    chooser: Option<Arc<Chooser>>,
+) -> Arc<Shared> {
+    let shared = Arc::new(Shared { disks, hosts, reports: Reports::at_start(), chooser });
     shakedown_machine::share(Arc::clone(&shared) as _);
     shared
 }

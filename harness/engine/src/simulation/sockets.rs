@@ -1,4 +1,6 @@
 //! Implements the operating system's sockets on the simulated network, for `tokio::net` and the libraries built on it.
+//!
+//! The harsh simulation takes them from its kernel. Those of the mild simulation are here, and wrap those of turmoil.
 
 use std::future::Future;
 use std::io;
@@ -6,14 +8,17 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 use shakedown_machine::{Network, Socket};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::UdpSocket;
 
+use super::engine::runtimes::reactor;
 use super::host::NOBODY;
+use super::kernel::Descriptor;
 use super::streams::{TcpListener, TcpStream};
-use super::{host_context, shared, spans};
+use super::{host_context, shared, spans, usage};
 
 /// The network of the simulated hosts.
 #[derive(Debug)]
@@ -26,12 +31,26 @@ impl Network for Sockets {
         if host_context::current() == NOBODY {
             return None;
         }
+
+        usage::record(|usage| if is_stream { usage.streams = true } else { usage.datagrams = true });
+        if let Some(descriptor) = Descriptor::open(host_context::current(), is_stream) {
+            return Some(Box::new(descriptor));
+        }
+
         let kind = if is_stream { Kind::Unconnected } else { Kind::Datagrams(Datagrams::default()) };
         Some(Box::new(Simulated(Mutex::new(State { own: UNBOUND, kind }))))
     }
 
     fn wakes_tasks(&self) {
         host_context::wake_current();
+    }
+
+    fn steps_reactor(&self) -> bool {
+        reactor::is_stepping()
+    }
+
+    fn reactor_polled(&self, idle_for: Option<Duration>) {
+        reactor::polled(idle_for);
     }
 }
 

@@ -22,8 +22,8 @@ use super::{host_context, schedules, spans};
 pub struct Resettable<S> {
     stream: S,
     end: Arc<End>,
-    /// The time until which its task has to wait, in a random schedule.
-    delay: Option<Pin<Box<Sleep>>>,
+    /// The times until which the reader and the writer have to wait, in a random schedule.
+    delays: [Option<Pin<Box<Sleep>>>; 2],
 }
 
 /// A connection. Use it in place of [`tokio::net::TcpStream`].
@@ -161,7 +161,7 @@ impl TcpStream {
             }
             open.push(Arc::downgrade(&end));
         });
-        Ok(Resettable { stream, end, delay: None })
+        Ok(Resettable { stream, end, delays: [None, None] })
     }
 
     /// Connects to a host, by name or address.
@@ -188,8 +188,8 @@ impl TcpStream {
     pub fn into_split(self) -> (OwnedReadHalf, OwnedWriteHalf) {
         let Resettable { stream, end, .. } = self;
         let (reader, writer) = stream.into_split();
-        let reader = Resettable { stream: reader, end: Arc::clone(&end), delay: None };
-        (reader, Resettable { stream: writer, end, delay: None })
+        let reader = Resettable { stream: reader, end: Arc::clone(&end), delays: [None, None] };
+        (reader, Resettable { stream: writer, end, delays: [None, None] })
     }
 }
 
@@ -222,13 +222,13 @@ impl TcpListener {
 
 impl<S> Resettable<S> {
     /// Lets other tasks run first, if the schedule says so.
-    fn wait(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        if self.delay.is_none() {
-            self.delay = schedules::draw_delay().map(|delay| Box::pin(tokio::time::sleep(delay)));
+    fn wait(&mut self, who: usize, context: &mut Context<'_>) -> Poll<()> {
+        if self.delays[who].is_none() {
+            self.delays[who] = schedules::draw_delay().map(|delay| Box::pin(tokio::time::sleep(delay)));
         }
-        if let Some(delay) = &mut self.delay {
+        if let Some(delay) = &mut self.delays[who] {
             ready!(delay.as_mut().poll(context));
-            self.delay = None;
+            self.delays[who] = None;
         }
         Poll::Ready(())
     }
@@ -261,7 +261,7 @@ impl<S> Resettable<S> {
 impl<S: AsyncRead + Unpin> AsyncRead for Resettable<S> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         host_context::count_activity();
-        ready!(self.wait(context));
+        ready!(self.wait(READER, context));
         self.end.check(READER, context)?;
         let before = bytes.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, bytes))?;
@@ -275,7 +275,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Resettable<S> {
 impl<S: AsyncWrite + Unpin> AsyncWrite for Resettable<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         host_context::count_activity();
-        ready!(self.wait(context));
+        ready!(self.wait(WRITER, context));
         self.end.check(WRITER, context)?;
         let written = ready!(Pin::new(&mut self.stream).poll_write(context, bytes))?;
         self.end.sent();

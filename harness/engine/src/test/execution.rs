@@ -21,8 +21,9 @@ use crate::shell::quoted;
 use crate::shrink::{Effort, shrink};
 use crate::simulation::real_resources;
 use crate::spec::RunSpec;
-use crate::stand_ins::{STUCK, Servers};
+use crate::stand_ins::STUCK;
 
+use super::plans::Plans;
 use super::progress::Progress;
 use super::{Summary, TestFailure};
 
@@ -43,7 +44,7 @@ const SMALLER_PLANS_UNDER_LOAD: usize = 20;
 #[derive(Clone)]
 pub struct ErasedTest<'a> {
     pub pairing: &'a dyn Pairing,
-    pub servers: &'a Servers,
+    pub plans: &'a Plans<'a>,
     pub scenario: Scenario,
     pub out: PathBuf,
     pub name: String,
@@ -58,6 +59,8 @@ enum Stop {
     Failed(TestFailure),
     /// Two runs of this seed differ in this way.
     Differs(u64, String),
+    /// The seeds have to run again in the mild simulation.
+    FellBack,
 }
 
 impl From<TestFailure> for Stop {
@@ -75,11 +78,26 @@ impl ErasedTest<'_> {
         loop {
             match self.try_seeds(seeds, limit) {
                 Ok(summary) => return Ok(summary),
+                Err(Stop::FellBack) => {}
                 Err(Stop::Differs(..)) if !self.is_alone.swap(true, Ordering::Relaxed) => {}
                 Err(Stop::Differs(seed, differs)) => return Err(does_not_repeat(seed, &differs)),
                 Err(Stop::Failed(failure)) => return Err(failure),
             }
         }
+    }
+
+    /// Only the hosts of the mild simulation can call turmoil. Returns false if the test uses that already.
+    pub fn fall_back_to_mild(&self) -> bool {
+        let was_harsh = self.plans.make_mild();
+        if was_harsh {
+            let advice = "Use tokio::net to test races, real TCP and long outages, or add .mild()";
+            _ = writeln!(
+                io::stderr(),
+                "{}: shakedown::net and turmoil work only in the mild simulation. {advice}",
+                self.name
+            );
+        }
+        was_harsh
     }
 
     fn threads(&self) -> usize {
@@ -106,12 +124,16 @@ impl ErasedTest<'_> {
             interrupted: &interrupted,
         };
         let mut failure: Option<(String, RunRecord, Recorded)> = None;
-        let (mut differs, mut stuck, mut was_served) = (None, None, false);
+        let mut differs = None;
+        let mut stuck = None;
+        let mut was_served = false;
+        let mut calls_turmoil = false;
         let runs = campaign.run(&jobs, |judged, unwritten| {
             let is_over = limit.is_some_and(|limit| begun.elapsed() >= limit);
             interrupted.store(is_over, Ordering::Relaxed);
             progress.finished_one(is_over);
             was_served |= is_served(judged);
+            calls_turmoil |= judged.execution.usage.turmoil;
             stuck = stuck.take().or_else(|| self.stuck(judged));
             if judged.record.seed == first_seed {
                 differs = first.differs_from(&Recorded::of(judged));
@@ -123,6 +145,10 @@ impl ErasedTest<'_> {
                     Some((format!("{}{unwritten}", self.block(judged)), judged.record.clone(), Recorded::of(judged)));
             }
         });
+
+        if calls_turmoil && self.fall_back_to_mild() {
+            return Err(Stop::FellBack);
+        }
         stuck.map_or(Ok(()), Err)?;
         if let Some(differs) = differs {
             return Err(Stop::Differs(first_seed, differs));
@@ -177,7 +203,7 @@ impl ErasedTest<'_> {
             return None;
         }
         let exit = record.anomalies.iter().find(|anomaly| failing.execution.exit(anomaly).is_some());
-        if let Some(folder) = record.directory.as_ref().filter(|_| self.servers.names().next().is_some()) {
+        if let Some(folder) = record.directory.as_ref().filter(|_| self.plans.servers.names().next().is_some()) {
             let note = "reducing it may take minutes with a real server";
             _ = writeln!(io::stderr(), "seed {} fails; {note}. The whole run: {folder}/report.html", record.seed);
         }
@@ -202,8 +228,8 @@ impl ErasedTest<'_> {
         let file = if path.is_dir() { path.join("plan.json") } else { path.to_owned() };
         let plan = Plan::read(&file).map_err(test_failure)?;
         let spec = RunSpec::decode(&plan).map_err(test_failure)?;
-        self.servers.check_faults(&spec).map_err(test_failure)?;
-        for difference in self.servers.differences(&spec) {
+        self.plans.servers.check_faults(&spec).map_err(test_failure)?;
+        for difference in self.plans.servers.differences(&spec) {
             _ = writeln!(io::stderr(), "warning: {difference}, so the run may differ");
         }
         if let Some(out) = env::var_os(OUT) {

@@ -3,29 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::RngExt;
 use shakedown_checkers::{Claim, Rule};
 use shakedown_system::{Invariant, Observation, Violation};
 use shakedown_workloads::operations::rule_of;
 
 use super::{Summary, Test};
-use crate::catalogue::{Pairing, Replanned};
-use crate::chance::Seed;
-use crate::faults::{AnyFault, GracefulStop};
-use crate::plan::{Moment, Plan, PlanError};
 use crate::runner::Supervisor;
-use crate::scenario::stand_ins::redraw_for_server;
-use crate::scenario::{Scenario, next_id};
-use crate::spec::{FaultSpec, RunSpec};
-use crate::stand_ins::{NewInvariant, Servers, UNSUPPORTED};
+use crate::stand_ins::{NewInvariant, UNSUPPORTED};
 
 #[derive(Clone, Default)]
 pub struct Service {
     pub supervisor: Supervisor,
     /// Parts of the refusals that do not fail the test.
     pub allowed: Vec<String>,
-    grace: Option<Duration>,
-    idle: Option<Duration>,
+    pub grace: Option<Duration>,
+    pub idle: Option<Duration>,
+    pub recovery: Option<Duration>,
+    pub is_mild: bool,
     /// Each rule over events, with the name of its event.
     event_rules: Vec<(Rule, &'static str, NewInvariant)>,
 }
@@ -74,6 +68,21 @@ impl<S, W> Test<S, W> {
         self
     }
 
+    /// Sets the time that the service has for its own timeouts and backoff, once all faults have ended. It must then
+    /// answer again, and meet its final rules. The default is two minutes, or four times the longest of its
+    /// [`timeouts`](shakedown_system::Properties::timeouts). The time for which TCP may back off is added.
+    pub fn recovery(mut self, time: Duration) -> Test<S, W> {
+        self.service.recovery = Some(time);
+        self
+    }
+
+    /// Uses the mild simulation: tasks run in one order, every write arrives whole, a pause spares spawned tasks, and
+    /// outages last a second or two. The service has five seconds to recover.
+    pub fn mild(mut self) -> Test<S, W> {
+        self.service.is_mild = true;
+        self
+    }
+
     /// Adds a rule over the `tracing` events whose field `event` has this value, from all nodes and in their order. The
     /// first argument of the rule is its state, which each run starts with the default. Its error says what is wrong.
     ///
@@ -114,55 +123,6 @@ impl Service {
         };
         self.event_rules.iter().filter(|(rule, ..)| is_idle(rule)).map(sentence).collect()
     }
-
-    /// The pairing whose plans have these settings.
-    pub fn apply_to<P: Pairing>(&self, base: P, servers: Servers) -> Operated<P> {
-        Operated { base, servers, grace: self.grace, idle: self.idle }
-    }
-}
-
-pub struct Operated<P> {
-    base: P,
-    pub servers: Servers,
-    grace: Option<Duration>,
-    idle: Option<Duration>,
-}
-
-impl<P: Pairing> Replanned for Operated<P> {
-    fn base(&self) -> &dyn Pairing {
-        &self.base
-    }
-
-    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let mut plan = self.base.draw(scenario, seed)?;
-        if let Some(idle) = self.idle {
-            plan.quiet_ms = (idle.as_millis() as u64).max(1);
-        }
-        self.servers.record_in(&mut plan);
-
-        let mode = &self.base.system().modes[0];
-        let mut spec = RunSpec::decode(&plan)?;
-        for server in self.servers.names() {
-            redraw_for_server(&mut spec, server, scenario, mode, self.base.has_open_load());
-        }
-        if let Some(grace) = self.grace {
-            add_graceful_stop(&mut spec, &mode.stand_ins, grace);
-        }
-
-        let faults = spec.faults;
-        Ok(plan.with_faults(&faults))
-    }
-}
-
-fn add_graceful_stop(spec: &mut RunSpec, stand_ins: &[String], grace: Duration) {
-    let fault = AnyFault::GracefulStop(GracefulStop { nodes: spec.own_nodes(stand_ins).to_vec() });
-    let fault_seed = Seed(spec.seed).below("sigterm");
-
-    // The clients are busy then, and an open load admits faults.
-    let at_ms = fault_seed.stream("when").random_range(spec.stop_ms / 4..=spec.stop_ms / 3);
-    let lasts_ms = (grace.as_millis() as u64).clamp(1, spec.stop_ms.max(1));
-
-    spec.faults.push(FaultSpec::new(next_id(&spec.faults), fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
 }
 
 type Observing = Box<dyn FnMut(&dyn Observation) -> Result<(), String>>;

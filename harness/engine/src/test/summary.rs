@@ -1,11 +1,14 @@
 //! The summary of a passing test, and the report of a failing one.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use shakedown_checkers::Level;
 use shakedown_results::worth::Worth;
-use shakedown_results::{AnomalyRecord, RunRecord, plural};
+use shakedown_results::{AnomalyRecord, RunRecord, plural, visible};
+
+use crate::runner::is_warning;
 
 /// The result of a test that passed.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,25 +57,45 @@ impl fmt::Display for Summary {
         for mark in first.reach.keys().filter(|mark| self.runs.iter().all(|run| run.reach.get(*mark) == Some(&0))) {
             write!(f, "\n  never reached: {mark}")?;
         }
-        self.unclaimed().iter().try_for_each(|line| write!(f, "\n  {line}"))
+        self.warnings().iter().chain(&self.unclaimed()).try_for_each(|line| write!(f, "\n  {line}"))
     }
 }
 
 impl Summary {
-    pub(super) fn has_claims(&self) -> bool {
-        self.runs.iter().any(|run| !run.claims.is_empty())
+    /// True if the summary must be shown although the test has passed.
+    pub(super) fn needs_attention(&self) -> bool {
+        let has_claims = self.runs.iter().any(|run| !run.claims.is_empty());
+        !self.warnings().is_empty() || !has_claims && !self.unclaimed().is_empty()
+    }
+
+    /// A line for each kind of trouble that a process has survived.
+    fn warnings(&self) -> Vec<String> {
+        let mut kinds: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for run in &self.runs {
+            for warning in run.anomalies.iter().filter(|anomaly| is_warning(anomaly)) {
+                kinds.entry(&warning.name).or_default().push(format!(
+                    "seed {}: {}",
+                    run.seed,
+                    visible(&warning.sentence)
+                ));
+            }
+        }
+        kinds
+            .iter()
+            .map(|(kind, runs)| format!("warning: {kind} in {} ({})", plural(runs.len(), "run"), runs[0]))
+            .collect()
     }
 
     /// A line for each check that some run broke, but that the test does not claim. A test that claims a level has
     /// chosen it, so stronger levels are left out then. Otherwise the first level stands for the others.
-    pub(super) fn unclaimed(&self) -> Vec<String> {
+    fn unclaimed(&self) -> Vec<String> {
         let level = |name: &str| Level::ALL.iter().find(|level| level.name() == name);
         let mut has_level = self.runs.iter().flat_map(|run| &run.claims).any(|claim| level(&claim.claim).is_some());
         let mut firsts: Vec<(u64, &AnomalyRecord)> = Vec::new();
         for (seed, anomaly) in self.runs.iter().flat_map(|run| run.anomalies.iter().map(|anomaly| (run.seed, anomaly)))
         {
             let is_new = firsts.iter().all(|(_, known)| known.breaks != anomaly.breaks);
-            if is_new && !(has_level && level(&anomaly.breaks).is_some()) {
+            if is_new && !is_warning(anomaly) && !(has_level && level(&anomaly.breaks).is_some()) {
                 has_level |= level(&anomaly.breaks).is_some();
                 firsts.push((seed, anomaly));
             }

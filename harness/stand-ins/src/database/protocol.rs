@@ -17,7 +17,7 @@ use pgwire::messages::{
     DecodeContext, PgWireBackendMessage as Reply, PgWireFrontendMessage as Message, ProtocolVersion,
     SslNegotiationMetaMessage as Negotiation,
 };
-use shakedown_engine::net::TcpStream;
+use shakedown_engine::stand_ins::Stream;
 use sqlparser::ast;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -51,7 +51,7 @@ const BUFFER: usize = 8_192;
 
 pub struct Connection {
     session: Session,
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     /// Replies that have not been sent.
     replies: BytesMut,
     statements: BTreeMap<String, Prepared>,
@@ -93,7 +93,7 @@ struct Portal {
 }
 
 impl Connection {
-    pub fn new(engine: Rc<Engine>, stream: TcpStream, number: u64) -> Connection {
+    pub fn new(engine: Rc<Engine>, stream: Box<dyn Stream>, number: u64) -> Connection {
         Connection {
             session: Session::new(engine, number),
             stream,

@@ -8,8 +8,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use shakedown_engine::net::{TcpListener, TcpStream};
-use shakedown_engine::stand_ins::{ServerEvent, unsupported};
+use shakedown_engine::stand_ins::{Listener, ServerEvent, Stream, unsupported};
 use shakedown_machine::unsimulated;
 use shakedown_results::trace::START_SECONDS;
 use shakedown_system::{Failure, Node};
@@ -110,7 +109,7 @@ pub async fn serve<P: Protocol>(
     let mut running = Running::start(&node, &template?)?;
     let Some(server) = &mut running.server else { return std::future::pending().await };
     let (inputs, arrived) = unbounded_channel();
-    node.spawn(accept(node.clone(), TcpListener::bind(("0.0.0.0", P::PORT)).await?, inputs));
+    node.spawn(accept(node.clone(), Listener::bind(P::PORT).await?, inputs));
     let error = drive(&node, server, protocol, arrived).await;
     if error.kind() == ErrorKind::TimedOut {
         running.is_stuck = true;
@@ -194,17 +193,17 @@ fn time_of(node: &Node) -> Time {
     Time { uptime, date: Duration::from_secs(START_SECONDS) + node.clock.now() }
 }
 
-async fn accept(node: Node, listener: TcpListener, inputs: UnboundedSender<(u32, Input)>) {
+async fn accept(node: Node, listener: Listener, inputs: UnboundedSender<(u32, Input)>) {
     for id in 1.. {
-        if let Ok((stream, _)) = listener.accept().await {
+        if let Ok(stream) = listener.accept().await {
             node.spawn(relay(id, stream, inputs.clone()));
         }
     }
 }
 
 /// Carries the bytes of one connection, until it breaks or the server closes it.
-async fn relay(id: u32, stream: TcpStream, inputs: UnboundedSender<(u32, Input)>) {
-    let (mut reader, mut writer) = stream.into_split();
+async fn relay(id: u32, stream: Box<dyn Stream>, inputs: UnboundedSender<(u32, Input)>) {
+    let (mut reader, mut writer) = stream.into_halves();
     let (output, mut outputs) = unbounded_channel::<Vec<u8>>();
     _ = inputs.send((id, Input::Connected(output)));
     let read = async {

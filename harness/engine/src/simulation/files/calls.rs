@@ -21,7 +21,7 @@ use shakedown_machine as machine;
 use shakedown_machine::{Change, Files};
 
 use super::handle::{Handle, Metadata};
-use super::{mount, real};
+use super::{mount, preemption, real};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::file_system::{Access, Entry, absolute};
 use crate::simulation::process;
@@ -139,11 +139,11 @@ impl Files for Disks {
         }
         let machine::Access { read, write, append, truncate, create, create_new } = access;
         let access = Access { read, write, append, truncate, create, create_new };
-        Some(
-            overlay
-                .import(path)
-                .and_then(|()| Ok(Box::new(Handle::open_on(overlay.0, path, access)?) as Box<dyn machine::File>)),
-        )
+        let open = || overlay.import(path).and_then(|()| Handle::open_on(overlay.0, path, access));
+
+        // Libraries read some files once in a program. Counting those calls would make its first run differ.
+        let opened = if write { preemption::around("open", path, open) } else { open() };
+        Some(opened.map(|handle| Box::new(handle) as _))
     }
 
     fn metadata(&self, path: &Path) -> Option<io::Result<machine::Metadata>> {
@@ -166,7 +166,15 @@ impl Files for Disks {
     }
 
     fn change(&self, change: Change<'_>) -> Option<io::Result<()>> {
-        Some(Overlay::of_host()?.change(change))
+        let overlay = Overlay::of_host()?;
+        let (call, path) = match change {
+            Change::CreateDirectory(path) => ("mkdir", path),
+            Change::RemoveDirectory(path) => ("rmdir", path),
+            Change::RemoveFile(path) => ("unlink", path),
+            Change::Rename(from, _) => ("rename", from),
+            Change::Link(from, _) => ("link", from),
+        };
+        Some(preemption::around(call, path, || overlay.change(change)))
     }
 }
 
@@ -199,17 +207,17 @@ impl machine::File for Handle {
     }
 
     fn read(&self, into: &mut [u8], at: Option<u64>) -> io::Result<usize> {
-        match at {
+        preemption::around("read", self.opened_at(), || match at {
             Some(at) => self.read_at(into, at),
             None => Handle::read(self, into),
-        }
+        })
     }
 
     fn write(&self, bytes: &[u8], at: Option<u64>) -> io::Result<usize> {
-        match at {
+        preemption::around("write", self.opened_at(), || match at {
             Some(at) => self.write_at(bytes, at),
             None => Handle::write(self, bytes),
-        }
+        })
     }
 
     fn seek(&self, to: SeekFrom) -> io::Result<u64> {
@@ -217,7 +225,7 @@ impl machine::File for Handle {
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {
-        Handle::set_length(self, length)
+        preemption::around("truncate", self.opened_at(), || Handle::set_length(self, length))
     }
 
     fn sync(&self) -> io::Result<()> {

@@ -30,3 +30,8 @@ const OWN_RUNTIME: &str = "a node already runs in a runtime: move the body of th
 pub fn instead_of(message: &str) -> &str {
     ADVICE.iter().find(|(part, _)| message.contains(part)).map_or(message, |(_, advice)| advice)
 }
+
+/// True for the panic of a function of turmoil that is called outside its hosts.
+pub fn is_outside_turmoil(message: &str) -> bool {
+    message.contains("cannot access a scoped thread local variable")
+}

@@ -1,0 +1,155 @@
+//! Turns a drawn plan into one of the harsh simulation. The seeds take turns, so that every range of them has each style.
+//!
+//! | seed modulo 4 | style |
+//! | --- | --- |
+//! | 0, 2 | the operations come in waves, which last as long as the faults |
+//! | 1 | all clients send each operation in the same millisecond, in every other such seed to the same node |
+//! | 3 | outages of up to two minutes |
+
+mod felt;
+mod outages;
+
+use std::time::Duration;
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use shakedown_system::{ModeInfo, Recovery};
+
+use super::{OPERATIONS_PER_SECOND, Scenario, kinds};
+use crate::chance::Seed;
+use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Partition};
+use crate::plan::{Harsh, LASTING_MS, Plan, PlanError};
+use crate::simulation::choices::{Chance, ChoiceKind};
+use crate::simulation::kernel::LONGEST_TIMEOUT_MS;
+use crate::simulation::schedules::Schedules;
+use crate::simulation::usage::Usage;
+
+/// The default time that a service gets for its own timeouts and backoff.
+const RECOVERY: Duration = Duration::from_secs(120);
+
+/// What a test knows about its service.
+pub struct Subject<'a> {
+    pub scenario: &'a Scenario,
+    pub mode: &'a ModeInfo,
+    /// The stand-ins that are real servers.
+    pub servers: Vec<&'a String>,
+    pub has_open_load: bool,
+    pub usage: Usage,
+    pub schedules: Schedules,
+    pub recovery: Option<Duration>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Style {
+    Waves,
+    Crowd { at_one_node: bool },
+    Outages,
+}
+
+impl Subject<'_> {
+    pub fn harshen(&self, mut plan: Plan) -> Result<Plan, PlanError> {
+        let seed = Seed(plan.seed).below("harsh");
+        let style = self.style(plan.seed);
+        let mut faults = plan.fault_specs()?;
+        if self.scenario.kinds().is_none() {
+            felt::adapt(self, &plan, &mut faults);
+        }
+
+        let mut harsh = Harsh { chances: self.chances(&plan, style, &mut seed.stream("chances")), ..Harsh::default() };
+        if !self.has_open_load {
+            harsh.not_before_ms = waves(&plan, style, &mut seed.stream("waves"));
+        }
+
+        match style {
+            Style::Waves => {}
+            Style::Crowd { at_one_node } => {
+                plan.latency_ms[1] = plan.latency_ms[0];
+                plan.clients.iter_mut().flat_map(|client| &mut client.operations).for_each(|step| step.after_ms = 0);
+                if at_one_node {
+                    harsh.home = self.own_nodes(&plan.healed).choose(&mut seed.stream("home")).cloned();
+                }
+            }
+            Style::Outages => outages::insert(self, &mut plan, &mut faults, &mut harsh.not_before_ms),
+        }
+
+        plan.recovery_ms = self.recovery_ms(&plan);
+        plan.store_harsh(&harsh);
+        Ok(plan.with_faults(&faults))
+    }
+
+    fn style(&self, seed: u64) -> Style {
+        let allows_outages = self.scenario.rollout().is_none() && self.scenario.operations.is_none();
+        match seed % 8 {
+            _ if self.has_open_load => Style::Waves,
+            1 => Style::Crowd { at_one_node: true },
+            5 => Style::Crowd { at_one_node: false },
+            3 | 7 if allows_outages => Style::Outages,
+            _ => Style::Waves,
+        }
+    }
+
+    /// Some plans lack each kind, because choices can also hide a bug.
+    fn chances(&self, plan: &Plan, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
+        let always_races = matches!(style, Style::Crowd { .. }) || self.schedules == Schedules::Random;
+        // A wait is a short pause of one thread. It would also lower the capacity that an open load measures.
+        let may_wait = self.possible(plan).contains(&Kind::Pause) && !self.has_open_load;
+
+        let mut chances = Vec::new();
+        for kind in ChoiceKind::ALL {
+            let percent = [3, 10, 30][chance.random_range(0..3)];
+            let longest_ms = if may_wait { [0, 4, 4, 16][chance.random_range(0..4)] } else { 0 };
+            let wait_ms = if kind == ChoiceKind::Split { [1, 1 + longest_ms] } else { [0, longest_ms] };
+
+            if chance.random_ratio(3, 4) || always_races && kind != ChoiceKind::Split {
+                chances.push(Chance { kind, percent, after: None, wait_ms });
+            }
+        }
+        chances
+    }
+
+    /// After an outage, TCP may wait for as long again before it retransmits. The service's own time begins then.
+    fn recovery_ms(&self, plan: &Plan) -> u64 {
+        let own = match self.recovery {
+            Some(own) => own,
+            // Such a system passes anyway, after the whole time.
+            None if self.mode.recovery == Recovery::Never => return plan.recovery_ms,
+            None => self.mode.timeouts.iter().map(|timeout| timeout.saturating_mul(4)).fold(RECOVERY, Duration::max),
+        };
+
+        let backoff_ms = if self.usage.streams { plan.stop_ms.min(LONGEST_TIMEOUT_MS) } else { 0 };
+        (own.as_millis() + u128::from(backoff_ms)).min(LASTING_MS.into()) as u64
+    }
+
+    fn own_nodes<'n>(&self, nodes: &'n [String]) -> &'n [String] {
+        &nodes[..nodes.len() - self.mode.stand_ins.len()]
+    }
+
+    /// The kinds of faults that the test allows. The clients count as a node, since a partition can cut them off.
+    fn possible(&self, plan: &Plan) -> Vec<Kind> {
+        let hosts = [&plan.nodes[..], &[CLIENTS.to_owned()]].concat();
+        kinds::possible(self.scenario, &hosts, self.mode, self.has_open_load)
+    }
+
+    /// Draws a fault of one node. A partition separates it from hosts with which it talks.
+    fn fault_of(&self, node: &String, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> AnyFault {
+        let has_partners = self.usage.peers || !self.mode.stand_ins.is_empty();
+        let has_clients = !self.mode.stand_ins.contains(node);
+        if kind == Kind::Partition && has_clients && (!has_partners || chance.random_ratio(1, 5)) {
+            return AnyFault::Partition(Partition { sides: vec![vec![node.clone()], vec![CLIENTS.to_owned()]] });
+        }
+
+        let nodes = std::slice::from_ref(node);
+        let focus = Focus::Alone(node.clone());
+        kind.draw(Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.drift_bound, focus, chance })
+    }
+}
+
+/// The earliest times of the operations. Within a wave they follow each other closely, so that they overlap.
+fn waves(plan: &Plan, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
+    let operations = plan.clients.iter().map(|client| client.operations.len() as u64).max().unwrap_or(0);
+    let all_ms = plan.stop_ms.min(operations * 1_000 / OPERATIONS_PER_SECOND);
+    let size = if matches!(style, Style::Crowd { .. }) { 1 } else { chance.random_range(2..=8) };
+
+    (0..operations).map(|position| (position - position % size) * all_ms / operations).collect()
+}

@@ -1,0 +1,114 @@
+//! Replaces the later part of a plan by outages that outlast the timeouts of production.
+//!
+//! ```text
+//!   operations   ||| ||| ||| ||||||||   |    |    |    |   ||||||||     |     |     |     | ||| |||
+//!   faults        [] [ ] []     [        an outage        ]   [        another one         ]
+//! ```
+//!
+//! An outage begins amid a burst of operations, so that it meets requests in progress. Few operations follow until its
+//! end, and the run skips the time between them.
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use super::Subject;
+use crate::chance::Seed;
+use crate::faults::{Kind, Need, Runner};
+use crate::plan::{LASTING_MS, Moment, Plan};
+use crate::scenario::next_id;
+use crate::spec::FaultSpec;
+
+/// Faults after which a process continues with what it knew before are drawn more often.
+const KINDS: [Kind; 9] = [
+    Kind::Pause,
+    Kind::Pause,
+    Kind::Pause,
+    Kind::Partition,
+    Kind::Partition,
+    Kind::Stall,
+    Kind::Stall,
+    Kind::Kill,
+    Kind::PowerLoss,
+];
+
+/// The operations of each client in the burst, in the rest of the outage, and in both.
+const BURST: usize = 12;
+const SPARSE: usize = 6;
+const OPERATIONS: usize = BURST + SPARSE;
+
+const SHORTEST_MS: f64 = 6_000.0;
+const LONGEST_MS: f64 = 120_000.0;
+const MOST_OUTAGES: usize = 12;
+/// No further outage is added once the timers of the idle processes would fire this often. That costs about as much as
+/// two ordinary runs.
+const IDLE_TURNS: u64 = 8_000;
+
+pub fn insert(subject: &Subject, plan: &mut Plan, faults: &mut Vec<FaultSpec>, not_before_ms: &mut [u64]) {
+    let seed = Seed(plan.seed).below("outages");
+    let chance = &mut seed.stream("when");
+    let possible = subject.possible(plan);
+    let kinds: Vec<Kind> = KINDS.into_iter().filter(|kind| possible.contains(kind) && subject.feels(*kind)).collect();
+
+    // Some operations come before the first outage, and some after the last.
+    let most = MOST_OUTAGES.min((not_before_ms.len() / OPERATIONS).saturating_sub(2));
+    if most == 0 || kinds.is_empty() || plan.stop_ms > LASTING_MS / 2 {
+        return;
+    }
+    let lengths = lengths(most, subject.usage.idle_turns, chance);
+
+    let (earlier, afterwards) = not_before_ms.split_at_mut(not_before_ms.len() - OPERATIONS);
+    let first = earlier.len() - lengths.len() * OPERATIONS;
+    let mut now_ms = earlier[first];
+    end_faults(faults, now_ms);
+    plan.healed = plan.nodes.clone();
+
+    for (operations, lasts_ms) in earlier[first..].chunks_mut(OPERATIONS).zip(lengths) {
+        let at_ms = now_ms + chance.random_range(10..=100);
+        operations[..BURST].fill(now_ms);
+        for (nth, time) in (1..).zip(&mut operations[BURST..]) {
+            *time = now_ms + nth * lasts_ms / SPARSE as u64;
+        }
+
+        let id = next_id(faults);
+        let kind = *kinds.choose(chance).expect("there is a kind");
+        let fault = subject.fault_of(target(subject, plan, kind, chance), kind, chance);
+        faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
+
+        // Connections take a while to come back.
+        now_ms = at_ms + lasts_ms + chance.random_range(0..2_000);
+    }
+
+    let later_by = now_ms - afterwards[0];
+    afterwards.iter_mut().for_each(|time| *time += later_by);
+    plan.stop_ms += later_by;
+}
+
+/// Draws at least one length. `idle_turns` is rounded, so that a small change of the service changes no plan.
+fn lengths(most: usize, idle_turns: u64, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
+    let affordable_ms = 1_000 * IDLE_TURNS / idle_turns.next_power_of_two();
+
+    let mut lengths = Vec::new();
+    while lengths.len() < most && lengths.iter().sum::<u64>() <= affordable_ms {
+        lengths.push(chance.random_range(SHORTEST_MS.ln()..LONGEST_MS.ln()).exp() as u64);
+    }
+    lengths
+}
+
+/// Ends the faults that have fixed times. A test that asks for a signal gets it in every seed.
+fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
+    faults.retain_mut(|fault| match fault.begins {
+        _ if fault.lasts_ms >= LASTING_MS => false,
+        Moment::At { at_ms } if !fault.kind().needs(Need::Signals) => {
+            fault.lasts_ms = fault.lasts_ms.min(end_ms.saturating_sub(at_ms));
+            at_ms < end_ms
+        }
+        _ => true,
+    });
+}
+
+fn target<'p>(subject: &Subject, plan: &'p Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> &'p String {
+    let mut nodes: Vec<&String> = plan.nodes.iter().collect();
+    nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !subject.servers.contains(node));
+    nodes.choose(chance).expect("a plan has a node that is no server")
+}

@@ -1,0 +1,78 @@
+//! The addresses that the sockets of one host are bound to.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
+
+use super::packet::{Route, SocketId};
+use super::socket::Socket;
+
+/// `net.ipv4.ip_local_port_range`.
+const EPHEMERAL: RangeInclusive<u16> = 32_768..=60_999;
+
+#[derive(Default)]
+pub struct Ports {
+    bound: BTreeMap<u16, Vec<Binding>>,
+    last_assigned: u16,
+}
+
+struct Binding {
+    socket: SocketId,
+    ip: IpAddr,
+    is_stream: bool,
+    is_shared: bool,
+}
+
+impl Binding {
+    fn covers(&self, ip: IpAddr, is_stream: bool) -> bool {
+        self.is_stream == is_stream && (self.ip == ip || self.ip.is_unspecified() || ip.is_unspecified())
+    }
+}
+
+impl Ports {
+    /// Port 0 stands for any free one.
+    pub fn bind(&mut self, id: SocketId, socket: &mut Socket, mut address: SocketAddr) -> io::Result<()> {
+        if address.port() == 0 {
+            address.set_port(self.assign()?);
+        }
+
+        let new = Binding {
+            socket: id,
+            ip: address.ip(),
+            is_stream: socket.is_stream(),
+            is_shared: socket.options.reuses_port,
+        };
+        let bindings = self.bound.entry(address.port()).or_default();
+        if bindings.iter().any(|old| old.covers(new.ip, new.is_stream) && !(old.is_shared && new.is_shared)) {
+            return Err(ErrorKind::AddrInUse.into());
+        }
+
+        bindings.push(new);
+        socket.address = address;
+        Ok(())
+    }
+
+    fn assign(&mut self) -> io::Result<u16> {
+        let later = (self.last_assigned + 1).max(*EPHEMERAL.start())..=*EPHEMERAL.end();
+        let free = later.chain(EPHEMERAL).find(|port| self.bound.get(port).is_none_or(Vec::is_empty));
+
+        self.last_assigned = free.ok_or(ErrorKind::AddrNotAvailable)?;
+        Ok(self.last_assigned)
+    }
+
+    pub fn release(&mut self, id: SocketId, port: u16) {
+        if let Some(bindings) = self.bound.get_mut(&port) {
+            bindings.retain(|binding| binding.socket != id);
+        }
+    }
+
+    /// The socket that gets a datagram or a new connection. Among those that share a port, the sender's port decides.
+    pub fn receiver(&self, route: &Route, is_stream: bool) -> Option<SocketId> {
+        let to = route.to.address;
+        let mut bindings = self.bound.get(&to.port())?.iter().filter(|binding| binding.covers(to.ip(), is_stream));
+
+        let nth = usize::from(route.from.address.port()).checked_rem(bindings.clone().count())?;
+        bindings.nth(nth).map(|binding| binding.socket)
+    }
+}

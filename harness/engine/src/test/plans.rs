@@ -1,0 +1,111 @@
+//! Draws the plans of a test: those of its pairing, adapted to the way in which the service is operated.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use rand::RngExt;
+
+use super::service::Service;
+use crate::catalogue::{Pairing, Replanned};
+use crate::chance::Seed;
+use crate::faults::{AnyFault, GracefulStop};
+use crate::plan::{Harsh, Moment, Plan, PlanError};
+use crate::scenario::harsh::Subject;
+use crate::scenario::stand_ins::redraw_for_server;
+use crate::scenario::{Scenario, next_id};
+use crate::simulation::schedules::Schedules;
+use crate::simulation::usage::Usage;
+use crate::spec::{FaultSpec, RunSpec};
+use crate::stand_ins::Servers;
+
+pub struct Plans<'a> {
+    base: &'a dyn Pairing,
+    service: &'a Service,
+    schedules: Schedules,
+    pub servers: Servers,
+    /// `None` while the plans are those of the mild simulation.
+    usage: Mutex<Option<Usage>>,
+}
+
+impl<'a> Plans<'a> {
+    pub fn new(base: &'a dyn Pairing, service: &'a Service, schedules: Schedules, servers: Servers) -> Plans<'a> {
+        Plans { base, service, schedules, servers, usage: Mutex::new(None) }
+    }
+
+    /// Switches to the harsh simulation. A run without faults shows what the service uses. Its seed is always the same,
+    /// so that no plan depends on the range of seeds.
+    pub fn make_harsh(&self, scenario: &Scenario) -> Result<Usage, PlanError> {
+        let drawn = self.draw(scenario, 0)?;
+        let mut calm = Plan { healed: drawn.nodes.clone(), ..drawn }.with_faults(&[]);
+        calm.store_harsh(&Harsh::default());
+
+        let usage = self.run(calm)?.execution.usage;
+        *self.usage() = Some(usage);
+        Ok(usage)
+    }
+
+    /// Returns false if the plans were mild already.
+    pub fn make_mild(&self) -> bool {
+        self.usage().take().is_some()
+    }
+
+    fn usage(&self) -> MutexGuard<'_, Option<Usage>> {
+        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn mild_plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let mut plan = self.base.draw(scenario, seed)?;
+        if let Some(idle) = self.service.idle {
+            plan.quiet_ms = (idle.as_millis() as u64).max(1);
+        }
+        if let Some(recovery) = self.service.recovery {
+            plan.recovery_ms = recovery.as_millis() as u64;
+        }
+        self.servers.record_in(&mut plan);
+
+        let mode = &self.base.system().modes[0];
+        let mut spec = RunSpec::decode(&plan)?;
+        for server in self.servers.names() {
+            redraw_for_server(&mut spec, server, scenario, mode, self.base.has_open_load());
+        }
+        if let Some(grace) = self.service.grace {
+            add_graceful_stop(&mut spec, &mode.stand_ins, grace);
+        }
+
+        let faults = spec.faults;
+        Ok(plan.with_faults(&faults))
+    }
+}
+
+impl Replanned for Plans<'_> {
+    fn base(&self) -> &dyn Pairing {
+        self.base
+    }
+
+    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        let plan = self.mild_plan(scenario, seed)?;
+        let Some(usage) = *self.usage() else { return Ok(plan) };
+
+        let subject = Subject {
+            scenario,
+            mode: &self.base.system().modes[0],
+            servers: self.servers.names().collect(),
+            has_open_load: self.base.has_open_load(),
+            usage,
+            schedules: self.schedules,
+            recovery: self.service.recovery,
+        };
+        subject.harshen(plan)
+    }
+}
+
+fn add_graceful_stop(spec: &mut RunSpec, stand_ins: &[String], grace: Duration) {
+    let fault = AnyFault::GracefulStop(GracefulStop { nodes: spec.own_nodes(stand_ins).to_vec() });
+    let fault_seed = Seed(spec.seed).below("sigterm");
+
+    // The clients are busy then, and an open load admits faults.
+    let at_ms = fault_seed.stream("when").random_range(spec.stop_ms / 4..=spec.stop_ms / 3);
+    let lasts_ms = (grace.as_millis() as u64).clamp(1, spec.stop_ms.max(1));
+
+    spec.faults.push(FaultSpec::new(next_id(&spec.faults), fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
+}
