@@ -54,24 +54,82 @@ impl Script {
     }
 }
 
+/// A file or a directory among the migrations.
+struct Entry {
+    /// In lower case.
+    name: String,
+    version: Vec<u128>,
+    path: PathBuf,
+}
+
+impl Entry {
+    /// True for `U2__seats.sql`. Flyway undoes `V2` with such a file, and refinery runs it as migration 2.
+    fn has_u_prefix(&self) -> bool {
+        self.name.starts_with('u') && !self.version.is_empty()
+    }
+
+    /// Flyway's undo file has the version of a `V` file. refinery forbids two files with one version.
+    fn is_flyway_undo(&self, all: &[Entry]) -> bool {
+        let version = without_trailing_zeros(&self.version);
+        let mut versioned = all.iter().filter(|other| other.name.starts_with('v') && !other.version.is_empty());
+
+        self.has_u_prefix() && versioned.any(|other| without_trailing_zeros(&other.version) == version)
+    }
+
+    /// refinery's names are `V` or `U`, one number, two underscores and a description.
+    fn has_refinery_name(&self) -> bool {
+        let parts = self.name.strip_prefix(['u', 'v']).and_then(|rest| rest.split_once("__"));
+        parts.is_some_and(|(number, _)| number.parse::<u64>().is_ok())
+    }
+}
+
 /// The migrations of a directory, in order.
 pub fn read(directory: &Path) -> io::Result<Vec<Script>> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, error))? {
-        let (name, path) = entry.map(|entry| (entry.file_name().to_string_lossy().to_lowercase(), entry.path()))?;
-        let version = version(&name);
-        // Migrations without a version, such as Flyway's repeatable ones, come last.
-        files.extend(script_of(&name, path)?.map(|file| (version.is_empty(), version, file)));
+    let entries = entries(directory)?;
+    refuse_ambiguous(&entries)?;
+
+    let mut scripts = Vec::new();
+    for entry in entries.iter().filter(|entry| !entry.is_flyway_undo(&entries)) {
+        let Some(file) = script_of(entry)? else { continue };
+        let text = fs::read_to_string(&file).map_err(|error| unreadable(&file, error))?;
+        scripts.push(Script { source: format!("the migration {}", file.display()), sql: up_part(&text) });
     }
-    if files.is_empty() {
+
+    if scripts.is_empty() {
         return Err(unreadable(directory, "it has no SQL files"));
     }
-    files.sort();
-    let script = |(.., file): (_, _, PathBuf)| {
-        let text = fs::read_to_string(&file).map_err(|error| unreadable(&file, error))?;
-        Ok(Script { source: format!("the migration {}", file.display()), sql: up_part(&text) })
-    };
-    files.into_iter().map(script).collect()
+    Ok(scripts)
+}
+
+/// The entries in the order of their versions, without hidden files, backups and `down.sql` files.
+fn entries(directory: &Path) -> io::Result<Vec<Entry>> {
+    let mut entries = Vec::new();
+    for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, error))? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().to_lowercase();
+        if !(name.starts_with('.') || name.ends_with('~') || name.ends_with(".down.sql") || name == "down.sql") {
+            entries.push(Entry { version: version(&name), name, path: entry.path() });
+        }
+    }
+
+    // Migrations without a version, such as Flyway's repeatable ones, come last.
+    entries.sort_by_cached_key(|entry| (entry.version.is_empty(), entry.version.clone(), entry.path.clone()));
+    Ok(entries)
+}
+
+/// A `U` file without a `V` file runs only if all SQL files fit refinery. Otherwise it may be a leftover undo file.
+fn refuse_ambiguous(entries: &[Entry]) -> io::Result<()> {
+    let unpaired = entries.iter().find(|entry| entry.has_u_prefix() && !entry.is_flyway_undo(entries));
+    let mut sql_files = entries.iter().filter(|entry| entry.name.ends_with(".sql"));
+    let foreign = sql_files.find(|entry| !entry.has_refinery_name() || entry.is_flyway_undo(entries));
+    let (Some(unpaired), Some(foreign)) = (unpaired, foreign) else { return Ok(()) };
+
+    let problem = format!(
+        "it may be a migration of refinery or an undo file of Flyway: no V file has its version, but {} does not fit \
+         refinery's layout. Begin its name with V to run it, or remove it",
+        foreign.path.file_name().unwrap_or_default().display()
+    );
+    Err(unreadable(&unpaired.path, problem))
 }
 
 fn unreadable(path: &Path, problem: impl std::fmt::Display) -> io::Error {
@@ -81,27 +139,19 @@ fn unreadable(path: &Path, problem: impl std::fmt::Display) -> io::Error {
 
 /// The file to run for an entry of the directory. A migration that can't be run is an error, because the schema would
 /// lack its part.
-fn script_of(name: &str, path: PathBuf) -> io::Result<Option<PathBuf>> {
-    let is_flyway_undo = name.strip_prefix('u').is_some_and(|rest| !version(rest).is_empty());
-    if name.starts_with('.')
-        || name.ends_with('~')
-        || name.ends_with(".down.sql")
-        || name == "down.sql"
-        || is_flyway_undo
-    {
-        return Ok(None);
-    }
+fn script_of(Entry { name, version, path }: &Entry) -> io::Result<Option<PathBuf>> {
     let script = match path.is_dir() {
         true => IN_DIRECTORY.iter().map(|file| path.join(file)).find(|file| file.is_file()),
         false => name.ends_with(".sql").then(|| path.clone()),
     };
+
     match script {
-        None if !version(name).is_empty() => Err(unreadable(&path, "it is no SQL file, and has no up.sql")),
-        None if has_sql(&path) => {
-            Err(unreadable(&path, "it has SQL files, but no up.sql; name each directory in a call of its own"))
+        None if !version.is_empty() => Err(unreadable(path, "it is no SQL file, and has no up.sql")),
+        None if has_sql(path) => {
+            Err(unreadable(path, "it has SQL files, but no up.sql; name each directory in a call of its own"))
         }
         Some(_) if is_flyway_special(name) => {
-            Err(unreadable(&path, "baselines and callbacks of Flyway are not supported"))
+            Err(unreadable(path, "baselines and callbacks of Flyway are not supported"))
         }
         script => Ok(script),
     }
@@ -120,7 +170,16 @@ fn is_flyway_special(name: &str) -> bool {
 
 /// The numbers with which a name begins: `[1, 10]` for `v1_10__seats.sql`.
 fn version(name: &str) -> Vec<u128> {
-    name.strip_prefix('v').unwrap_or(name).split(['_', '.', '-']).map_while(|number| number.parse().ok()).collect()
+    let numbers = name.strip_prefix(['u', 'v']).unwrap_or(name);
+    numbers.split(['_', '.', '-']).map_while(|number| number.parse().ok()).collect()
+}
+
+/// Flyway takes `2.0` and `2` for the same version.
+fn without_trailing_zeros(mut version: &[u128]) -> &[u128] {
+    while let [rest @ .., 0] = version {
+        version = rest;
+    }
+    version
 }
 
 fn up_part(text: &str) -> String {
@@ -157,8 +216,32 @@ mod tests {
     }
 
     #[test]
+    fn the_u_files_of_refinery_run_among_its_v_files() {
+        let mixed = order(&["U10__d.sql", "V3__c.sql", "U2__b.sql", "V1__a.sql", "V2__b.sql~", "mod.rs"]).unwrap();
+        assert_eq!(mixed, ["V1__a.sql", "U2__b.sql", "V3__c.sql", "U10__d.sql"]);
+        assert_eq!(order(&["U2__b.sql", "U1__a.sql"]).unwrap(), ["U1__a.sql", "U2__b.sql"]);
+    }
+
+    #[test]
+    fn the_undo_files_of_flyway_are_left_out() {
+        let scripts = order(&["V1__a.sql", "U1__drop_a.sql", "V2.0__b.sql", "U02__b.sql", "users.sql"]).unwrap();
+        assert_eq!(scripts, ["V1__a.sql", "V2.0__b.sql", "users.sql"]);
+    }
+
+    #[test]
+    fn a_u_file_that_fits_neither_tool_is_refused() {
+        for foreign in ["U1__a.sql", "R__view.sql", "V1.1__c.sql", "3_c.sql"] {
+            let error = order(&["V1__a.sql", "U2__b.sql", foreign]).unwrap_err().to_string();
+            assert!(error.contains("U2__b.sql: it may be") && error.contains(foreign), "{error}");
+        }
+
+        assert!(order(&["U1.1__a.sql"]).unwrap_err().to_string().contains("U1.1__a.sql: it may be"));
+    }
+
+    #[test]
     fn a_migration_that_cannot_run_is_not_skipped() {
         assert!(order(&["V1__a.sql", "V2__b.rs"]).unwrap_err().to_string().contains("V2__b.rs: it is no SQL file"));
+        assert!(order(&["V1__a.sql", "U2__b.rs"]).unwrap_err().to_string().contains("U2__b.rs: it is no SQL file"));
         assert!(order(&["V1__a.sql", "later/V2__b.sql"]).unwrap_err().to_string().contains("later: it has SQL files"));
         assert!(order(&["README.md"]).unwrap_err().to_string().contains("has no SQL files"));
     }
