@@ -105,6 +105,23 @@ fn timeouts_and_the_deadlock_detector_use_simulated_time() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn a_silent_client_loses_its_lock_after_two_idle_minutes() {
+    let start = |_| async {
+        let holder = connect().await?;
+        let waiter = connect().await?;
+        ask(&holder, "SET idle_in_transaction_session_timeout = '2min'; BEGIN; LOCK accounts").await?;
+
+        let began = Instant::now();
+        assert_eq!(ask(&waiter, "SELECT count(*) FROM accounts").await?, "3");
+        assert!((119_900..120_100).contains(&began.elapsed().as_millis()));
+        Ok(())
+    };
+
+    completing(start).with(bank()).time(Duration::from_secs(121)).run();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn the_seed_decides_which_waiter_wakes_first() {
     static WINNERS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let race = |_| async {
