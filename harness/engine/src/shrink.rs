@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use shakedown_checkers::parallel;
 use shakedown_results::explanation::{Change, Original};
 use shakedown_results::record::reduced_name;
-use shakedown_results::{FaultRecord, ShrunkRecord};
+use shakedown_results::{FaultRecord, Phases, ShrunkRecord};
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::experiments;
@@ -64,40 +64,29 @@ pub fn shrink_and_report(
     effort: Effort,
     report: &dyn Fn(usize),
 ) -> Option<JudgedRun> {
-    let failure = Failure::with_harm(&failing)?;
-    let (name, size) = (failing.record.run.clone(), Size::of(&failing.plan));
+    let name = failing.record.run.clone();
+    let size = Size::of(&failing.plan);
     let faults = failing.record.applied_faults.clone();
-    let (quiet_ms, original) = (failing.plan.quiet_ms, Original::of(&failing.record));
-    let inside = failure.without_harm();
-    // The attempt to keep the harm gets a third of the budget, since a history with violations is slow to check.
-    let first_attempt = Budget { may_rise: false, ..Budget::of(effort.runs.div_ceil(3)) };
-    let budget = if inside.is_some() { first_attempt } else { Budget::of(effort.runs) };
-    let tried = HashSet::new();
-    let mut search = Search { pairing, effort, report, failure, timings: 1, spent: 0, budget, tried, best: failing };
-    search.reduce(quiet_ms);
-    if let Some(inside) = inside {
-        let is_large = Size::of(&search.best.plan).is_large();
-        // A small plan that only breaks the invariant explains more than a large one in which clients notice it.
-        if is_large {
-            (search.failure, search.tried) = (inside, HashSet::new());
-        }
-        if is_large || search.is_spent() {
-            search.budget = Budget::of(effort.runs);
-            search.reduce(quiet_ms);
-        }
-    }
-    search.list_choices();
+    let original = Original::of(&failing.record);
+    let recovery_ms = failing.plan.recovery_ms;
+
+    let attempt = |start: JudgedRun| {
+        let search = Search::run(pairing, start, effort, report)?;
+
+        // Storing the faults again drops the refinements of removed ones.
+        let plan = Plan { name: reduced_name(&name), recovery_ms, ..search.best.plan.clone() };
+        let shrunk = pairing.run(plan.with_faults(&search.best.spec().faults).sealed()).ok()?;
+        // It may pass with more time to recover, or because the system is not deterministic.
+        search.failure.is_in(&shrunk).then_some((search, shrunk))
+    };
+    let (search, mut shrunk) = hurried(pairing, &failing).and_then(attempt).or_else(|| attempt(failing))?;
+
     let is_finished = !search.is_spent();
-    let Search { best, spent, failure, .. } = search;
-    let left = Size::of(&best.plan);
-    let is_left = |fault: &FaultRecord| best.plan.faults.iter().any(|left| left.id == fault.id);
+    let Search { spent, failure, .. } = search;
+    let left = Size::of(&shrunk.plan);
+    let is_left = |fault: &FaultRecord| shrunk.plan.faults.iter().any(|left| left.id == fault.id);
     let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
 
-    // Storing the faults again drops the refinements of removed ones.
-    let needed = best.spec().faults;
-    let plan = Plan { name: reduced_name(&name), quiet_ms, ..best.plan }.with_faults(&needed).sealed();
-    // A system that is not deterministic may pass this time.
-    let mut shrunk = pairing.run(plan).ok().filter(|shrunk| failure.is_in(shrunk))?;
     // The last round tried to remove every single part. But the report may now lead with another anomaly.
     let reported = Failure::with_harm(&shrunk)?;
     let is_minimal =
@@ -119,6 +108,21 @@ pub fn shrink_and_report(
     Some(shrunk)
 }
 
+/// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of
+/// its smaller plans.
+fn hurried(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<JudgedRun> {
+    const RECOVERY_MS: u64 = 2_500;
+
+    let Phases { healed, ended, .. } = failing.record.phases;
+    let has_waited = (ended - healed) / MILLISECOND >= failing.plan.recovery_ms;
+    if failing.plan.harsh().is_none() || !has_waited || failing.plan.recovery_ms <= RECOVERY_MS {
+        return None;
+    }
+
+    let run = pairing.run(Plan { recovery_ms: RECOVERY_MS, ..failing.plan.clone() }).ok()?;
+    (Failure::with_harm(&run) == Failure::with_harm(failing)).then_some(run)
+}
+
 /// True if removing any single fault or operation makes the failure disappear.
 fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, threads: usize) -> bool {
     let faults = run.plan.faults.iter().map(|fault| Change::Without { fault: fault.id });
@@ -128,7 +132,7 @@ fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, t
     let fails = |change: &Change| {
         experiments::apply(run, change)
             .and_then(|plan| pairing.run(plan).ok())
-            .is_some_and(|smaller| failure.is_in(&smaller) && !failure::adds_exit(&smaller, run))
+            .is_some_and(|smaller| failure.is_kept_by(&smaller, run))
     };
     !parallel::map_until(threads, &changes, fails, |fails| *fails).contains(&true)
 }
@@ -180,24 +184,69 @@ struct Search<'a> {
     best: JudgedRun,
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    /// Returns the finished search, or `None` if the run does not fail.
+    fn run(
+        pairing: &'a dyn Pairing,
+        failing: JudgedRun,
+        effort: Effort,
+        report: &'a dyn Fn(usize),
+    ) -> Option<Search<'a>> {
+        let failure = Failure::with_harm(&failing)?;
+        let inside = failure.without_harm();
+        let quiet_ms = failing.plan.quiet_ms;
+
+        // The attempt to keep the harm gets a third of the budget, since a history with violations is slow to check.
+        let first_attempt = Budget { may_rise: false, ..Budget::of(effort.runs.div_ceil(3)) };
+        let budget = if inside.is_some() { first_attempt } else { Budget::of(effort.runs) };
+        let tried = HashSet::new();
+        let mut search =
+            Search { pairing, effort, report, failure, timings: 1, spent: 0, budget, tried, best: failing };
+        search.reduce(quiet_ms);
+
+        if let Some(inside) = inside {
+            let is_large = Size::of(&search.best.plan).is_large();
+            // A small plan that only breaks the invariant explains more than a large one in which clients notice it.
+            if is_large {
+                search.failure = inside;
+                search.tried.clear();
+            }
+            if is_large || search.is_spent() {
+                search.budget = Budget::of(effort.runs);
+                search.reduce(quiet_ms);
+            }
+        }
+
+        search.list_choices();
+        Some(search)
+    }
+
     /// Applies all steps until none changes the plan. `quiet_ms` is that of the original plan.
     fn reduce(&mut self, quiet_ms: u64) {
         self.cut_all_if_never_served();
         self.cut_after_failure();
+        self.cut_late_events();
         self.fix_fault_times();
         self.keep_proof();
         self.cut_keys();
-        self.cut_chances();
-        self.raise_chances();
+        self.simplify_harsh_plan();
         for timings in [1, TIMINGS] {
             self.timings = timings;
             self.cut_early_events();
             if timings == TIMINGS {
-                // Restores the final reads, since some parts of the plan may affect only those reads.
-                self.best.plan.quiet_ms = quiet_ms;
+                self.restore_final_reads(quiet_ms);
             }
             self.cut_until_stable();
+        }
+    }
+
+    /// Some parts of the plan may affect only the final reads. These also delay the probes, which a failure may need.
+    fn restore_final_reads(&mut self, quiet_ms: u64) {
+        if self.best.plan.quiet_ms != quiet_ms
+            && let Ok(run) = self.pairing.run(Plan { quiet_ms, ..self.best.plan.clone() })
+            && self.failure.is_in(&run)
+        {
+            self.best = run;
         }
     }
 
@@ -248,7 +297,7 @@ impl Search<'_> {
             let took_ms = judged
                 .as_ref()
                 .map_or(0, |judged| (judged.record.phases.ended / MILLISECOND - judged.execution.skipped_ms) / factor);
-            (took_ms, judged.filter(|judged| self.failure.is_in(judged) && !failure::adds_exit(judged, &self.best)))
+            (took_ms, judged.filter(|judged| self.failure.is_kept_by(judged, &self.best)))
         };
         let mut results = parallel::map_until(self.effort.threads, fresh, run, |(_, failing)| failing.is_some());
         self.spent += results.len();

@@ -37,6 +37,10 @@ impl Nemesis {
     }
 
     pub(super) fn restart_due(&mut self, actions: &mut Vec<Action>) {
+        if self.restarting.is_empty() {
+            return;
+        }
+
         let now = self.now;
         let due: Vec<_> = self.restarting.extract_if(.., |(at, _)| *at <= now).collect();
         due.into_iter().for_each(|(_, node)| self.bring_up(node, actions));

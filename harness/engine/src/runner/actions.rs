@@ -18,6 +18,10 @@ impl Run {
 
     /// With `sudden`, a stopped process loses the messages that it sent in this step.
     pub(super) fn perform_at(&mut self, actions: Vec<Action>, sudden: bool) {
+        if actions.is_empty() {
+            return;
+        }
+
         let mut terminated = None;
         for action in actions {
             match action {

@@ -11,6 +11,24 @@ const RUNS: usize = 150;
 const AWAITS: u32 = 6;
 
 impl Search<'_> {
+    /// Removes chance from a harsh plan before its parts are cut, so that fewer of them matter only for the timing.
+    pub fn simplify_harsh_plan(&mut self) {
+        if self.best.plan.harsh().is_none() {
+            return;
+        }
+
+        self.cut_early_events();
+        self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.chances.clear())]);
+        self.cut_chances();
+        self.raise_chances();
+        self.fix_latency();
+    }
+
+    fn fix_latency(&mut self) {
+        let [least, most] = self.best.plan.latency_ms;
+        self.take_first(vec![Plan { latency_ms: [least.midpoint(most); 2], ..self.best.plan.clone() }]);
+    }
+
     /// Switches off the kinds of choices that the failure does not need.
     pub fn cut_chances(&mut self) {
         self.cut(
@@ -21,7 +39,7 @@ impl Search<'_> {
 
     /// Makes the remaining choices as often as possible. The failure then depends less on luck, and so on fewer
     /// operations.
-    pub fn raise_chances(&mut self) {
+    fn raise_chances(&mut self) {
         for (at, chance) in self.best.plan.harsh().unwrap_or_default().chances.into_iter().enumerate() {
             let mut raised = match chance.kind {
                 ChoiceKind::Yield => (1..=AWAITS)
@@ -77,6 +95,7 @@ impl Search<'_> {
     pub fn weaken_harshness(&mut self) {
         let Some(harsh) = self.best.plan.harsh() else { return };
 
+        self.fix_latency();
         self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.home = None)]);
         if self.best.spec().faults.iter().any(|fault| matches!(fault.kind(), Kind::PowerLoss | Kind::Wipe)) {
             self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.closes_at_power_loss = true)]);

@@ -22,20 +22,22 @@ impl Search<'_> {
         if at >= self.best.record.phases.healed {
             return;
         }
-        let at_ms = at / MILLISECOND;
-        let times = invocations(&self.best);
-        let mut plan = self.best.plan.clone();
-        (plan.stop_ms, plan.quiet_ms) = (at_ms + 1, 0);
-        plan.faults.retain(|fault| match fault.begins {
-            Moment::At { at_ms: begins } => begins <= at_ms,
-            Moment::On { .. } => true,
-        });
-        for (client, times) in plan.clients.iter_mut().zip(times) {
-            let kept = times.iter().take_while(|invoked| invoked.at_ms <= at_ms).count();
-            client.operations.truncate(kept.max(1));
-        }
+        let plan = Plan { quiet_ms: 0, ..until(&self.best, at / MILLISECOND) };
         // Some anomalies are proven by early operations, but found only with the final reads.
         self.take_first(vec![plan, Plan { quiet_ms: 0, ..self.best.plan.clone() }]);
+    }
+
+    /// Tries to end a harsh plan early, if only its ending has shown the failure. The damage may be much older.
+    pub fn cut_late_events(&mut self) {
+        let is_late = self.failure.complete_at(&self.best).is_none_or(|at| at >= self.best.record.phases.healed);
+        if !is_late || self.best.plan.harsh().is_none() || self.pairing.has_open_load() {
+            return;
+        }
+
+        let mut times: Vec<u64> = invocations(&self.best).iter().flatten().map(|invoked| invoked.at_ms).collect();
+        times.sort_unstable();
+        let ends = [64, 16, 4, 2].into_iter().filter_map(|part| times.get(times.len() / part));
+        self.take_first(ends.map(|at_ms| until(&self.best, *at_ms)).collect());
     }
 
     /// Replaces the event that starts a fault by a fixed time, because the event may not occur in a smaller plan. Keeps
@@ -253,6 +255,21 @@ impl Search<'_> {
             }
         }
     }
+}
+
+/// The plan of a run without what began after this time.
+fn until(run: &JudgedRun, at_ms: u64) -> Plan {
+    let mut plan = Plan { stop_ms: at_ms + 1, ..run.plan.clone() };
+    plan.faults.retain(|fault| match fault.begins {
+        Moment::At { at_ms: begins } => begins <= at_ms,
+        Moment::On { .. } => true,
+    });
+
+    for (client, times) in plan.clients.iter_mut().zip(invocations(run)) {
+        let kept = times.iter().take_while(|invoked| invoked.at_ms <= at_ms).count();
+        client.operations.truncate(kept.max(1));
+    }
+    plan
 }
 
 /// The nodes that no fault names and that the cluster can do without, the last one first.

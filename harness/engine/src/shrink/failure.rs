@@ -45,7 +45,7 @@ fn claimed(run: &JudgedRun) -> impl Iterator<Item = &AnomalyRecord> {
 
 /// True if a process panics or exits in the smaller run, but none does in the larger one. The report would lead with that
 /// exit, which the reduction itself has caused.
-pub(super) fn adds_exit(smaller: &JudgedRun, larger: &JudgedRun) -> bool {
+fn adds_exit(smaller: &JudgedRun, larger: &JudgedRun) -> bool {
     let has_exit = |run: &JudgedRun| claimed(run).any(|anomaly| run.execution.exit(anomaly).is_some());
     has_exit(smaller) && !has_exit(larger)
 }
@@ -79,6 +79,11 @@ impl Failure {
 
     pub fn is_in(&self, run: &JudgedRun) -> bool {
         self.symptoms().all(|symptom| symptom.shown_by(run).is_some())
+    }
+
+    /// True if the smaller run can stand for the larger one.
+    pub(super) fn is_kept_by(&self, smaller: &JudgedRun, larger: &JudgedRun) -> bool {
+        self.is_in(smaller) && !adds_exit(smaller, larger)
     }
 
     pub fn shown_by<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {

@@ -68,6 +68,8 @@ thread_local! {
     /// True while a clock is read. Outside a host's runtime, tokio reads the clock of the operating system, which must
     /// not lead back here.
     static IS_READING: Cell<bool> = const { Cell::new(false) };
+    /// The uptime of the process that [`with_steady_clock`] runs, and the number of readings that may still use it.
+    static STEADY: Cell<(Duration, u32)> = const { Cell::new((Duration::ZERO, 0)) };
     /// The CPU time of threads started by [`run_apart`].
     static TIME_APART: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
@@ -132,7 +134,21 @@ fn read(clock: impl FnOnce(&Clock) -> Duration) -> Duration {
     time
 }
 
+/// Runs a step of a process whose runtime follows the machine's clock. tokio reads that often, and it stands still
+/// until a blocking call advances it.
+pub(super) fn with_steady_clock<R>(act: impl FnOnce() -> R) -> R {
+    STEADY.set((uptime(), IDLE_READINGS));
+    let result = act();
+    STEADY.take();
+    result
+}
+
 fn uptime() -> Duration {
+    if let (now, readings @ 1..) = STEADY.get() {
+        STEADY.set((now, readings - 1));
+        return now;
+    }
+
     // tokio reads the clock ten times in each step, while no host runs.
     if host_context::current() == NOBODY {
         return START_UPTIME + Duration::from_nanos(host_context::now());
@@ -157,6 +173,7 @@ fn date() -> Duration {
 
 fn sleep(duration: Duration) {
     let until = uptime().saturating_add(duration);
+    STEADY.take();
     with_current(|machine| machine.busy_until = until);
 }
 
@@ -171,7 +188,8 @@ fn lead() -> Duration {
 
 /// True if a blocking call of the current process lasts beyond this step.
 pub(super) fn is_blocked() -> bool {
-    lead() >= Duration::from_millis(1)
+    let (_, steady_readings) = STEADY.get();
+    steady_readings == 0 && lead() >= Duration::from_millis(1)
 }
 
 /// The number of steps until the clock of the current process has advanced by this time.

@@ -204,14 +204,18 @@ impl State {
         self.known.values().filter(|known| is_meant(known)).filter_map(left).min()
     }
 
-    fn is_ready(&self, known: &Known) -> bool {
-        let happened = match known.waits.event {
+    fn has_happened(&self, event: Event) -> bool {
+        match event {
             Event::None => true,
             Event::Changed(address, value) => value_at(address) != value,
             Event::End(id) => !self.known.contains_key(&id),
             Event::Time => false,
-        };
-        happened || known.waits.deadline.is_some_and(|deadline| deadline <= self.clocks_of(known.owner).uptime)
+        }
+    }
+
+    fn is_ready(&self, known: &Known) -> bool {
+        self.has_happened(known.waits.event)
+            || known.waits.deadline.is_some_and(|deadline| deadline <= self.clocks_of(known.owner).uptime)
     }
 
     fn ready(&self, is_meant: impl Fn(u64, &Known) -> bool) -> Vec<u64> {
@@ -311,15 +315,23 @@ pub fn threads_due_in() -> Option<Duration> {
     if !HAS_OTHERS.get() {
         return None;
     }
+    let answers = ANSWERS.get()?;
+    let owner = (answers.owner)();
     let here = here()?;
-    here.read_clocks();
 
+    let mut first_deadline = None;
     let state = here.threads.lock();
-    if !state.runnable(true).is_empty() {
-        return Some(Duration::ZERO);
+    for (id, known) in &state.known {
+        if *id != SIMULATION && state.has_happened(known.waits.event) && !state.suspended.contains(&known.owner) {
+            return Some(Duration::ZERO);
+        }
+        if known.owner == owner
+            && let Some(deadline) = known.waits.deadline
+        {
+            first_deadline = Some(deadline.min(first_deadline.unwrap_or(deadline)));
+        }
     }
-    let owner = state.known[&here.id].owner;
-    state.time_left(|known| known.owner == owner)
+    Some(first_deadline?.saturating_sub((answers.uptime)()))
 }
 
 pub fn suspend_threads(owner: usize, is_suspended: bool) {

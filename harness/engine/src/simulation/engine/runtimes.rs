@@ -100,7 +100,8 @@ impl Engine for Runtimes {
 
             self.turns += 1;
             let running = slot.running.as_mut().expect("only a running process has work");
-            if let Err(panicked) = current::stepping(host, || catch_unwind(AssertUnwindSafe(|| running.run(step)))) {
+            let run = || catch_unwind(AssertUnwindSafe(|| running.run(step)));
+            if let Err(panicked) = current::stepping(host, || machine::with_steady_clock(run)) {
                 // The runtime has shut down. The runner ends the process.
                 running.blocked_until = u64::MAX;
                 return Poll::Ready(Err(StepError::Panicked(panicked)));
