@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use shakedown_engine::chance::Seed;
@@ -12,7 +12,7 @@ use shakedown_results::trace::START_SECONDS;
 use shakedown_system::SeededRng;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::directory::Directory;
+use super::directory::{Directory, Listing};
 use super::gate::Time;
 use super::scheduler::{BOOT, Launch, Scheduler};
 
@@ -23,6 +23,8 @@ pub struct Template {
     pub launch: Launch,
     pub build: ServerBuild,
     pub data: Directory,
+    /// The content of `data`. The first copy reads it, after the setup.
+    listing: OnceLock<Listing>,
     /// The copies that no run uses.
     spare: Mutex<Vec<Directory>>,
     copies: AtomicU32,
@@ -37,7 +39,15 @@ impl Template {
         let build = ServerBuild { version: launch.installation.version.clone(), template };
         let scratch = Scratch::new(launch.installation.user)?;
         let data = Directory::create(scratch.path().join("template"), launch.installation.user)?;
-        Ok(Template { launch, build, data, spare: Mutex::default(), copies: AtomicU32::new(0), scratch })
+        Ok(Template {
+            launch,
+            build,
+            data,
+            listing: OnceLock::new(),
+            spare: Mutex::default(),
+            copies: AtomicU32::new(0),
+            scratch,
+        })
     }
 
     /// Starts the server on the template itself. Its time and seed are fixed, so the template repeats too.
@@ -55,7 +65,16 @@ impl Template {
             Directory::create(self.scratch.path().join(name), self.launch.installation.user)
         };
         let copy = spare.map_or_else(create, Ok)?;
-        copy.reset_to(&self.data).map(|()| copy)
+        copy.reset_to(self.listing()?).map(|()| copy)
+    }
+
+    fn listing(&self) -> io::Result<&Listing> {
+        if let Some(listing) = self.listing.get() {
+            return Ok(listing);
+        }
+
+        let listing = Listing::read(&self.data.path)?;
+        Ok(self.listing.get_or_init(|| listing))
     }
 
     /// Keeps the directory of a finished run for a later one.
