@@ -260,7 +260,7 @@ impl ShrunkRecord {
         let nodes =
             if self.nodes[0] == self.nodes[1] { String::new() } else { format!(", on {}", of(self.nodes, "node")) };
         match self.faults[1] + self.operations[1] {
-            0 => format!("only the setup and the final reads{nodes}"),
+            0 => format!("only the setup, the probes and the final reads{nodes}"),
             _ => format!("{} and {}{nodes}", of(self.faults, "fault"), of(self.operations, "operation")),
         }
     }

@@ -454,7 +454,8 @@ fn warn_if_tokio_is_not_seeded() {
         ONCE.call_once(|| {
             eprintln!(
                 "warning: this build lacks --cfg tokio_unstable; runs of systems that rely on tokio's random choices \
-                 may not be deterministic. Add this to .cargo/config.toml: [build] rustflags = [\"--cfg\", \"tokio_unstable\"]"
+                 may not be deterministic, and tasks do not race. Add this to .cargo/config.toml: \
+                 [build] rustflags = [\"--cfg\", \"tokio_unstable\"]"
             );
         });
     }

@@ -58,6 +58,8 @@ pub struct Ended {
     pub skipped_probes: bool,
     /// The unclaimed rules that were broken before the probes.
     pub allowed: Vec<(Claim, Verdict)>,
+    /// True if the last round showed the promised state.
+    pub has_converged: bool,
     /// A read that a round lacks.
     pub unread: Option<Unread>,
 }
@@ -67,14 +69,15 @@ impl Ending {
         let first = self.read_until_converged(steps).await;
         let mut unread = steps.shared().unread();
         if first.breaks_claim {
-            return Ended { skipped_probes: true, allowed: Vec::new(), unread };
+            return Ended { skipped_probes: true, unread, ..Ended::default() };
         }
 
+        let mut has_converged = !first.waits;
         if steps.probe().await {
-            self.read_until_converged(steps).await;
+            has_converged = !self.read_until_converged(steps).await.waits;
             unread = unread.or_else(|| steps.shared().unread());
         }
-        Ended { skipped_probes: false, allowed: first.allowed, unread }
+        Ended { skipped_probes: false, allowed: first.allowed, has_converged, unread }
     }
 
     async fn read_until_converged(&self, steps: &mut impl Steps) -> Assessment {

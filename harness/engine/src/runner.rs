@@ -14,6 +14,7 @@ mod processes;
 mod trace_file;
 mod trace_line;
 mod unanswered;
+mod warnings;
 
 use std::future::poll_fn;
 use std::path::{Path, PathBuf};
@@ -58,8 +59,8 @@ use processes::Processes;
 use trace_file::TraceFile;
 
 pub use execution::{Execution, Finding};
-pub(crate) use exits::is_warning;
 pub use hosts::names as host_names;
+pub(crate) use warnings::is_warning;
 
 pub fn host_name(nodes: &[String], host: Host) -> &str {
     nodes.get(host).map_or(CLIENTS, String::as_str)

@@ -79,7 +79,7 @@ pub fn shrink_and_report(
         // It may pass with more time to recover, or because the system is not deterministic.
         search.failure.is_in(&shrunk).then_some((search, shrunk))
     };
-    let (search, mut shrunk) = hurried(pairing, &failing).and_then(attempt).or_else(|| attempt(failing))?;
+    let (search, mut shrunk) = with_short_recovery(pairing, &failing).and_then(attempt).or_else(|| attempt(failing))?;
 
     let is_finished = !search.is_spent();
     let Search { spent, failure, .. } = search;
@@ -110,7 +110,7 @@ pub fn shrink_and_report(
 
 /// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of
 /// its smaller plans.
-fn hurried(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<JudgedRun> {
+fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<JudgedRun> {
     const RECOVERY_MS: u64 = 2_500;
 
     let Phases { healed, ended, .. } = failing.record.phases;
@@ -229,15 +229,16 @@ impl<'a> Search<'a> {
         self.fix_fault_times();
         self.keep_proof();
         self.cut_keys();
+
+        self.timings = 1;
+        self.cut_early_events();
         self.simplify_harsh_plan();
-        for timings in [1, TIMINGS] {
-            self.timings = timings;
-            self.cut_early_events();
-            if timings == TIMINGS {
-                self.restore_final_reads(quiet_ms);
-            }
-            self.cut_until_stable();
-        }
+        self.cut_until_stable();
+
+        self.timings = TIMINGS;
+        self.cut_early_events();
+        self.restore_final_reads(quiet_ms);
+        self.cut_until_stable();
     }
 
     /// Some parts of the plan may affect only the final reads. These also delay the probes, which a failure may need.

@@ -283,7 +283,8 @@ where
         let nodes = number_of_nodes(self.nodes, self.regions.as_ref()).map_err(test_failure)?;
         let servers = Servers::prepare(&self.stand_ins).map_err(test_failure)?;
         servers.check_kinds(faults.as_deref().unwrap_or_default(), &self.service.allowed).map_err(test_failure)?;
-        let Test { system, workload, claims, seeds, clients, operations, service, .. } = self;
+        let Test { system, workload, claims, seeds, clients, operations, mut service, .. } = self;
+        service.has_invariants = !system.invariants().is_empty();
         let time = self.time.max(self.least_time);
         let claims: Vec<Claim> = claims.into_iter().chain(service.rules().into_iter().map(Claim::Rule)).collect();
         let (goals, has_final_rule) =

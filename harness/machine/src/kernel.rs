@@ -49,6 +49,7 @@ pub struct Options {
     /// `SO_LINGER` with a time of zero.
     pub resets_on_close: bool,
     pub reuses_port: bool,
+    pub reuses_address: bool,
 }
 
 impl Options {
@@ -61,6 +62,7 @@ impl Options {
         receive_buffer: None,
         resets_on_close: false,
         reuses_port: false,
+        reuses_address: false,
     };
 
     /// The sizes with which Linux begins a connection over Ethernet, in bytes.

@@ -27,6 +27,12 @@ pub trait Network: fmt::Debug + Sync {
     /// Reports how long the reactor would wait now. `None` is forever.
     #[doc(hidden)]
     fn reactor_polled(&self, _idle_for: Option<Duration>) {}
+
+    /// Explains why the current task may never be woken if it blocks its thread now.
+    #[doc(hidden)]
+    fn reason_for_deadlock(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 /// A socket. The functions with a context call its waker when it is worth to try again.

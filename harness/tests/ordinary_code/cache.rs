@@ -1,9 +1,9 @@
 //! The simulated cache answers as Redis does, or refuses the command.
 
-use shakedown::net::TcpStream;
 use shakedown::prelude::*;
 use shakedown::stand_ins::{Cache, StandIn};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 use super::starter::{completing, report};
 

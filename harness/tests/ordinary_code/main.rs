@@ -9,6 +9,8 @@ mod database;
 #[cfg(all(feature = "database", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod database_clauses;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+mod harsh;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod network;
 #[cfg(all(feature = "object-store", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod object_store;
@@ -18,6 +20,8 @@ mod planted;
 mod processes;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod real_calls;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+mod real_sockets;
 mod reporter;
 #[allow(dead_code, reason = "most of its users are for Linux only")]
 mod starter;

@@ -1,9 +1,9 @@
 //! The simulated object store answers as Amazon S3 does, or refuses the request.
 
-use shakedown::net::TcpStream;
 use shakedown::prelude::*;
 use shakedown::stand_ins::{ObjectStore, StandIn};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 use super::starter::completing;
 

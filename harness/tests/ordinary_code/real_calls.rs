@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket, UnixListener, UnixStream};
 use super::starter::completing;
 
 /// Runs each seed in a directory of its own, for real and in a node, and compares the lines.
-fn compare<F>(seeds: u64, calls: fn(Rng, PathBuf) -> F)
+pub fn compare<F>(seeds: u64, calls: fn(Rng, PathBuf) -> F)
 where
     F: Future<Output = Vec<String>> + 'static,
 {
@@ -52,7 +52,7 @@ where
     }
 }
 
-fn line<T: std::fmt::Debug>(call: String, result: io::Result<T>) -> String {
+pub fn line<T: std::fmt::Debug>(call: String, result: io::Result<T>) -> String {
     format!("{call}: {:?}", result.map_err(|error| (error.kind(), error.raw_os_error())))
 }
 
@@ -127,7 +127,7 @@ fn files_behave_as_real_ones() {
 }
 
 /// Long enough for a message over the loopback, which is delivered at once for real, and in 1 ms in a node.
-async fn settle() {
+pub async fn settle() {
     tokio::time::sleep(Duration::from_millis(3)).await;
 }
 

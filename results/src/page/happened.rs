@@ -56,7 +56,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     (TASK_YIELDED, "let {task} yield after {after|ready await}[, and wait for {wait_ms} ms]"),
     (TASK_YIELDED, "ran other tasks before {task}[, which waited for {wait_ms} ms]"),
     (THREAD_PREEMPTED, "ended the turn of a thread {when} its {call} of {file}[, for {wait_ms} ms]"),
-    (WRITE_SPLIT, "wrote {bytes|byte}, of which the first {after} arrived before the rest"),
+    (WRITE_SPLIT, "wrote {bytes|byte}, which TCP split after {after|byte}"),
     (SHORT_WRITE, "could write only {written|byte} of {bytes|byte}, because the socket's buffer was full"),
     ("wiped", "lost its disk"),
     ("installed", "got version {version}, for its next start"),

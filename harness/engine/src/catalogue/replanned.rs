@@ -1,5 +1,7 @@
 //! Runs a system with custom plans instead of its usual ones.
 
+use std::path::Path;
+
 use shakedown_system::{Design, SystemInfo};
 
 use super::{JudgedRun, Pairing};
@@ -58,5 +60,9 @@ impl<R: Replanned> Pairing for R {
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         self.base().run(plan)
+    }
+
+    fn run_drawn(&self, plan: Plan, _: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        self.base().run_drawn(plan, None)
     }
 }

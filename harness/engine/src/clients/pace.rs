@@ -45,6 +45,7 @@ pub struct InvokedStep {
 pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
     let shared = Rc::clone(&client.seat.shared);
     let mut steps = steps.into_iter();
+    let mut failures = 0;
 
     for position in 0.. {
         if let Some(further_steps) = &shared.further_steps
@@ -55,14 +56,23 @@ pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
         }
         let Some(step) = steps.next() else { break };
 
-        let earliest_ms = shared.not_before_ms.get(position).copied().unwrap_or(0);
-        pause(&shared, step.after_ms.max(earliest_ms.saturating_sub(now_ms()))).await;
+        pause(&shared, step.after_ms.max(least_pause_ms(&shared, position, failures))).await;
         if client.phase() != Phase::Faults {
             break;
         }
 
-        invoke(client, &step, client.seat.number, position, None).await;
+        let has_succeeded = invoke(client, &step, client.seat.number, position, None).await;
+        failures = if has_succeeded { 0 } else { failures + 1 };
     }
+}
+
+/// Only for steps with an earliest time. After several failures in a row, a client saves its operations for a service
+/// that answers, and catches up then.
+fn least_pause_ms(shared: &Shared, position: usize, failures: u64) -> u64 {
+    let Some(earliest_ms) = shared.not_before_ms.get(position) else { return 0 };
+
+    let backoff_ms = (25 * failures.saturating_sub(2)).min(100);
+    earliest_ms.saturating_sub(now_ms()).max(backoff_ms)
 }
 
 /// A pause ends with the faults at the latest. Otherwise the client would seem to get no answer.
@@ -129,12 +139,13 @@ pub(super) async fn as_open_load(
 }
 
 /// `owner` has the step in the plan. `fixed_ms` is the time of the step, if that does not depend on answers.
-async fn invoke(client: &mut ClientRun, step: &Step, owner: u32, position: usize, fixed_ms: Option<u64>) {
+/// Returns true if the operation succeeded.
+async fn invoke(client: &mut ClientRun, step: &Step, owner: u32, position: usize, fixed_ms: Option<u64>) -> bool {
     client.follow_churn();
     let index = client.seat.shared.history.borrow().next_position().into();
     let due_ms = fixed_ms.unwrap_or_else(now_ms);
 
-    client.perform(&step.operation, step.at.as_deref()).await;
+    let has_succeeded = client.perform(&step.operation, step.at.as_deref()).await;
 
     if let Some(invoked) = &client.seat.shared.invoked {
         let resumed_ms = fixed_ms.unwrap_or_else(now_ms);
@@ -148,6 +159,7 @@ async fn invoke(client: &mut ClientRun, step: &Step, owner: u32, position: usize
             resumed_ms,
         });
     }
+    has_succeeded
 }
 
 /// An additional pause before a retry, which grows with the time since the first attempt.

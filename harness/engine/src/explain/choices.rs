@@ -11,7 +11,8 @@ const NAMED: usize = 4;
 
 pub fn facts(pairing: &dyn Pairing, failing: &JudgedRun) -> Vec<String> {
     let trace = failing.trace();
-    let mut facts: Vec<String> = trace.iter().filter(|line| line.event == SHORT_WRITE).take(1).map(sentence).collect();
+    let mut facts: Vec<String> =
+        trace.iter().filter(|line| line.event == SHORT_WRITE).take(1).map(observation).collect();
 
     for kind in ChoiceKind::ALL {
         let count = failing.execution.choices.iter().filter(|choice| choice.kind == kind).count();
@@ -27,6 +28,11 @@ pub fn facts(pairing: &dyn Pairing, failing: &JudgedRun) -> Vec<String> {
         }
     }
     facts
+}
+
+/// For an event that no experiment has shown to be needed.
+fn observation(line: &TraceLine) -> String {
+    format!("In this run, {} {}", line.node, event_words(line))
 }
 
 fn sentence(line: &TraceLine) -> String {

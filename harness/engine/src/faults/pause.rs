@@ -12,8 +12,7 @@ pub struct Pause {
 
 impl FaultFamily for Pause {
     const NAME: &'static str = "pause";
-    const SUMMARY: &'static str =
-        "processes are suspended, and messages arrive when they resume; their timers then fire late";
+    const SUMMARY: &'static str = "processes are suspended, and messages arrive when they resume; in the mild simulation, tasks of `tokio::spawn` keep running";
     const GROUP: Group = Group::Process;
     const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::ServerInStep, Runner::Processes, Runner::Maelstrom];
     const NEEDS: &[Need] = &[];

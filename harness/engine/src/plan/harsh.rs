@@ -31,7 +31,7 @@ impl Harsh {
             if *percent > 100 || least > most || self.chances[..at].iter().any(|other| other.kind == *kind) {
                 return invalid(
                     format!("chances[{at}]"),
-                    "expected a new kind, a percent up to 100, and a rising interval",
+                    "expected a new kind, a percent up to 100, and the shorter wait first",
                 );
             }
         }

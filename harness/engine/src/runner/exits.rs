@@ -1,8 +1,5 @@
 //! Handles the processes that end by themselves, or are asked to: panics, errors, `exit` and SIGTERM.
 
-use shakedown_checkers::Rule;
-use shakedown_results::AnomalyRecord;
-
 use super::{ExitFacts, Finding, MILLISECOND, Run, host_name};
 use crate::clients::Phase;
 use crate::simulation::disk;
@@ -18,14 +15,6 @@ const START_MS: u64 = 50;
 /// The conventional status after SIGTERM: 128 and the number of the signal.
 const TERMINATED: i32 = 143;
 
-/// A process survives a breach of these rules, so no test claims them. Its summary names each breach.
-const NO_THREAD_PANICS: Rule = Rule { name: "thread-panic", summary: "no thread panics" };
-const STAYS_UP: Rule = Rule { name: "restart-loop", summary: "no process exits again and again" };
-
-pub fn is_warning(anomaly: &AnomalyRecord) -> bool {
-    !anomaly.claimed && [NO_THREAD_PANICS.name, STAYS_UP.name].contains(&&*anomaly.breaks)
-}
-
 impl Run {
     /// Handles what the processes reported in this step, and those that exited in it.
     pub(super) fn collect_exits(&mut self) {
@@ -35,9 +24,7 @@ impl Run {
                 Report::Unsupported(what) => self.emit(host, UNSUPPORTED, vec![("what", FieldValue::Text(what))]),
                 Report::Panic(..) if has_exited.contains(&host) => {}
                 Report::Panic(message, place) => {
-                    let sentence = format!("a thread of {} panicked: {message}", host_name(&self.nodes, host));
-                    self.warn(NO_THREAD_PANICS, sentence, self.time());
-
+                    self.warn_of_thread_panic(host, &message);
                     let panic = ProcessExit { time: self.time(), host, how: Exit::Panic, message, place };
                     self.thread_panics.entry(host).or_insert(panic);
                 }
@@ -103,26 +90,6 @@ impl Run {
             self.restarts.push(exit.clone());
         }
         restarts
-    }
-
-    /// Names the node that its supervisor had to start most often, if that was more than once.
-    pub(super) fn warn_of_restarts(&mut self) {
-        let exits_of = |node: Host| self.restarts.iter().filter(|exit| exit.host == node).collect::<Vec<_>>();
-        let most = (0..self.supervised).rev().map(exits_of).max_by_key(Vec::len).unwrap_or_default();
-
-        if let [_, .., last] = most[..] {
-            let node = &self.nodes[last.host];
-            let sentence =
-                format!("{node} exited and was restarted {} times, at last with: {}", most.len(), last.message);
-            self.warn(STAYS_UP, sentence, last.time);
-        }
-    }
-
-    /// Keeps the first warning of each kind.
-    fn warn(&mut self, rule: Rule, sentence: String, at: u64) {
-        if self.findings.iter().all(|finding| finding.name != rule.name) {
-            self.findings.push(Finding { name: rule.name, claim: Some(rule.into()), sentence, at });
-        }
     }
 
     /// Delivers the signal that the nodes in their grace period are due to get.

@@ -9,7 +9,9 @@ use crate::spec::RunSpec;
 
 /// In a plan that does not read first, the final reads end when none has succeeded for this time.
 const FINAL_READS_MS: u64 = 10_000;
-/// The time for the setup in the harsh simulation. Its time to recover would leave none for the faults.
+/// A final state that is right within this time deserves no warning.
+const QUICK_CONVERGENCE_MS: u64 = 5_000;
+/// In the harsh simulation, the setup may take as long as the load, and at least this time.
 const SETUP_MS: u64 = 5_000;
 
 /// The part of a plan that decides when each phase ends.
@@ -28,7 +30,7 @@ impl Limits {
     pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Limits {
         let RunSpec { stop_ms, recovery_ms, quiet_ms, reads_first, .. } = *spec;
         Limits {
-            setup_ms: has_setup.then_some(if spec.harsh.is_some() { SETUP_MS } else { recovery_ms }),
+            setup_ms: has_setup.then_some(if spec.harsh.is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms }),
             stop_ms,
             recovery_ms,
             healed: spec.healed.to_vec(),
@@ -54,7 +56,7 @@ impl Run {
         let healed = self.time();
 
         let heals_all = limits.healed.len() == self.nodes.len();
-        let mut steps = HealedRun { run: self, limits: &limits, heals_all, recovered: None };
+        let mut steps = HealedRun { run: self, limits: &limits, heals_all, recovered: None, waited_ms: 0 };
         let ended = steps.end().await;
 
         let phases = Phases { begun, healed, recovered: steps.recovered, ended: self.time() };
@@ -102,6 +104,8 @@ struct HealedRun<'a> {
     heals_all: bool,
     /// The time at which the cluster served all clients again.
     recovered: Option<u64>,
+    /// The pauses between repeated rounds.
+    waited_ms: u64,
 }
 
 impl HealedRun<'_> {
@@ -129,6 +133,12 @@ impl HealedRun<'_> {
         let mut ended = self.limits.ending.perform(self).await;
         if ended.skipped_probes {
             self.recovered = Some(self.run.time());
+        }
+
+        // No backoff that began during the faults explains such a wait.
+        let is_slow = self.waited_ms > self.limits.stop_ms.max(QUICK_CONVERGENCE_MS);
+        if is_slow && ended.has_converged && self.run.shared.skips_idle_time {
+            self.run.warn_of_slow_convergence(self.waited_ms);
         }
 
         if !self.run.must_recover() || self.recovered.is_none() {
@@ -205,8 +215,8 @@ impl Steps for HealedRun<'_> {
         }
 
         // A fault may have delayed messages by seconds, and replicas may differ until these arrive.
-        let retransmission = if self.heals_all { self.run.engine.last_retransmission() } else { None };
-        let last_arrival = self.run.mailboxes.last_arrival().max(retransmission).unwrap_or(0);
+        let last_packet = if self.heals_all { self.run.engine.last_arrival() } else { None };
+        let last_arrival = self.run.mailboxes.last_arrival().max(last_packet).unwrap_or(0);
         self.run.rest_until((self.run.step + quiet_ms).max(last_arrival + quiet_ms / 2)).await;
     }
 
@@ -214,6 +224,7 @@ impl Steps for HealedRun<'_> {
         if self.run.shared.phase.get() < Phase::Recovery {
             self.end_remaining_faults().await;
         }
+        self.waited_ms += milliseconds;
         self.run.advance_until(self.run.step + milliseconds, |_| false).await;
         !self.run.broken
     }

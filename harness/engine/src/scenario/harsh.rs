@@ -6,8 +6,8 @@
 //! | 1 | all clients send each operation in the same millisecond, in every other such seed to the same node |
 //! | 3 | outages of up to two minutes |
 
-mod felt;
 mod outages;
+mod relevant;
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::{ModeInfo, Recovery};
 
-use super::{OPERATIONS_PER_SECOND, Scenario, kinds};
+use super::{OPERATIONS_PER_SECOND, Scenario, details, kinds};
 use crate::chance::Seed;
 use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Partition};
 use crate::plan::{Harsh, LASTING_MS, Plan, PlanError};
@@ -29,12 +29,14 @@ use crate::simulation::usage::Usage;
 const RECOVERY: Duration = Duration::from_secs(120);
 
 /// What a test knows about its service.
-pub struct Subject<'a> {
+#[derive(Clone)]
+pub struct ServiceProfile<'a> {
     pub scenario: &'a Scenario,
     pub mode: &'a ModeInfo,
     /// The stand-ins that are real servers.
     pub servers: Vec<&'a String>,
     pub has_open_load: bool,
+    pub has_invariants: bool,
     pub usage: Usage,
     pub schedules: Schedules,
     pub recovery: Option<Duration>,
@@ -43,17 +45,17 @@ pub struct Subject<'a> {
 #[derive(Clone, Copy, PartialEq)]
 enum Style {
     Waves,
-    Crowd { at_one_node: bool },
+    Lockstep { at_one_node: bool },
     Outages,
 }
 
-impl Subject<'_> {
-    pub fn harshen(&self, mut plan: Plan) -> Result<Plan, PlanError> {
+impl ServiceProfile<'_> {
+    pub fn harsh_plan(&self, mut plan: Plan) -> Result<Plan, PlanError> {
         let seed = Seed(plan.seed).below("harsh");
         let style = self.style(plan.seed);
         let mut faults = plan.fault_specs()?;
         if self.scenario.kinds().is_none() {
-            felt::adapt(self, &plan, &mut faults);
+            relevant::adapt(self, &plan, &mut faults);
         }
 
         let mut harsh = Harsh { chances: self.chances(&plan, style, &mut seed.stream("chances")), ..Harsh::default() };
@@ -63,10 +65,10 @@ impl Subject<'_> {
 
         match style {
             Style::Waves => {}
-            Style::Crowd { at_one_node } => {
+            Style::Lockstep { at_one_node } => {
                 plan.latency_ms[1] = plan.latency_ms[0];
                 plan.clients.iter_mut().flat_map(|client| &mut client.operations).for_each(|step| step.after_ms = 0);
-                if at_one_node {
+                if at_one_node && plan.deployment().regions.is_empty() {
                     harsh.home = self.own_nodes(&plan.healed).choose(&mut seed.stream("home")).cloned();
                 }
             }
@@ -75,33 +77,36 @@ impl Subject<'_> {
 
         plan.recovery_ms = self.recovery_ms(&plan);
         plan.store_harsh(&harsh);
+        plan.store_simulation(details::draw(&faults, self.mode, Seed(plan.seed)));
         Ok(plan.with_faults(&faults))
     }
 
     fn style(&self, seed: u64) -> Style {
-        let allows_outages = self.scenario.rollout().is_none() && self.scenario.operations.is_none();
+        if self.has_open_load {
+            return Style::Waves;
+        }
+
         match seed % 8 {
-            _ if self.has_open_load => Style::Waves,
-            1 => Style::Crowd { at_one_node: true },
-            5 => Style::Crowd { at_one_node: false },
-            3 | 7 if allows_outages => Style::Outages,
+            1 => Style::Lockstep { at_one_node: true },
+            5 => Style::Lockstep { at_one_node: false },
+            3 | 7 if self.scenario.rollout().is_none() => Style::Outages,
             _ => Style::Waves,
         }
     }
 
     /// Some plans lack each kind, because choices can also hide a bug.
-    fn chances(&self, plan: &Plan, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
-        let always_races = matches!(style, Style::Crowd { .. }) || self.schedules == Schedules::Random;
+    fn chances(&self, plan: &Plan, style: Style, random: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
+        let always_races = matches!(style, Style::Lockstep { .. }) || self.schedules == Schedules::Random;
         // A wait is a short pause of one thread. It would also lower the capacity that an open load measures.
         let may_wait = self.possible(plan).contains(&Kind::Pause) && !self.has_open_load;
 
         let mut chances = Vec::new();
         for kind in ChoiceKind::ALL {
-            let percent = [3, 10, 30][chance.random_range(0..3)];
-            let longest_ms = if may_wait { [0, 4, 4, 16][chance.random_range(0..4)] } else { 0 };
+            let percent = [3, 10, 30][random.random_range(0..3)];
+            let longest_ms = if may_wait { [0, 4, 4, 16][random.random_range(0..4)] } else { 0 };
             let wait_ms = if kind == ChoiceKind::Split { [1, 1 + longest_ms] } else { [0, longest_ms] };
 
-            if chance.random_ratio(3, 4) || always_races && kind != ChoiceKind::Split {
+            if random.random_ratio(3, 4) || always_races && kind != ChoiceKind::Split {
                 chances.push(Chance { kind, percent, after: None, wait_ms });
             }
         }
@@ -112,8 +117,10 @@ impl Subject<'_> {
     fn recovery_ms(&self, plan: &Plan) -> u64 {
         let own = match self.recovery {
             Some(own) => own,
-            // Such a system passes anyway, after the whole time.
-            None if self.mode.recovery == Recovery::Never => return plan.recovery_ms,
+            // Such a system may use up the whole time in every run, so it gets more only after long outages.
+            None if self.mode.recovery == Recovery::Never && plan.stop_ms == self.scenario.stop_ms => {
+                return plan.recovery_ms;
+            }
             None => self.mode.timeouts.iter().map(|timeout| timeout.saturating_mul(4)).fold(RECOVERY, Duration::max),
         };
 
@@ -149,7 +156,7 @@ impl Subject<'_> {
 fn waves(plan: &Plan, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
     let operations = plan.clients.iter().map(|client| client.operations.len() as u64).max().unwrap_or(0);
     let all_ms = plan.stop_ms.min(operations * 1_000 / OPERATIONS_PER_SECOND);
-    let size = if matches!(style, Style::Crowd { .. }) { 1 } else { chance.random_range(2..=8) };
+    let size = if matches!(style, Style::Lockstep { .. }) { 1 } else { chance.random_range(2..=8) };
 
     (0..operations).map(|position| (position - position % size) * all_ms / operations).collect()
 }

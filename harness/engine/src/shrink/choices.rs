@@ -17,7 +17,6 @@ impl Search<'_> {
             return;
         }
 
-        self.cut_early_events();
         self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.chances.clear())]);
         self.cut_chances();
         self.raise_chances();
@@ -78,10 +77,9 @@ impl Search<'_> {
         });
 
         self.timings = 1;
-        if self.take_first(vec![listed]).is_some() {
-            self.cut_choices();
-            self.cut_until_stable();
-        }
+        self.take_first(vec![listed]);
+        self.cut_choices();
+        self.cut_until_stable();
     }
 
     pub fn cut_choices(&mut self) {
@@ -102,7 +100,7 @@ impl Search<'_> {
         }
 
         for (at, choice) in harsh.choices.iter().enumerate() {
-            let wait_ms = choice.wait_ms.min((choice.kind == ChoiceKind::Split).into());
+            let wait_ms = if choice.kind == ChoiceKind::Split { 1 } else { 0 };
             self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.choices[at].wait_ms = wait_ms)]);
         }
     }

@@ -112,7 +112,12 @@ impl Search<'_> {
                 });
                 plan
             };
-            let smaller: Vec<(usize, Plan)> = (0..).zip((1..8).rev().map(later)).collect();
+            let mut smaller: Vec<(usize, Plan)> = (0..).zip((1..8).rev().map(later)).collect();
+            if self.best.plan.harsh().is_some() {
+                // Each run may start a real server, and all plans without operations end at once.
+                smaller.retain(|(_, plan)| plan.operations() > 0);
+            }
+
             if self.take_smaller(smaller.into_iter()).is_none() {
                 return;
             }

@@ -1,4 +1,4 @@
-//! Runs the hosts with turmoil. The trait [`Engine`] hides turmoil, so that another simulator can replace it.
+//! The trait [`Engine`], which runs the hosts, and its implementation on the hosts and the TCP of turmoil.
 
 pub(crate) mod runtimes;
 mod shared_host;
@@ -79,8 +79,8 @@ pub trait Engine {
         0
     }
 
-    /// The step by which connections have sent their lost data again.
-    fn last_retransmission(&self) -> Option<u64> {
+    /// The step by which late packets have arrived, and lost ones have been sent again.
+    fn last_arrival(&self) -> Option<u64> {
         None
     }
 }

@@ -27,9 +27,9 @@ use shakedown_machine::kernel::{Keepalive, Options};
 use super::choices::Chooser;
 use super::current::step;
 use super::host::Host;
-use packet::{Kind, Link, Packet, SocketId};
+use packet::{Kind, Link, Packet, Route, SocketId};
 use ports::Ports;
-use socket::{Owner, Role, Socket};
+use socket::{Datagrams, Owner, Role, Socket};
 use tcp::Connection;
 
 pub use calls::Descriptor;
@@ -37,8 +37,8 @@ pub use network::Network;
 pub use tcp::LONGEST_TIMEOUT_MS;
 
 /// The keepalive of clients and stand-ins. They are not under test, so they must not wait forever for a machine that has
-/// lost power, nor keep its locks.
-const KEEPALIVE_OF_OTHERS: Keepalive = Keepalive { idle_ms: 10_000, interval_ms: 10_000, probes: 9 };
+/// lost power, nor keep its locks. Its probes outlast the longest outage.
+const KEEPALIVE_OF_OTHERS: Keepalive = Keepalive { idle_ms: 10_000, interval_ms: 10_000, probes: 15 };
 
 thread_local! {
     static KERNEL: RefCell<Option<Kernel>> = const { RefCell::new(None) };
@@ -70,7 +70,7 @@ pub struct Kernel {
 struct Machine {
     address: IpAddr,
     has_power: bool,
-    /// It applies to all sockets that do not ask for an earlier one.
+    /// The keepalive of all sockets that do not ask for an earlier one.
     keepalive: Option<Keepalive>,
     ports: Ports,
     sockets_opened: u32,
@@ -201,12 +201,15 @@ impl Kernel {
     }
 
     /// The step by which every connection that has lost segments will have sent them again.
-    pub fn last_retransmission(&mut self) -> Option<u64> {
+    fn last_retransmission(&mut self) -> Option<u64> {
+        /// Younger segments are probably on their way.
+        const LATE_MS: u64 = 10;
+
         let connections = self.sockets.iter_mut().flatten().filter_map(|socket| socket.connection());
         let waiting = connections.filter(|connection| !connection.is_over() && connection.outgoing.awaits_ack());
 
         let timers = waiting.filter_map(|connection| connection.outgoing.timer.as_ref());
-        timers.filter(|timer| timer.retries > 0).map(|timer| timer.expires).max()
+        timers.filter(|timer| timer.since + LATE_MS < step()).map(|timer| timer.expires).max()
     }
 
     /// The first step in which a socket may send. It may lie in the past.
@@ -287,10 +290,28 @@ impl Kernel {
         }
     }
 
+    /// The socket that gets a datagram or a new connection. Among those that share a port, the sender's port decides.
+    fn receiver_of(&self, packet: &Packet) -> Option<SocketId> {
+        let Route { from, to, .. } = packet.route;
+        let mut candidates = Vec::new();
+        for id in self.machines[to.host].ports.bound_to(to.address) {
+            match (&self.sockets[id.0].as_ref()?.role, packet.kind) {
+                (Role::Listener(_), Kind::Syn) | (Role::Datagrams(Datagrams { peer: None, .. }), Kind::Datagram) => {
+                    candidates.push(id)
+                }
+                (Role::Datagrams(datagrams), Kind::Datagram) if datagrams.peer == Some(from.address) => {
+                    return Some(id);
+                }
+                _ => {}
+            }
+        }
+        Some(candidates[usize::from(from.address.port()).checked_rem(candidates.len())?])
+    }
+
     fn receive_datagram(&mut self, packet: Packet, link: &mut dyn Link) {
         link.arrived(&packet);
 
-        let Some(id) = self.machines[packet.route.to.host].ports.receiver(&packet.route, false) else { return };
+        let Some(id) = self.receiver_of(&packet) else { return };
         if let Some(Socket { role: Role::Datagrams(datagrams), options, .. }) = self.socket(id) {
             datagrams.receive(packet, options);
             self.announce(id);
@@ -299,7 +320,7 @@ impl Kernel {
 
     fn receive_syn(&mut self, packet: Packet, now: u64, link: &mut dyn Link) {
         let route = packet.route.reversed();
-        if let Some(id) = self.machines[route.from.host].ports.receiver(&packet.route, true)
+        if let Some(id) = self.receiver_of(&packet)
             && let Some(&mut Socket { role: Role::Listener(ref listener), options, .. }) = self.socket(id)
         {
             // Linux ignores the packet, so the client tries again.

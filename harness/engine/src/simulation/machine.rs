@@ -178,7 +178,7 @@ fn sleep(duration: Duration) {
 }
 
 /// The time by which blocking calls have advanced the current machine's clock.
-fn lead() -> Duration {
+pub(super) fn lead() -> Duration {
     let lead = |machine: &mut Machine| match machine.busy_until {
         until if until <= machine.last.0 => Duration::ZERO,
         until => until.saturating_sub(START_UPTIME + RUNTIME_START + machine.clock.monotonic()),

@@ -49,6 +49,10 @@ impl Network for Sockets {
         reactor::is_stepping()
     }
 
+    fn reason_for_deadlock(&self) -> Option<&'static str> {
+        reactor::reason_for_deadlock()
+    }
+
     fn reactor_polled(&self, idle_for: Option<Duration>) {
         reactor::polled(idle_for);
     }

@@ -110,7 +110,10 @@ impl ErasedTest<'_> {
         let mut progress = Progress::new(&self.pairing.system().name, seeds.len() as u64);
         let _root = directory::prepare(&self.out).map_err(test_failure)?;
         // The first seed runs twice, because the verdict on a nondeterministic service would be meaningless.
-        let (first_seed, first) = (seeds[0], Recorded::of(&self.run(seeds[0])?));
+        let first_seed = seeds[0];
+        let first_run = self.run(first_seed)?;
+        let first = Recorded::of(&first_run);
+
         let jobs: Vec<Job<'_>> = seeds
             .iter()
             .map(|&seed| Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false })
@@ -159,7 +162,8 @@ impl ErasedTest<'_> {
                 Err(test_failure("no planned operation succeeded in any run, so the claims were not tested").into())
             }
             Some((block, record, recorded)) => {
-                if let Some(differs) = recorded.differs_from(&Recorded::of(&self.run(record.seed)?)) {
+                let again = if record.seed == first_seed { first_run } else { self.run(record.seed)? };
+                if let Some(differs) = recorded.differs_from(&Recorded::of(&again)) {
                     return Err(Stop::Differs(record.seed, differs));
                 }
                 if let Some(twice) =
@@ -167,7 +171,7 @@ impl ErasedTest<'_> {
                 {
                     return Err(Stop::Differs(record.seed, twice.sentence.clone()));
                 }
-                let block = self.minimal_reproduction(&record).unwrap_or(block);
+                let block = self.minimal_reproduction(&record, again).unwrap_or(block);
                 let before = runs.iter().take_while(|run| run.verdict == VerdictWord::Valid).count();
                 let runs = if before == 1 { "run" } else { "runs" };
                 Err(TestFailure(format!("failed after {before} passing {runs}\n{block}")).into())
@@ -197,11 +201,7 @@ impl ErasedTest<'_> {
     }
 
     /// Returns the report of a minimal reproduction, or `None` if the run is not reproducible.
-    fn minimal_reproduction(&self, record: &RunRecord) -> Option<String> {
-        let failing = self.pairing.run(self.pairing.draw(&self.scenario, record.seed).ok()?).ok()?;
-        if failing.record.events_hash != record.events_hash {
-            return None;
-        }
+    fn minimal_reproduction(&self, record: &RunRecord, failing: JudgedRun) -> Option<String> {
         let exit = record.anomalies.iter().find(|anomaly| failing.execution.exit(anomaly).is_some());
         if let Some(folder) = record.directory.as_ref().filter(|_| self.plans.servers.names().next().is_some()) {
             let note = "reducing it may take minutes with a real server";

@@ -9,8 +9,8 @@ use super::service::Service;
 use crate::catalogue::{Pairing, Replanned};
 use crate::chance::Seed;
 use crate::faults::{AnyFault, GracefulStop};
-use crate::plan::{Harsh, Moment, Plan, PlanError};
-use crate::scenario::harsh::Subject;
+use crate::plan::{Harsh, LASTING_MS, Moment, Plan, PlanError};
+use crate::scenario::harsh::ServiceProfile;
 use crate::scenario::stand_ins::redraw_for_server;
 use crate::scenario::{Scenario, next_id};
 use crate::simulation::schedules::Schedules;
@@ -59,7 +59,7 @@ impl<'a> Plans<'a> {
             plan.quiet_ms = (idle.as_millis() as u64).max(1);
         }
         if let Some(recovery) = self.service.recovery {
-            plan.recovery_ms = recovery.as_millis() as u64;
+            plan.recovery_ms = recovery.as_millis().min(LASTING_MS.into()) as u64;
         }
         self.servers.record_in(&mut plan);
 
@@ -86,16 +86,17 @@ impl Replanned for Plans<'_> {
         let plan = self.mild_plan(scenario, seed)?;
         let Some(usage) = *self.usage() else { return Ok(plan) };
 
-        let subject = Subject {
+        let service = ServiceProfile {
             scenario,
             mode: &self.base.system().modes[0],
             servers: self.servers.names().collect(),
             has_open_load: self.base.has_open_load(),
+            has_invariants: self.service.has_invariants,
             usage,
             schedules: self.schedules,
             recovery: self.service.recovery,
         };
-        subject.harshen(plan)
+        service.harsh_plan(plan)
     }
 }
 

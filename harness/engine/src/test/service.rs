@@ -20,6 +20,8 @@ pub struct Service {
     pub idle: Option<Duration>,
     pub recovery: Option<Duration>,
     pub is_mild: bool,
+    /// True if the system has invariants of its own.
+    pub has_invariants: bool,
     /// Each rule over events, with the name of its event.
     event_rules: Vec<(Rule, &'static str, NewInvariant)>,
 }

@@ -71,7 +71,7 @@ pub struct Scheduler {
     pub connections: BTreeMap<u32, Connection>,
     /// The connections that the server has not accepted yet, oldest first.
     backlog: VecDeque<u32>,
-    /// The connections whose process had a turn. The caller clears the set.
+    /// The connections that have news, or whose own process had a turn. The caller clears the set.
     pub active: BTreeSet<u32>,
     /// The calls that the gate has refused. The caller clears the set.
     pub refusals: BTreeSet<&'static str>,
@@ -279,8 +279,12 @@ impl Scheduler {
     fn transfer(&mut self, pid: Pid, waits_to_write: bool) -> io::Result<bool> {
         let mut continues = false;
         for (id, connection) in self.connections.iter_mut().filter(|(_, connection)| connection.owner == pid) {
-            self.active.insert(*id);
-            continues |= connection.read() && waits_to_write;
+            let has_output = connection.read();
+            if has_output || connection.is_closed_by_server || self.forks_backends {
+                self.active.insert(*id);
+            }
+
+            continues |= has_output && waits_to_write;
             continues |= connection.write();
             if connection.output.len() > MOST_OUTPUT {
                 return Err(self.stuck(pid, &format!("{} MiB of output on one connection", MOST_OUTPUT >> 20)));

@@ -13,10 +13,13 @@ use http_body_util::BodyExt;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use shakedown::kv::KvOperation;
+#[cfg(not(target_os = "linux"))]
 use shakedown::net::{TcpListener, TcpStream};
 use shakedown::prelude::*;
 use shakedown::serde_json::{self, json};
 use shakedown::tokio::{self, sync::Mutex, time};
+#[cfg(target_os = "linux")]
+use tokio::net::{TcpListener, TcpStream};
 
 #[derive(Clone)]
 struct Shop {

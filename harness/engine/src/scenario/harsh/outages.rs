@@ -12,9 +12,9 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use super::Subject;
+use super::ServiceProfile;
 use crate::chance::Seed;
-use crate::faults::{Kind, Need, Runner};
+use crate::faults::{Kind, Need, Runner, one_of};
 use crate::plan::{LASTING_MS, Moment, Plan};
 use crate::scenario::next_id;
 use crate::spec::FaultSpec;
@@ -44,18 +44,19 @@ const MOST_OUTAGES: usize = 12;
 /// two ordinary runs.
 const IDLE_TURNS: u64 = 8_000;
 
-pub fn insert(subject: &Subject, plan: &mut Plan, faults: &mut Vec<FaultSpec>, not_before_ms: &mut [u64]) {
+pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultSpec>, not_before_ms: &mut [u64]) {
     let seed = Seed(plan.seed).below("outages");
     let chance = &mut seed.stream("when");
-    let possible = subject.possible(plan);
-    let kinds: Vec<Kind> = KINDS.into_iter().filter(|kind| possible.contains(kind) && subject.feels(*kind)).collect();
+    let possible = service.possible(plan);
+    let kinds: Vec<Kind> =
+        KINDS.into_iter().filter(|kind| possible.contains(kind) && service.is_exposed_to(*kind)).collect();
 
     // Some operations come before the first outage, and some after the last.
     let most = MOST_OUTAGES.min((not_before_ms.len() / OPERATIONS).saturating_sub(2));
     if most == 0 || kinds.is_empty() || plan.stop_ms > LASTING_MS / 2 {
         return;
     }
-    let lengths = lengths(most, subject.usage.idle_turns, chance);
+    let lengths = lengths(most, service.usage.idle_turns, chance);
 
     let (earlier, afterwards) = not_before_ms.split_at_mut(not_before_ms.len() - OPERATIONS);
     let first = earlier.len() - lengths.len() * OPERATIONS;
@@ -63,7 +64,7 @@ pub fn insert(subject: &Subject, plan: &mut Plan, faults: &mut Vec<FaultSpec>, n
     end_faults(faults, now_ms);
     plan.healed = plan.nodes.clone();
 
-    for (operations, lasts_ms) in earlier[first..].chunks_mut(OPERATIONS).zip(lengths) {
+    for (operations, lasts_ms) in earlier[first..].chunks_mut(OPERATIONS).zip(lengths.iter().copied()) {
         let at_ms = now_ms + chance.random_range(10..=100);
         operations[..BURST].fill(now_ms);
         for (nth, time) in (1..).zip(&mut operations[BURST..]) {
@@ -72,14 +73,19 @@ pub fn insert(subject: &Subject, plan: &mut Plan, faults: &mut Vec<FaultSpec>, n
 
         let id = next_id(faults);
         let kind = *kinds.choose(chance).expect("there is a kind");
-        let fault = subject.fault_of(target(subject, plan, kind, chance), kind, chance);
+        let fault = service.fault_of(&target(service, plan, kind, chance), kind, chance);
         faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
 
         // Connections take a while to come back.
         now_ms = at_ms + lasts_ms + chance.random_range(0..2_000);
     }
 
-    let later_by = now_ms - afterwards[0];
+    // `Invariant::finish` is asked only once, so a backoff that began in the last outage must be over by then.
+    if service.has_invariants {
+        now_ms += lengths[lengths.len() - 1];
+    }
+
+    let later_by = now_ms.saturating_sub(afterwards[0]);
     afterwards.iter_mut().for_each(|time| *time += later_by);
     plan.stop_ms += later_by;
 }
@@ -97,8 +103,8 @@ fn lengths(most: usize, idle_turns: u64, chance: &mut Xoshiro256PlusPlus) -> Vec
 
 /// Ends the faults that have fixed times. A test that asks for a signal gets it in every seed.
 fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
+    faults.retain(|fault| fault.lasts_ms < LASTING_MS);
     faults.retain_mut(|fault| match fault.begins {
-        _ if fault.lasts_ms >= LASTING_MS => false,
         Moment::At { at_ms } if !fault.kind().needs(Need::Signals) => {
             fault.lasts_ms = fault.lasts_ms.min(end_ms.saturating_sub(at_ms));
             at_ms < end_ms
@@ -107,8 +113,13 @@ fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
     });
 }
 
-fn target<'p>(subject: &Subject, plan: &'p Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> &'p String {
-    let mut nodes: Vec<&String> = plan.nodes.iter().collect();
-    nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !subject.servers.contains(node));
-    nodes.choose(chance).expect("a plan has a node that is no server")
+/// A node or a role.
+fn target(service: &ServiceProfile, plan: &Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> String {
+    if !service.mode.roles.is_empty() && chance.random_bool(0.5) {
+        return one_of(service.mode.roles, chance);
+    }
+
+    let mut nodes = plan.nodes.clone();
+    nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !service.servers.contains(&node));
+    nodes.choose(chance).cloned().expect("a plan has a node that is no server")
 }

@@ -101,12 +101,14 @@ impl Engine for Runtimes {
             self.turns += 1;
             let running = slot.running.as_mut().expect("only a running process has work");
             let run = || catch_unwind(AssertUnwindSafe(|| running.run(step)));
-            if let Err(panicked) = current::stepping(host, || machine::with_steady_clock(run)) {
-                // The runtime has shut down. The runner ends the process.
-                running.blocked_until = u64::MAX;
-                return Poll::Ready(Err(StepError::Panicked(panicked)));
+            match current::stepping(host, || machine::with_steady_clock(run)) {
+                Ok(departure) => self.network.delay_until(host, departure),
+                Err(panicked) => {
+                    // The runtime has shut down. The runner ends the process.
+                    running.blocked_until = u64::MAX;
+                    return Poll::Ready(Err(StepError::Panicked(panicked)));
+                }
             }
-            self.network.delay_until(host, running.blocked_until);
         }
         Poll::Ready(Ok(()))
     }
@@ -164,7 +166,7 @@ impl Engine for Runtimes {
         self.turns
     }
 
-    fn last_retransmission(&self) -> Option<u64> {
-        kernel::with(|kernel| kernel.last_retransmission()).flatten()
+    fn last_arrival(&self) -> Option<u64> {
+        self.network.last_arrival()
     }
 }

@@ -229,7 +229,7 @@ impl machine::File for Handle {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.sync_blocking()
+        preemption::around("sync", self.opened_at(), || self.sync_blocking())
     }
 
     fn metadata(&self) -> machine::Metadata {

@@ -12,8 +12,9 @@ use super::packet::{Endpoint, Kind, Packet, Route, SocketId};
 use super::socket::{Datagrams, Listener, Owner, Role, Socket};
 use super::tcp::Connection;
 use crate::simulation::choices::{ChoiceKind, Point};
+use crate::simulation::engine::runtimes::reactor;
 use crate::simulation::event::FieldValue;
-use crate::simulation::host::Host;
+use crate::simulation::host::{Host, NOBODY};
 use crate::simulation::{host_context, process, spans};
 
 /// A process's handle of a socket. Dropping it closes the socket.
@@ -46,7 +47,9 @@ impl Descriptor {
     /// Like [`Descriptor::call`], for a call after which a connection may have something to send.
     fn change<R>(&self, act: impl FnOnce(&mut Kernel, &mut Socket) -> R) -> io::Result<R> {
         self.call(|kernel, socket| {
-            kernel.active.push(self.0);
+            if kernel.active.last() != Some(&self.0) {
+                kernel.active.push(self.0);
+            }
             act(kernel, socket)
         })
     }
@@ -78,7 +81,10 @@ impl Kernel {
             (socket.host, Ipv4Addr::LOCALHOST.into())
         } else {
             let host = self.machines.iter().position(|machine| machine.address == to.ip());
-            (host.ok_or(ErrorKind::NetworkUnreachable)?, self.machines[socket.host].address)
+            if host.is_none() && socket.is_stream() {
+                return Err(ErrorKind::NetworkUnreachable.into());
+            }
+            (host.unwrap_or(NOBODY), self.machines[socket.host].address)
         };
 
         self.bind_if_needed(id, socket)?;
@@ -93,7 +99,7 @@ impl Kernel {
 
     fn write(&self, socket: &mut Socket, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let Role::Stream(stream) = &mut socket.role else { return Poll::Ready(Err(ErrorKind::BrokenPipe.into())) };
-        let length = ready!(stream.connection.admit(bytes.len()))?;
+        let length = ready!(stream.connection.admit(bytes.len())).inspect_err(|_| reactor::count_futile_call())?;
         if length == 0 {
             return Poll::Ready(Ok(0));
         }
@@ -191,10 +197,12 @@ impl shakedown_machine::Socket for Descriptor {
         self.change(|_, socket| match &mut socket.role {
             Role::Stream(stream) => {
                 let length = ready!(stream.connection.read(into, peek))?;
-                if length > 0 && self.0.is_accepted() {
+                if length == 0 {
+                    reactor::count_futile_call();
+                } else if self.0.is_accepted() {
                     stream.question = stream.connection.incoming.last_message;
                     spans::handle(stream.question);
-                } else if length > 0 {
+                } else {
                     stream.question = None;
                 }
                 Poll::Ready(Ok((length, None)))

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use super::packet::{Kind, Link, Packet, SocketId};
 use super::wire::Wire;
 use crate::simulation::fabric::{Due, Fabric};
-use crate::simulation::host::{Host, LinkRules};
+use crate::simulation::host::{Host, LinkRules, NOBODY};
 use crate::simulation::tap::Content;
 
 pub struct Network {
@@ -17,10 +17,18 @@ pub struct Network {
 struct InFlight {
     /// Sorted by the step of their arrival.
     packets: VecDeque<(u64, Packet)>,
-    /// For each socket, the arrival of its last packet. No later one overtakes it.
-    last_arrivals: Vec<u64>,
+    /// Indexed by the sender.
+    last_segments: Vec<LastSegment>,
     /// For each host, the step in which the writes of its process leave at the earliest.
     departures: Vec<u64>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct LastSegment {
+    /// The arrival that it would have without earlier segments. Gaps count from here, so that they do not add up.
+    alone: u64,
+    /// No later segment overtakes it.
+    arrival: u64,
 }
 
 impl InFlight {
@@ -31,19 +39,21 @@ impl InFlight {
 
     fn schedule_in_order(&mut self, due: u64, packet: Packet) {
         let SocketId(sender) = packet.route.sender;
-        if self.last_arrivals.len() <= sender {
-            self.last_arrivals.resize(sender + 1, 0);
+        if self.last_segments.len() <= sender {
+            self.last_segments.resize(sender + 1, LastSegment::default());
         }
 
-        let due = due.max(self.last_arrivals[sender] + packet.gap_ms);
-        self.last_arrivals[sender] = due;
-        self.schedule(due, packet);
+        let last = &mut self.last_segments[sender];
+        let alone = if packet.gap_ms > 0 { due.max(last.alone + packet.gap_ms) } else { due };
+        let arrival = alone.max(last.arrival);
+        *last = LastSegment { alone, arrival };
+        self.schedule(arrival, packet);
     }
 }
 
 impl Network {
     pub fn new(seed: u64, hosts: usize) -> Network {
-        let in_flight = InFlight { packets: VecDeque::new(), last_arrivals: Vec::new(), departures: vec![0; hosts] };
+        let in_flight = InFlight { packets: VecDeque::new(), last_segments: Vec::new(), departures: vec![0; hosts] };
         Network { wire: Wire::new(seed, hosts), in_flight }
     }
 
@@ -63,8 +73,18 @@ impl Network {
         super::with(|kernel| kernel.next_step()).unwrap_or(u64::MAX).min(next_delivery)
     }
 
+    /// The step by which late packets have arrived, and lost ones have been sent again.
+    pub fn last_arrival(&self) -> Option<u64> {
+        let retransmission = super::with(|kernel| kernel.last_retransmission()).flatten();
+        self.in_flight.packets.back().map(|(due, _)| *due).max(retransmission)
+    }
+
     /// Takes what the kernels send in this step, and delivers what arrives in the next one.
     pub fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
+        if self.next_step() > step {
+            return;
+        }
+
         let mut link = Carrier { in_flight: &mut self.in_flight, fabric, rules, step };
         super::with(|kernel| {
             kernel.transmit(step, &mut link);
@@ -154,6 +174,7 @@ fn content_of(packet: &Packet) -> Content {
 impl Link for Carrier<'_> {
     fn send(&mut self, packet: &mut Packet) {
         match packet.kind {
+            Kind::Datagram if packet.route.to.host == NOBODY => {}
             _ if packet.route.is_loopback() => self.in_flight.schedule_in_order(self.step + 1, packet.clone()),
             Kind::Datagram => self.send_datagram(packet.clone()),
             _ => self.send_segment(packet),

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 
-use super::packet::{Route, SocketId};
+use super::packet::SocketId;
 use super::socket::Socket;
 
 /// `net.ipv4.ip_local_port_range`.
@@ -25,8 +25,12 @@ struct Binding {
 }
 
 impl Binding {
-    fn covers(&self, ip: IpAddr, is_stream: bool) -> bool {
-        self.is_stream == is_stream && (self.ip == ip || self.ip.is_unspecified() || ip.is_unspecified())
+    fn covers(&self, ip: IpAddr) -> bool {
+        self.ip == ip || self.ip.is_unspecified() || ip.is_unspecified()
+    }
+
+    fn conflicts_with(&self, other: &Binding) -> bool {
+        self.is_stream == other.is_stream && self.covers(other.ip) && !(self.is_shared && other.is_shared)
     }
 }
 
@@ -41,10 +45,10 @@ impl Ports {
             socket: id,
             ip: address.ip(),
             is_stream: socket.is_stream(),
-            is_shared: socket.options.reuses_port,
+            is_shared: socket.options.reuses_port || socket.options.reuses_address && !socket.is_stream(),
         };
         let bindings = self.bound.entry(address.port()).or_default();
-        if bindings.iter().any(|old| old.covers(new.ip, new.is_stream) && !(old.is_shared && new.is_shared)) {
+        if bindings.iter().any(|old| old.conflicts_with(&new)) {
             return Err(ErrorKind::AddrInUse.into());
         }
 
@@ -67,12 +71,8 @@ impl Ports {
         }
     }
 
-    /// The socket that gets a datagram or a new connection. Among those that share a port, the sender's port decides.
-    pub fn receiver(&self, route: &Route, is_stream: bool) -> Option<SocketId> {
-        let to = route.to.address;
-        let mut bindings = self.bound.get(&to.port())?.iter().filter(|binding| binding.covers(to.ip(), is_stream));
-
-        let nth = usize::from(route.from.address.port()).checked_rem(bindings.clone().count())?;
-        bindings.nth(nth).map(|binding| binding.socket)
+    pub fn bound_to(&self, address: SocketAddr) -> impl Iterator<Item = SocketId> {
+        let bindings = self.bound.get(&address.port()).into_iter().flatten();
+        bindings.filter(move |binding| binding.covers(address.ip())).map(|binding| binding.socket)
     }
 }

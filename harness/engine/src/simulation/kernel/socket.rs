@@ -74,10 +74,9 @@ pub struct Datagrams {
 }
 
 impl Datagrams {
-    /// Drops the datagram if the buffer is full, or the socket is connected to another peer.
+    /// Drops the datagram if the buffer is full.
     pub fn receive(&mut self, datagram: Packet, options: &Options) {
-        let has_room = self.unread_bytes < options.receive_buffer.unwrap_or(DATAGRAM_BUFFER);
-        if has_room && self.peer.is_none_or(|peer| peer == datagram.route.from.address) {
+        if self.unread_bytes < options.receive_buffer.unwrap_or(DATAGRAM_BUFFER) {
             self.unread_bytes += datagram.bytes.len();
             self.unread.push_back(datagram);
         }

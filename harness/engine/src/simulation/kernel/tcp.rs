@@ -30,7 +30,7 @@ pub struct Connection {
     pub incoming: Incoming,
     pub outgoing: Outgoing,
     state: State,
-    /// The next call reports it, once.
+    /// The error that the next call reports, once.
     pub error: Option<ErrorKind>,
     /// True if the process has to be woken.
     pub has_changed: bool,
@@ -40,7 +40,7 @@ pub struct Connection {
     is_orphan: bool,
     owes_ack: bool,
     heard_at: u64,
-    /// The keepalive probes since then, and the time of the last one.
+    /// The keepalive probes since `heard_at`, and the time of the last one.
     probes: u32,
     probed_at: u64,
 }
@@ -51,7 +51,7 @@ enum State {
     Established,
     /// A reset is about to be sent.
     Aborting,
-    /// It was reset, or has timed out.
+    /// The connection was reset, or has timed out.
     Broken,
 }
 
@@ -210,8 +210,8 @@ impl Connection {
             self.has_changed = true;
         }
 
-        let is_deaf = self.is_orphan || self.is_read_shut && self.is_write_shut;
-        if is_deaf && self.incoming.unread.len() > unread {
+        let refuses_data = self.is_orphan || self.is_read_shut && self.is_write_shut;
+        if refuses_data && self.incoming.unread.len() > unread {
             self.incoming.unread.truncate(unread);
             self.state = State::Aborting;
         }

@@ -105,7 +105,7 @@ async fn receive(socket: Rc<UdpSocket>, received: Rc<Received>) {
         if buffer.len() < received.longest.get() {
             buffer = vec![0; received.longest.get()];
         }
-        while let Ok((length, _)) = socket.try_recv_from(&mut buffer) {
+        if let Ok((length, _)) = socket.try_recv_from(&mut buffer) {
             received.frames.borrow_mut().push(buffer[..length].to_vec());
         }
     }

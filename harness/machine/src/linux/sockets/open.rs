@@ -54,8 +54,18 @@ impl Open {
             kernel.watch(reader.clone());
         }
 
-        let (never_waits, is_connecting, backlog, error, options) = Default::default();
-        Open { socket, unix: None, never_waits, is_connecting, backlog, error, options, changes, reader, writer }
+        Open {
+            socket,
+            unix: None,
+            never_waits: AtomicBool::new(false),
+            is_connecting: AtomicBool::new(false),
+            backlog: Mutex::default(),
+            error: Mutex::default(),
+            options: Mutex::default(),
+            changes,
+            reader,
+            writer,
+        }
     }
 
     pub fn of_unix(unix: Unix) -> Open {

@@ -35,7 +35,7 @@ enum Values {
 impl Values {
     fn of(level: c_int, name: c_int) -> io::Result<Values> {
         Ok(match (level, name) {
-            (SOL_SOCKET, SO_KEEPALIVE | SO_REUSEPORT) => Values::Flag { default: false },
+            (SOL_SOCKET, SO_KEEPALIVE | SO_REUSEADDR | SO_REUSEPORT) => Values::Flag { default: false },
             (SOL_SOCKET, SO_SNDBUF) => Values::Buffer { default: Options::FIRST_SEND_BUFFER, least: 4_608 },
             (SOL_SOCKET, SO_RCVBUF) => Values::Buffer { default: Options::FIRST_RECEIVE_BUFFER, least: 2_304 },
             (SOL_SOCKET, SO_LINGER) => Values::Structure(size_of::<linger>()),
@@ -46,9 +46,11 @@ impl Values {
             (IPPROTO_TCP, TCP_USER_TIMEOUT) => Values::Number { default: 0, least: 0, most: c_int::MAX },
 
             // These are only stored.
-            (SOL_SOCKET, SO_REUSEADDR | SO_BROADCAST) | (IPPROTO_TCP, TCP_NODELAY) | (IPPROTO_IPV6, IPV6_V6ONLY) => {
+            (SOL_SOCKET, SO_BROADCAST) | (IPPROTO_TCP, TCP_NODELAY) | (IPPROTO_IPV6, IPV6_V6ONLY) => {
                 Values::Flag { default: false }
             }
+            (IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT) => Values::Flag { default: false },
+            (IPPROTO_TCP, TCP_FASTOPEN) => Values::Number { default: 0, least: 0, most: c_int::MAX },
             (IPPROTO_TCP, TCP_QUICKACK) => Values::Flag { default: true },
             (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => Values::Structure(size_of::<timeval>()),
             (SOL_SOCKET, SO_PRIORITY) | (IPPROTO_IP, IP_TOS) | (IPPROTO_IPV6, IPV6_TCLASS) => {
@@ -76,10 +78,10 @@ fn refused_name(level: c_int, name: c_int) -> String {
     names! {
         SOL_SOCKET: SO_ACCEPTCONN SO_BINDTODEVICE SO_BUSY_POLL SO_DOMAIN SO_DONTROUTE SO_MARK SO_OOBINLINE SO_PASSCRED
             SO_PROTOCOL SO_RCVLOWAT SO_SNDLOWAT SO_TIMESTAMP;
-        IPPROTO_TCP: TCP_CONGESTION TCP_CORK TCP_DEFER_ACCEPT TCP_FASTOPEN TCP_FASTOPEN_CONNECT TCP_INFO TCP_LINGER2
+        IPPROTO_TCP: TCP_CONGESTION TCP_CORK TCP_DEFER_ACCEPT TCP_FASTOPEN_CONNECT TCP_INFO TCP_LINGER2
             TCP_MAXSEG TCP_NOTSENT_LOWAT TCP_THIN_LINEAR_TIMEOUTS TCP_WINDOW_CLAMP;
         IPPROTO_UDP: UDP_GRO UDP_SEGMENT;
-        IPPROTO_IP: IP_ADD_MEMBERSHIP IP_BIND_ADDRESS_NO_PORT IP_DROP_MEMBERSHIP IP_FREEBIND IP_MTU_DISCOVER IP_MULTICAST_IF
+        IPPROTO_IP: IP_ADD_MEMBERSHIP IP_DROP_MEMBERSHIP IP_FREEBIND IP_MTU_DISCOVER IP_MULTICAST_IF
             IP_MULTICAST_LOOP IP_MULTICAST_TTL IP_PKTINFO IP_RECVERR IP_RECVTOS IP_TRANSPARENT;
         IPPROTO_IPV6: IPV6_ADD_MEMBERSHIP IPV6_MULTICAST_LOOP IPV6_RECVPKTINFO IPV6_RECVTCLASS;
     }
@@ -134,6 +136,7 @@ impl StoredOptions {
             receive_buffer: self.fixed_buffer(SO_RCVBUF),
             resets_on_close: self.number(SOL_SOCKET, SO_LINGER) != 0 && linger_time == Some(0),
             reuses_port: self.number(SOL_SOCKET, SO_REUSEPORT) != 0,
+            reuses_address: self.number(SOL_SOCKET, SO_REUSEADDR) != 0,
         }
     }
 

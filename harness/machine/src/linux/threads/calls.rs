@@ -50,7 +50,7 @@ pub fn futex(address: c_long, operation: c_int, value: u32, timeout: *const libc
         return fail(libc::EAGAIN);
     }
     let is_alone = here.threads.lock().known.len() == 1;
-    if timeout.is_null() && is_alone {
+    if timeout.is_null() && is_alone && super::turns::reason_for_deadlock().is_none() {
         return None;
     }
     if timeout.is_null() {

@@ -194,15 +194,18 @@ fn cpu_time() -> Duration {
     Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec.max(0) as u32)
 }
 
+pub fn reason_for_deadlock() -> Option<&'static str> {
+    (ANSWERS.get()?.network)()?.reason_for_deadlock()
+}
+
 /// Ends a simulation whose threads all wait.
 fn abandon(awaited: &str) -> ! {
+    const STATIC_POOL: &str = "Threads end with their node, so a pool of threads in a `static`, as in sled or rayon, can't be \
+        simulated: use a library whose threads belong to a value, such as redb or fjall. For a worker that waits for \
+        work, use std::thread in place of spawn_blocking";
+
     let what = describe(&format!("it waits for {awaited}"), &unsimulated(Backtrace::force_capture));
-    let why = format!(
-        "{what}. Threads end with their node, so a pool of threads in a `static`, as in sled or rayon, can't be \
-         simulated: use a library whose threads belong to a value, such as redb or fjall. For a worker that waits for \
-         work, use std::thread in place of spawn_blocking"
-    );
-    abandon_simulation(&why)
+    abandon_simulation(&format!("{what}. {}", reason_for_deadlock().unwrap_or(STATIC_POOL)))
 }
 
 /// Ends the simulation from any of its threads, without unwinding. Its own thread stays behind, or else the program ends.

@@ -10,10 +10,13 @@ use std::sync::Arc;
 use network::{Peers, Request, call};
 use openraft::{BasicNode, Config, Raft, SnapshotPolicy};
 use shakedown::kv::KvOperation;
+#[cfg(not(target_os = "linux"))]
 use shakedown::net::TcpListener;
 use shakedown::prelude::*;
 use shakedown::tokio::io::{AsyncReadExt, AsyncWriteExt};
 use shakedown::{serde_json, tokio};
+#[cfg(target_os = "linux")]
+use tokio::net::TcpListener;
 
 /// The result of an operation.
 pub type Answer = Result<Option<i64>, String>;

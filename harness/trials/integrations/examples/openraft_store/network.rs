@@ -8,8 +8,11 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapsho
 use openraft::raft::{VoteRequest, VoteResponse};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use shakedown::kv::KvOperation;
+#[cfg(not(target_os = "linux"))]
 use shakedown::net::TcpStream;
 use shakedown::tokio::io::{AsyncReadExt, AsyncWriteExt};
+#[cfg(target_os = "linux")]
+use tokio::net::TcpStream;
 
 use super::Types;
 

@@ -16,11 +16,13 @@ use crate::simulation::machine;
 pub const FILE: &str = file!();
 
 /// The work that fits into a millisecond. The rest continues in the next one.
-const ROUNDS_PER_STEP: u32 = 1_000;
+const ROUNDS_PER_STEP: u32 = 2_000;
 /// A process that is never idle during this number of rounds is in an endless loop.
-const MOST_BUSY_ROUNDS: u32 = 500_000;
+const MOST_BUSY_ROUNDS: u32 = 1_000_000;
+/// The rounds of each step that do not count as such, because tasks that wait after a yield use some.
+const FREE_ROUNDS: u32 = 30;
 
-/// Its methods must be called on its host.
+/// A process. Its host must be the current one while a method runs.
 pub struct Running {
     runtime: LocalRuntime,
     metrics: RuntimeMetrics,
@@ -56,13 +58,13 @@ impl Running {
         due.max(self.blocked_until)
     }
 
-    /// Runs tasks and threads until all of them wait.
+    /// Runs tasks and threads until all of them wait. Returns the step in which their writes leave.
     ///
     /// # Panics
     /// If a task panics, or never lets the process rest.
-    pub fn run(&mut self, step: u64) {
+    pub fn run(&mut self, step: u64) -> u64 {
         let mut rounds_left = ROUNDS_PER_STEP;
-        let (halt, threads_due_in) = loop {
+        let (halt, next_thread) = loop {
             let halt = reactor::run(&self.runtime, &mut rounds_left);
             let due_in = threads_due_in();
             if due_in != Some(Duration::ZERO) {
@@ -76,16 +78,23 @@ impl Running {
         };
 
         let is_idle = matches!(halt, Halt::Idle(_)) && rounds_left > 0;
-        self.busy_rounds = if is_idle { 0 } else { self.busy_rounds + ROUNDS_PER_STEP - rounds_left };
+        self.busy_rounds =
+            if is_idle { 0 } else { self.busy_rounds + (ROUNDS_PER_STEP - FREE_ROUNDS).saturating_sub(rounds_left) };
         assert!(self.busy_rounds < MOST_BUSY_ROUNDS, "{ENDLESS_LOOP}: its tasks never wait");
 
         let tasks_due_in = match halt {
             Halt::Idle(timer) => timer.unwrap_or(Duration::MAX),
             Halt::Delayed | Halt::Busy => Duration::ZERO,
         };
-        let due_in = tasks_due_in.min(threads_due_in.unwrap_or(Duration::MAX));
+        let due_in = tasks_due_in.min(next_thread.unwrap_or(Duration::MAX));
         self.due = step.saturating_add(machine::steps_until(due_in).max(1));
         self.update_block(step);
+
+        // Unlike `blocked_until`, a departure is not corrected when a stopped clock runs again.
+        match self.blocked_until {
+            0 => step,
+            until => until.min(step.saturating_add(machine::lead().as_millis().min(u32::MAX.into()) as u64)),
+        }
     }
 
     pub fn update_block(&mut self, step: u64) {

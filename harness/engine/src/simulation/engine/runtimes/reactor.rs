@@ -65,14 +65,31 @@ pub fn run(runtime: &LocalRuntime, rounds_left: &mut u32) -> Halt {
 }
 
 pub fn is_stepping() -> bool {
-    STEP.with_borrow(Option::is_some)
+    STEP.try_with(|step| step.try_borrow().is_ok_and(|step| step.is_some())).unwrap_or(false)
 }
 
 pub fn count_poll(of_waiting_task: bool) {
-    with_step(|step| match of_waiting_task {
-        true => step.has_waiting_tasks = true,
-        false => step.empty_rounds = 0,
+    with_step(|step| {
+        if of_waiting_task {
+            step.has_waiting_tasks = true;
+        } else {
+            step.empty_rounds = 0;
+        }
     });
+}
+
+/// A call that transfers nothing counts as a round, so that a loop around it is soon found to be endless.
+pub fn count_futile_call() {
+    with_step(|step| step.rounds_left = step.rounds_left.saturating_sub(1));
+}
+
+/// Explains why a task that blocks its thread now may never be woken.
+pub fn reason_for_deadlock() -> Option<&'static str> {
+    const NO_BUDGET: &str = "A task has blocked its thread with no cooperative budget left, as `futures::executor::block_on` \
+        does on a lock or channel of tokio. In production, that deadlocks too once a poll has passed 128 awaits. Wrap the \
+        future in `tokio::task::unconstrained`, or add .mild() to the test";
+
+    (is_stepping() && !tokio::task::coop::has_budget_remaining()).then_some(NO_BUDGET)
 }
 
 /// Ends a round. `idle_for` is the time for which the reactor would wait now.

@@ -154,8 +154,9 @@ impl Outgoing {
             }
             self.buffered -= segment.bytes.len();
 
-            if let Some(Timer { since, retries: 0, .. }) = self.timer.take() {
-                self.round_trip_ms = now - since;
+            // Without the samples after a retry, a round trip that exceeds the timeout would never be learned.
+            if let Some(Timer { since, retries: 0 | 1, .. }) = self.timer.take() {
+                self.round_trip_ms = FIRST_TIMEOUT_MS.min(now - since);
             }
         }
 

@@ -1,16 +1,17 @@
-//! Replaces the faults that a service cannot feel, and adds those that the usual schedules seldom draw.
+//! Replaces the faults that a service is not exposed to, and adds those that the usual schedules seldom draw.
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use super::Subject;
+use super::ServiceProfile;
 use crate::chance::Seed;
-use crate::faults::{CLIENTS, Group, Kind, Tag};
+use crate::faults::{AnyFault, CLIENTS, Group, Kind, Tag};
 use crate::plan::{LASTING_MS, Moment, Plan};
 use crate::scenario::next_id;
+use crate::simulation::usage::Usage;
 use crate::spec::FaultSpec;
 
-/// The everyday troubles of a service. Any number of them may overlap.
+/// Common faults of services. Any number of them may overlap.
 const EVERYDAY: [Kind; 10] = [
     Kind::Reset,
     Kind::Stall,
@@ -30,43 +31,58 @@ const ADDED: u64 = 2;
 const SHORTEST_MS: u64 = 50;
 const LONGEST_MS: u64 = 800;
 
-pub fn adapt(subject: &Subject, plan: &Plan, faults: &mut Vec<FaultSpec>) {
-    let possible = subject.possible(plan);
+/// The limit of `adjtimex(2)`. tokio's timers follow the clock, so a larger drift would shorten every timeout.
+const LARGEST_DRIFT: f64 = 0.1;
+
+pub fn adapt(service: &ServiceProfile, plan: &Plan, faults: &mut Vec<FaultSpec>) {
+    for fault in faults.iter_mut() {
+        if let AnyFault::ClockDrift(drift) = &mut fault.fault {
+            let most = service.mode.drift_bound.unwrap_or(LARGEST_DRIFT);
+            drift.rate = drift.rate.clamp(1.0 - most, 1.0 + most);
+        }
+    }
+
+    let possible = service.possible(plan);
     let kinds: Vec<Kind> =
-        EVERYDAY.into_iter().filter(|kind| possible.contains(kind) && subject.feels(*kind)).collect();
+        EVERYDAY.into_iter().filter(|kind| possible.contains(kind) && service.is_exposed_to(*kind)).collect();
     if kinds.is_empty() {
         return;
     }
 
-    for fault in faults.iter_mut().filter(|fault| !subject.is_affected_by(fault)) {
+    // A service may use its disk or its peers only after a fault, or in its next version.
+    let may_use_more = plan.seed % 8 == 4 || service.scenario.rollout().is_some();
+    let usage = if may_use_more { Usage { disk: true, peers: true, ..service.usage } } else { service.usage };
+    let assumed = ServiceProfile { usage, ..service.clone() };
+
+    for fault in faults.iter_mut().filter(|fault| !assumed.is_affected_by(fault)) {
         let kind = *kinds.choose(&mut Seed(fault.seed).stream("instead")).expect("there is a kind");
-        let everyday = draw(subject, plan, kind, fault.id, Seed(fault.seed));
+        let everyday = draw(service, plan, kind, fault.id, Seed(fault.seed));
 
         // The faults of an open load must all end together.
-        let lasts_ms = if subject.has_open_load { kind.duration(fault.lasts_ms) } else { everyday.lasts_ms };
+        let lasts_ms = if service.has_open_load { kind.duration(fault.lasts_ms) } else { everyday.lasts_ms };
         *fault = FaultSpec { begins: fault.begins.clone(), lasts_ms, ..everyday };
     }
 
-    if !subject.has_open_load {
+    if !service.has_open_load {
         for nth in 0..ADDED {
             let seed = Seed(plan.seed).below(&format!("everyday/{nth}"));
             let kind = *kinds.choose(&mut seed.stream("kind")).expect("there is a kind");
-            faults.push(draw(subject, plan, kind, next_id(faults), seed));
+            faults.push(draw(service, plan, kind, next_id(faults), seed));
         }
     }
 }
 
-fn draw(subject: &Subject, plan: &Plan, kind: Kind, id: u32, seed: Seed) -> FaultSpec {
+fn draw(service: &ServiceProfile, plan: &Plan, kind: Kind, id: u32, seed: Seed) -> FaultSpec {
     let chance = &mut seed.stream("everyday");
-    let node = subject.own_nodes(&plan.nodes).choose(chance).expect("a plan has a node");
+    let node = service.own_nodes(&plan.nodes).choose(chance).expect("a plan has a node");
     let at_ms = chance.random_range(plan.stop_ms / 20..=plan.stop_ms * 7 / 8);
     let lasts_ms = chance.random_range(SHORTEST_MS..=LONGEST_MS);
 
-    FaultSpec::new(id, seed.0, Moment::At { at_ms }, lasts_ms, subject.fault_of(node, kind, chance))
+    FaultSpec::new(id, seed.0, Moment::At { at_ms }, lasts_ms, service.fault_of(node, kind, chance))
 }
 
-impl Subject<'_> {
-    pub(super) fn feels(&self, kind: Kind) -> bool {
+impl ServiceProfile<'_> {
+    pub(super) fn is_exposed_to(&self, kind: Kind) -> bool {
         match kind {
             Kind::LateMessage | Kind::Duplicate | Kind::Corrupt => self.usage.datagrams,
             Kind::Stall | Kind::Reset => self.usage.streams,
@@ -79,7 +95,7 @@ impl Subject<'_> {
         let is_cut =
             matches!(fault.kind(), Kind::Partition | Kind::OneWay | Kind::Ring | Kind::Bridge | Kind::Flapping);
         if !is_cut || self.usage.peers || fault.lasts_ms >= LASTING_MS {
-            return self.feels(fault.kind());
+            return self.is_exposed_to(fault.kind());
         }
 
         // A single group is cut off from all other nodes.
