@@ -20,7 +20,7 @@ use shakedown_system::ModeInfo;
 use shakedown_workloads::{Check, Workload};
 
 use crate::plan::Plan;
-use crate::runner::{Execution, Finding};
+use crate::runner::{Execution, Finding, WARNINGS};
 use crate::spec::RunSpec;
 
 pub use proof::proved;
@@ -204,7 +204,10 @@ fn missing_evidence(execution: &Execution) -> Option<String> {
 /// and the rules of the workload that follow from a claimed level.
 pub fn judged_claims(claims: &[Claim], checks: &[Check], inside: &[Claim]) -> Vec<Claim> {
     let mut judged = claims.to_vec();
-    judged.retain(|claim| inside.contains(claim) || checks.iter().any(|check| decides(check, *claim)));
+    judged.retain(|claim| {
+        let is_of_runner = WARNINGS.map(Claim::Rule).contains(claim);
+        is_of_runner || inside.contains(claim) || checks.iter().any(|check| decides(check, *claim))
+    });
 
     judged.extend(checks.iter().filter_map(|check| implied_claim(check, claims)));
     judged

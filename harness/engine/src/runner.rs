@@ -60,7 +60,7 @@ use trace_file::TraceFile;
 
 pub use execution::{Execution, Finding};
 pub use hosts::names as host_names;
-pub(crate) use warnings::is_warning;
+pub(crate) use warnings::{WARNINGS, is_warning};
 
 pub fn host_name(nodes: &[String], host: Host) -> &str {
     nodes.get(host).map_or(CLIENTS, String::as_str)
@@ -448,12 +448,18 @@ impl Run {
         let usage = self.usage();
         let choices = self.facts.chooser.as_ref().map(|chooser| chooser.take_choices()).unwrap_or_default();
         self.warn_of_restarts();
+        let judged_warnings = self.judged_warnings();
+        let unexercised_warnings = self.unexercised_warnings();
+        let judges_hangs = self.may_judge_hangs() && self.findings.is_empty();
 
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));
 
         let history = self.shared.history.take().finish();
         self.observers.check_history(&history, phases.ended, &mut self.findings);
+        if judges_hangs {
+            self.findings.extend(warnings::of_hung_requests(&history));
+        }
         let hash = self.digest.finish(&history, self.fabric.digest.digest());
 
         Execution {
@@ -463,8 +469,8 @@ impl Run {
             trace_file: self.trace_file.map(Arc::new),
             findings: self.findings,
             exits: self.exits,
-            judged_inside: self.observers.judged(),
-            unexercised: self.observers.unexercised(),
+            judged_inside: [self.observers.judged(), judged_warnings].concat(),
+            unexercised: [self.observers.unexercised(), unexercised_warnings].concat(),
             figures: self.observers.figures(),
             faults: self.nemesis.records(),
             phases,

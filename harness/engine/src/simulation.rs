@@ -9,6 +9,7 @@
 //!   engine/runtimes    the harsh simulation: a tokio runtime for each host, which runs only when it has work
 //!   kernel             its TCP and UDP, which behave as those of Linux
 //!   choices            its yields of tasks, preemptions of threads, and split writes
+//!   preemption         the places at which its threads may lose their turn
 //!   usage              the parts of the simulation that a service has used
 //!
 //!   engine/shared_host one host of turmoil for all nodes, for systems with `shares_runtime`
@@ -55,6 +56,7 @@ pub mod host_context;
 pub(crate) mod kernel;
 pub mod machine;
 pub mod mailboxes;
+mod preemption;
 pub mod process;
 pub mod real_resources;
 pub mod schedules;

@@ -15,6 +15,8 @@ pub fn run_others() {}
 
 pub fn take_turns() {}
 
+pub fn on_thread_ready(_: fn(&'static str)) {}
+
 pub fn suspend_threads(_: usize, _: bool) {}
 
 pub fn reset_thread_clocks(_: usize) {}

@@ -96,3 +96,8 @@ pub fn reset_thread_clocks(owner: usize) {
 pub fn take_turns() {
     platform::take_turns();
 }
+
+/// Sets a function that the threads of this simulation call after their `start`, and after a `wait` for work.
+pub fn on_thread_ready(hook: fn(&'static str)) {
+    platform::on_thread_ready(hook);
+}

@@ -34,7 +34,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 pub use process::{send_sigterm, start_process};
 pub use sockets::close_in_order;
 pub use threads::{
-    reset_thread_clocks, run_others, share, shared, suspend_threads, take_turns, threads_due_in, unsimulated,
+    on_thread_ready, reset_thread_clocks, run_others, share, shared, suspend_threads, take_turns, threads_due_in,
+    unsimulated,
 };
 
 use crate::{ANSWERS, Answers, Opened};

@@ -2,7 +2,7 @@
 
 use shakedown::prelude::*;
 use shakedown::stand_ins::{Cache, StandIn};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use super::starter::{completing, report};
@@ -11,9 +11,22 @@ use super::starter::{completing, report};
 async fn send(stream: &mut TcpStream, command: &str) -> Result<String, Failure> {
     let words: Vec<String> = command.split(' ').map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
     stream.write_all(format!("*{}\r\n{}", words.len(), words.concat()).as_bytes()).await?;
-    let mut reply = Vec::with_capacity(1_024);
-    stream.read_buf(&mut reply).await?;
-    Ok(String::from_utf8(reply)?.replace("\r\n", " "))
+
+    let mut reader = BufReader::new(stream);
+    let mut reply = String::new();
+    let mut lines_left = 1;
+    while lines_left > 0 {
+        let start = reply.len();
+        reader.read_line(&mut reply).await?;
+        lines_left -= 1;
+        lines_left += match reply[start..].trim_end().split_at_checked(1) {
+            Some((_, "-1")) => 0,
+            Some(("$", _)) => 1,
+            Some(("*", count)) => count.parse()?,
+            _ => 0,
+        };
+    }
+    Ok(reply.replace("\r\n", " "))
 }
 
 /// Executes lines of the form `COMMAND => START OF THE REPLY`.

@@ -18,7 +18,7 @@ use shakedown_system::{ModeInfo, Recovery};
 
 use super::{OPERATIONS_PER_SECOND, Scenario, details, kinds};
 use crate::chance::Seed;
-use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Partition};
+use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Need, Partition};
 use crate::plan::{Harsh, LASTING_MS, Plan, PlanError};
 use crate::simulation::choices::{Chance, ChoiceKind};
 use crate::simulation::kernel::LONGEST_TIMEOUT_MS;
@@ -57,6 +57,10 @@ impl ServiceProfile<'_> {
         if self.scenario.kinds().is_none() {
             relevant::adapt(self, &plan, &mut faults);
         }
+        if self.only_races(plan.seed) {
+            faults.retain(|fault| fault.kind().needs(Need::Signals));
+            plan.healed = plan.nodes.clone();
+        }
 
         let mut harsh = Harsh { chances: self.chances(&plan, style, &mut seed.stream("chances")), ..Harsh::default() };
         if !self.has_open_load {
@@ -92,6 +96,11 @@ impl ServiceProfile<'_> {
             3 | 7 if self.scenario.rollout().is_none() => Style::Outages,
             _ => Style::Waves,
         }
+    }
+
+    /// True for the few seeds without faults. Only there, a request that hangs has no excuse.
+    fn only_races(&self, seed: u64) -> bool {
+        seed % 16 == 9 && self.scenario.kinds().is_none() && self.scenario.rollout().is_none() && !self.has_open_load
     }
 
     /// Some plans lack each kind, because choices can also hide a bug.

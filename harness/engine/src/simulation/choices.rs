@@ -25,7 +25,7 @@ const SEGMENT_BYTES: u64 = 1_448;
 pub enum ChoiceKind {
     /// A task yields at an await that is ready.
     Yield,
-    /// A thread loses its turn at a call for a file.
+    /// A thread loses its turn.
     Preemption,
     /// A write arrives in two pieces.
     Split,
@@ -158,7 +158,7 @@ impl Chooser {
         let below = |stream: u64, end: u64| mix(&[bits, stream]) % end.max(1);
         let after = match point.kind {
             // Most polls pass only a few awaits.
-            ChoiceKind::Yield => below(1, [4, 4, 8, 24][below(2, 4) as usize]),
+            ChoiceKind::Yield => below(1, [4, 4, 4, 4, 8, 8, 24, length][below(2, 8) as usize]),
             ChoiceKind::Preemption => 0,
             ChoiceKind::Split if needs_segments && below(2, 4) > 0 => {
                 SEGMENT_BYTES * (1 + below(1, (length - 1) / SEGMENT_BYTES))

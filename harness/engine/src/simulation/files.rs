@@ -4,5 +4,4 @@
 pub mod calls;
 pub mod handle;
 pub mod mount;
-mod preemption;
 mod real;

@@ -191,6 +191,12 @@ pub fn has_panicked() -> bool {
         .unwrap_or(false)
 }
 
+/// True if a task that tokio spawned has panicked or called `exit` in this step.
+#[cfg(tokio_unstable)]
+pub(super) fn has_task_unwound() -> bool {
+    record(|recorder| recorder.panicked_at.is_some()).unwrap_or(false)
+}
+
 /// Prepares for a task that unwinds without a panic. If tokio spawned it, its runtime drops all tasks in any order.
 pub fn expect_abort() {
     if CURRENT.get().0 == NOBODY {

@@ -24,7 +24,7 @@ use crate::spec::RunSpec;
 use crate::stand_ins::STUCK;
 
 use super::plans::Plans;
-use super::progress::Progress;
+use super::progress::{Progress, with_note_if_slow};
 use super::{Summary, TestFailure};
 
 /// A run's directory, or a `plan.json`: runs this plan instead of the test's seeds.
@@ -203,13 +203,14 @@ impl ErasedTest<'_> {
     /// Returns the report of a minimal reproduction, or `None` if the run is not reproducible.
     fn minimal_reproduction(&self, record: &RunRecord, failing: JudgedRun) -> Option<String> {
         let exit = record.anomalies.iter().find(|anomaly| failing.execution.exit(anomaly).is_some());
-        if let Some(folder) = record.directory.as_ref().filter(|_| self.plans.servers.names().next().is_some()) {
-            let note = "reducing it may take minutes with a real server";
-            _ = writeln!(io::stderr(), "seed {} fails; {note}. The whole run: {folder}/report.html", record.seed);
-        }
+        let page = record.directory.as_ref().map(|folder| format!(". The whole run: {folder}/report.html"));
+        let note = format!("seed {} fails; reducing it may take minutes{}", record.seed, page.unwrap_or_default());
+
         let threads = self.threads();
         let runs = if self.pairing.has_open_load() { SMALLER_PLANS_UNDER_LOAD } else { SMALLER_PLANS };
-        let mut shrunk = shrink(self.pairing, failing, Effort { runs, threads, interrupted: None })?;
+        let effort = Effort { runs, threads, interrupted: None };
+        let mut shrunk = with_note_if_slow(&note, || shrink(self.pairing, failing, effort))?;
+
         let reduced = shrunk.save(&self.out, &|folder| self.again(folder)).ok()?;
         if let Some(original) = &record.directory {
             // The report below names both directories, so it is complete without the links.

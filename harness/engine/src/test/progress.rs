@@ -2,6 +2,8 @@
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::simulation::real_resources;
@@ -51,6 +53,19 @@ impl Progress<'_> {
         let all = shakedown_results::plural(*all as usize, "seed");
         format!("{system}: {finished} of {all} after {:.0} s{note}{hint}", took.as_secs_f64())
     }
+}
+
+/// Does some work, and prints a note if that takes long.
+pub fn with_note_if_slow<R>(note: &str, work: impl FnOnce() -> R) -> R {
+    thread::scope(|scope| {
+        let (_working, done) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            if done.recv_timeout(EVERY / 2) == Err(RecvTimeoutError::Timeout) {
+                _ = writeln!(io::stderr(), "{note}");
+            }
+        });
+        work()
+    })
 }
 
 /// Advice for a test whose dependencies were compiled without optimisation.

@@ -68,6 +68,8 @@ struct State {
     processes: (BTreeMap<usize, Arc<Running>>, i32),
     files: Option<&'static dyn Files>,
     address: fn(&str) -> Option<IpAddr>,
+    /// See [`on_thread_ready`](crate::kernel::on_thread_ready).
+    on_ready: fn(&'static str),
     /// Why another thread has told that of the simulation to abandon it.
     abandoned_for: String,
 }
@@ -263,6 +265,7 @@ pub fn begin(answers: &Answers) {
         processes: Default::default(),
         files: (answers.files)(),
         address: answers.address,
+        on_ready: |_| {},
         abandoned_for: String::new(),
     };
     HERE.set(Some(Here {
@@ -347,6 +350,12 @@ pub fn suspend_threads(owner: usize, is_suspended: bool) {
 pub fn reset_thread_clocks(owner: usize) {
     if let Some(here) = here() {
         here.threads.lock().clocks.remove(&owner);
+    }
+}
+
+pub fn on_thread_ready(hook: fn(&'static str)) {
+    if let Some(here) = here() {
+        here.threads.lock().on_ready = hook;
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::*;
@@ -93,4 +94,22 @@ fn a_state_that_is_right_only_late_is_mentioned_or_fails() {
 
     assert!(test.clone().check().unwrap().to_string().contains("warning: slow-convergence"));
     assert!(report(test.recovery(Duration::from_secs(5)).check()).contains("the-entry-has-expired is broken"));
+}
+
+#[test]
+fn a_panic_is_reported_although_the_other_tasks_wake_each_other_as_they_end() {
+    let node = |_| async {
+        let (senders, receivers): (Vec<_>, Vec<_>) = (0..64).map(|_| oneshot::channel::<()>()).unzip();
+        tokio::spawn(async move {
+            let _senders = senders;
+            std::future::pending::<()>().await;
+        });
+        receivers.into_iter().for_each(|receiver| drop(tokio::spawn(receiver)));
+
+        sleep(TICK).await;
+        tokio::spawn(async { panic!("the task fails") });
+        echo(80).await
+    };
+
+    assert!(report(test_of(echoes(), node).check()).contains("n1 panicked: the task fails"));
 }

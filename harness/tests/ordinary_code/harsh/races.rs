@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 
 use super::*;
 
@@ -48,6 +48,48 @@ fn a_blocking_task_loses_its_turn_at_a_file() {
     });
 
     assert!(report.contains("n1 ended the turn of a thread"), "{report}");
+}
+
+#[test]
+fn a_thread_may_start_late() {
+    let report = only_harsh_finds(|has_bug| {
+        let answer = move |_, request| async move {
+            let result = Arc::new(AtomicI64::new(0));
+            let shared = Arc::clone(&result);
+            let worker = std::thread::spawn(move || shared.store(request, Ordering::SeqCst));
+
+            if has_bug {
+                tokio::time::sleep(Duration::from_millis(2)).await;
+            } else {
+                worker.join().unwrap();
+            }
+            Ok(result.load(Ordering::SeqCst))
+        };
+        test_of(echoes(), move |_| serve(80, Arc::new(()), answer)).faults(&["pause"])
+    });
+
+    assert!(report.contains("n1 ended the turn of a thread after its start"), "{report}");
+}
+
+#[test]
+fn a_lost_wake_up_is_mentioned_or_fails() {
+    let test = |has_bug: bool| {
+        let answer = move |requests: Arc<Mutex<u32>>, request| async move {
+            let done = Arc::new(Notify::new());
+            let shared = Arc::clone(&done);
+            tokio::spawn(async move { if has_bug { shared.notify_waiters() } else { shared.notify_one() } });
+
+            *requests.lock().await += 1;
+            done.notified().await;
+            Ok(request)
+        };
+        test_of(echoes(), move |_| serve(80, Arc::default(), answer))
+    };
+    let no_hangs = Rule { name: "hung-request", summary: "no request hangs" };
+
+    test(false).claim(no_hangs).run();
+    assert!(test(true).check().unwrap().to_string().contains("warning: hung-request"));
+    assert!(report(test(true).claim(no_hangs).check()).contains("The run passes if no task is made to yield"));
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::simulation::current::{self, step};
 use crate::simulation::fabric::Fabric;
 use crate::simulation::host::{Host, LinkRules};
 use crate::simulation::kernel::{self, Kernel, Network};
-use crate::simulation::{host_context, machine};
+use crate::simulation::{host_context, machine, preemption};
 use process::Running;
 use yields::Yields;
 
@@ -51,6 +51,7 @@ impl Runtimes {
     pub fn new(seed: u64, programs: Vec<(Arc<str>, Process)>, own_nodes: usize, chooser: &Arc<Chooser>) -> Runtimes {
         let network = Network::new(seed, programs.len());
         kernel::install(Some(Kernel::new(network.addresses(), own_nodes, Arc::clone(chooser))));
+        shakedown_machine::kernel::on_thread_ready(preemption::after);
 
         let mut engine = Runtimes { seed: Seed(seed), hosts: Vec::new(), network, turns: 0 };
         for (host, (name, program)) in programs.into_iter().enumerate() {
@@ -104,7 +105,7 @@ impl Engine for Runtimes {
             match current::stepping(host, || machine::with_steady_clock(run)) {
                 Ok(departure) => self.network.delay_until(host, departure),
                 Err(panicked) => {
-                    // The runtime has shut down. The runner ends the process.
+                    // The runner ends the process.
                     running.blocked_until = u64::MAX;
                     return Poll::Ready(Err(StepError::Panicked(panicked)));
                 }

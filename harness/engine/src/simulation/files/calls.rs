@@ -21,9 +21,10 @@ use shakedown_machine as machine;
 use shakedown_machine::{Change, Files};
 
 use super::handle::{Handle, Metadata};
-use super::{mount, preemption, real};
+use super::{mount, real};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::file_system::{Access, Entry, absolute};
+use crate::simulation::preemption;
 use crate::simulation::process;
 
 /// The disks of the simulated hosts.

@@ -10,7 +10,7 @@ use libc::{pthread_attr_t, pthread_t};
 
 use super::super::real::{real, real_syscall};
 use super::answers::{OF_THREADS, RANDOM};
-use super::shared_locks::is_shared;
+use super::shared_locks::{PARKED, is_shared};
 use super::signal::{RUN, STUCK, Signal};
 use super::{
     Event, HAS_OTHERS, HERE, Here, Known, READY, SIMULATION, Wait, draw, here, take_turns, unsimulated, value_at,
@@ -21,6 +21,9 @@ use crate::ANSWERS;
 static SHORT: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 50_000 };
 /// The same for locks that all simulations share. Their holder may have to wait for a processor.
 static LONG: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 200_000_000 };
+
+/// The value at which `thread::park` waits, and so do channels.
+const PARKED_BY_STD: u32 = u32::MAX;
 
 /// A turn ends at this number of yields. A lock of parking_lot yields up to seven times for itself, and up to seven times for
 /// each queue of waiting threads. All simulations share the queues, so these yields must not end a turn.
@@ -78,6 +81,13 @@ pub fn futex(address: c_long, operation: c_int, value: u32, timeout: *const libc
     });
     YIELDED.set(0);
     here.wait(Wait { event: Event::Changed(address, value), deadline });
+
+    // A wait for a lock may depend on other simulations, and a thread of parking_lot must continue at once.
+    let waited_for_work = value == PARKED_BY_STD || deadline.is_some() && value != PARKED;
+    if waited_for_work {
+        here.announce_ready("wait");
+    }
+
     match value_at(address) == value {
         true => fail(libc::ETIMEDOUT),
         false => Some(0),
@@ -177,6 +187,7 @@ unsafe extern "C" fn run_thread(begin: *mut c_void) -> *mut c_void {
     RANDOM.set(random);
     here.receive();
     ANSWERS.set(Some(&OF_THREADS));
+    here.announce_ready("start");
     // SAFETY: the caller of `pthread_create` provides both.
     unsafe { start(argument) }
 }

@@ -82,6 +82,14 @@ impl Here {
         true
     }
 
+    /// Lets the simulation delay this thread.
+    pub fn announce_ready(&self, after: &'static str) {
+        if self.id != SIMULATION {
+            let hook = self.threads.lock().on_ready;
+            hook(after);
+        }
+    }
+
     /// No thread can run: lets time pass until one of them continues.
     fn pass_time(&self, waits: Wait, real_waits: &mut u32) {
         if let Some(answers) = ANSWERS.get() {

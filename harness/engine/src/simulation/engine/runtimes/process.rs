@@ -9,8 +9,7 @@ use tokio::runtime::{Builder, LocalOptions, LocalRuntime, RuntimeMetrics};
 use super::reactor::{self, Halt};
 use super::yields::Yields;
 use crate::simulation::engine::Process;
-use crate::simulation::host_context::ENDLESS_LOOP;
-use crate::simulation::machine;
+use crate::simulation::{host_context, machine};
 
 /// The file that spawns the main task of a process.
 pub const FILE: &str = file!();
@@ -39,11 +38,8 @@ impl Running {
         let mut builder = Builder::new_current_thread();
         #[cfg(tokio_unstable)]
         {
-            builder.unhandled_panic(tokio::runtime::UnhandledPanic::ShutdownRuntime);
             builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
-            if let Some(yields) = yields {
-                yields.install(&mut builder);
-            }
+            install_hooks(&mut builder, yields.cloned());
         }
 
         let runtime = builder.enable_all().build_local(LocalOptions::default()).expect("its descriptors are simulated");
@@ -80,7 +76,7 @@ impl Running {
         let is_idle = matches!(halt, Halt::Idle(_)) && rounds_left > 0;
         self.busy_rounds =
             if is_idle { 0 } else { self.busy_rounds + (ROUNDS_PER_STEP - FREE_ROUNDS).saturating_sub(rounds_left) };
-        assert!(self.busy_rounds < MOST_BUSY_ROUNDS, "{ENDLESS_LOOP}: its tasks never wait");
+        assert!(self.busy_rounds < MOST_BUSY_ROUNDS, "{}: its tasks never wait", host_context::ENDLESS_LOOP);
 
         let tasks_due_in = match halt {
             Halt::Idle(timer) => timer.unwrap_or(Duration::MAX),
@@ -101,4 +97,22 @@ impl Running {
         self.blocked_until =
             if machine::is_blocked() { step.saturating_add(machine::steps_until(Duration::ZERO)) } else { 0 };
     }
+}
+
+#[cfg(tokio_unstable)]
+fn install_hooks(builder: &mut Builder, yields: Option<Arc<Yields>>) {
+    if let Some(yields) = yields.clone() {
+        builder.on_before_task_poll(move |task| yields.before_poll(task.id()));
+    }
+
+    builder.on_after_task_poll(move |task| {
+        // `UnhandledPanic::ShutdownRuntime` would drop the other tasks while it borrows their queue. The program then
+        // aborts if one of them wakes two others.
+        if host_context::has_task_unwound() {
+            std::panic::resume_unwind(Box::new("a spawned task panicked"));
+        }
+        if let Some(yields) = &yields {
+            yields.after_poll(task.id(), task.spawned_at());
+        }
+    });
 }

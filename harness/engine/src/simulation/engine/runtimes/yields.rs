@@ -55,16 +55,7 @@ impl Yields {
         chooser.may_choose(ChoiceKind::Yield, host).then(|| Arc::new(yields))
     }
 
-    #[cfg(tokio_unstable)]
-    pub fn install(self: &Arc<Self>, builder: &mut tokio::runtime::Builder) {
-        let yields = Arc::clone(self);
-        builder.on_before_task_poll(move |task| yields.before_poll(task.id()));
-
-        let yields = Arc::clone(self);
-        builder.on_after_task_poll(move |task| yields.after_poll(task.id(), task.spawned_at()));
-    }
-
-    fn before_poll(&self, id: task::Id) {
+    pub fn before_poll(&self, id: task::Id) {
         let mut tasks = self.tasks();
         let number = tasks.len() as u32 + 1;
         let task = tasks.entry(id).or_insert(Task { number, polls: 0, state: State::Unhindered });
@@ -88,7 +79,7 @@ impl Yields {
         }
     }
 
-    fn after_poll(&self, id: task::Id, spawned_at: &Location<'_>) {
+    pub fn after_poll(&self, id: task::Id, spawned_at: &Location<'_>) {
         if coop::has_budget_remaining() {
             return;
         }
