@@ -10,10 +10,11 @@ use automerge::transaction::Transactable;
 use automerge::{AutoCommit, ROOT, ReadDoc};
 use parts::{STORE, SetClient};
 use shakedown::Set;
-use shakedown::net::{OwnedReadHalf, TcpListener, TcpStream};
 use shakedown::prelude::*;
 use shakedown::set::{SetOperation, WRITES_KEPT};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::tcp::OwnedReadHalf;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 
 struct Automerge {
@@ -92,7 +93,7 @@ impl Replica {
         Ok(Vec::new())
     }
 
-    /// A session with a peer, which ends with the connection.
+    /// A session with a peer, which ends with the connection or after five seconds of silence.
     async fn sync(&self, peer: usize, stream: TcpStream) -> std::io::Result<()> {
         let file = format!("state-{peer}");
         let state = std::fs::read(&file).ok().filter(|_| !self.is_forgetful);
@@ -113,6 +114,8 @@ impl Replica {
                     save(&file, &state.encode())?;
                 }
                 _ = changed.changed() => {}
+                // A peer that lost power does not close its connection.
+                () = tokio::time::sleep(Duration::from_secs(5)) => return Ok(()),
             }
         }
     }

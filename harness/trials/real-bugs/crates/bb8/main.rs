@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex};
 
 use bb8::{ManageConnection, Pool};
 use shakedown::kv::KvOperation;
-use shakedown::net::TcpStream;
 use shakedown::prelude::*;
 use shakedown::requests::RequestOperation;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The first node is the database, the others are services.

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use deadpool::Runtime::Tokio1;
 use deadpool::managed::{Manager, Metrics, Pool, RecycleResult};
-use shakedown::net::TcpStream;
 use shakedown::prelude::*;
 use shakedown::requests::RequestOperation;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 /// The first node is the database, the others are services.
 struct Service {

@@ -1,5 +1,6 @@
-//! The parts that several programs here need: requests and answers as JSON over the simulated TCP, clients for two
+//! The parts that several programs here need: requests and answers as JSON over the simulated TCP, clients for three
 //! workloads, and a journal.
+mod defaults;
 mod journal;
 
 use std::future::Future;
@@ -8,12 +9,13 @@ use std::io::{Error, Result};
 use serde::{Serialize, de::DeserializeOwned};
 use shakedown::Set;
 use shakedown::kv::KvOperation;
-use shakedown::net::{TcpListener, TcpStream};
 use shakedown::prelude::*;
 use shakedown::set::SetOperation;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+pub use defaults::{HomeClient, neighbour, with_arguments};
 pub use journal::Journal;
 
 /// Answers requests on a port until the process ends. A connection closes without an answer if `answer` fails.

@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex};
 
 use rslock::LockManager;
 use shakedown::kv::KvOperation;
-use shakedown::net::{TcpListener, TcpStream};
 use shakedown::prelude::*;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout};
 
 /// The first nodes are Redis servers, the others are services.

@@ -414,7 +414,7 @@ fn main() {
         catches_up: is_on("catches-up"),
         members_change: kinds.iter().any(|kind| ["remove", "reconfigure"].contains(kind)),
     };
-    let test = shakedown::test(store);
+    let test = shakedown::test(store).mild();
     let test = if is_on("verify-determinism") { test.verify_determinism() } else { test };
     let test = if store.recovers { test } else { test.claim(Linearizable) };
     // A node that stays down has no chance.
