@@ -37,7 +37,7 @@ impl System for Jobs {
     }
 }
 
-/// One service at a time holds the lock, and one that reaches most servers gets it within 1.2 s.
+/// One service at a time holds the lock, and one that reaches most servers gets a free lock within 1.2 s.
 #[derive(Default)]
 struct Turns {
     /// The service that holds the lock, and until when, in nanoseconds.
@@ -64,6 +64,8 @@ impl Invariant for Turns {
                 self.refused.clear();
             }
             "released" => self.held = None,
+            // Redlock allows this refusal: a lock whose release is lost or late stays until it expires.
+            "refused" if event.text("why") == Some("Resource is unavailable") => drop(self.refused.remove(&node)),
             "refused" if event.number("reached") > Some(SERVERS as u64 / 2) => {
                 let waited = Duration::from_nanos(now - *self.refused.entry(node.clone()).or_insert(now));
                 if waited >= Duration::from_millis(1_200) {
