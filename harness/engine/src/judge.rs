@@ -200,7 +200,7 @@ fn missing_evidence(execution: &Execution) -> Option<String> {
     }
 }
 
-/// The claims that a run with this workload can judge: those that the workload or an invariant of the system checks,
+/// The claims that a run with this workload can judge: those that the workload, the runner or an invariant checks,
 /// and the rules of the workload that follow from a claimed level.
 pub fn judged_claims(claims: &[Claim], checks: &[Check], inside: &[Claim]) -> Vec<Claim> {
     let mut judged = claims.to_vec();

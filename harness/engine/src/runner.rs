@@ -60,7 +60,7 @@ use trace_file::TraceFile;
 
 pub use execution::{Execution, Finding};
 pub use hosts::names as host_names;
-pub(crate) use warnings::{WARNINGS, is_warning};
+pub(crate) use warnings::{HUNG_REQUEST, WARNINGS, is_warning};
 
 pub fn host_name(nodes: &[String], host: Host) -> &str {
     nodes.get(host).map_or(CLIENTS, String::as_str)
@@ -450,7 +450,7 @@ impl Run {
         self.warn_of_restarts();
         let judged_warnings = self.judged_warnings();
         let unexercised_warnings = self.unexercised_warnings();
-        let judges_hangs = self.may_judge_hangs() && self.findings.is_empty();
+        let judges_hangs = self.may_judge_hangs();
 
         // Processes must end first, because some still hold references to the other parts of the run.
         host_context::drop_tasks(|| drop(self.engine));

@@ -173,7 +173,7 @@ impl<S, W> Test<S, W> {
     }
 
     /// Restricts the faults to these kinds, named as in `shakedown list faults`. The default is every kind that the
-    /// system supports; an empty list injects none.
+    /// system supports and that can affect it. An empty list injects none, but tasks still race.
     pub fn faults(self, faults: &[&str]) -> Test<S, W> {
         Test { faults: Some(faults.iter().map(|name| (*name).to_owned()).collect()), ..self }
     }

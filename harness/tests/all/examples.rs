@@ -92,9 +92,12 @@ fn an_unconditional_write_to_an_object_store_loses_updates() {
 #[cfg_attr(not(long_tests), ignore = "long")]
 fn formats_that_change_too_soon_break_a_mixed_cluster() {
     let out = tempfile::tempdir().expect("files can be written");
-    let failure = upgrade(Release::TwoTooSoon).out(out.path()).check().expect_err("version 1 ignores the condition");
-    let text = failure.to_string();
-    assert!(text.contains("linearizable is broken") && text.contains("versions"), "{text}");
+    // Some seeds show the other mistake, which needs a rollback but no mixed cluster.
+    let mut reports = (0..16)
+        .filter_map(|seed| upgrade(Release::TwoTooSoon).seeds(seed..seed + 1).out(out.path()).check().err())
+        .map(|failure| failure.to_string());
+    assert!(reports.any(|text| text.contains("linearizable is broken") && text.contains("versions")));
+
     let summary = upgrade(Release::Two).seeds(0..16).verify_determinism().check().expect("it holds");
     let faults = || summary.runs.iter().flat_map(|run| &run.applied_faults);
     for kind in ["upgrade", "rollback"] {

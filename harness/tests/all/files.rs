@@ -144,8 +144,11 @@ fn a_store_that_does_not_sync_or_overwrites_in_place_loses_data() {
     let out = tempfile::tempdir().expect("files can be written");
     let failure = store(Saves::InUnsyncedLog).out(out.path()).check().expect_err("it answers too early");
     assert!(failure.to_string().contains("linearizable is broken"), "{failure}");
-    let torn = store(Saves::ByOverwriting).out(out.path()).check().expect_err("its file is torn");
-    assert!(torn.to_string().contains("EOF while parsing"), "{torn}");
+
+    let report = store(Saves::ByOverwriting).out(out.path()).check().expect_err("its file is damaged").to_string();
+    let is_torn = report.contains("EOF while parsing");
+    let is_empty = report.contains("read nil") && report.contains("the loss of unsynced data");
+    assert!(is_torn || is_empty, "{report}");
 }
 
 #[test]

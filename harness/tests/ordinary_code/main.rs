@@ -148,7 +148,7 @@ fn unwritten() -> std::path::PathBuf {
 #[cfg_attr(not(long_tests), ignore = "long")]
 fn files_of_the_standard_library_are_simulated() {
     repeats(use_files);
-    repeats(|| std::thread::spawn(use_files).join().expect("it ends"));
+    repeats(|| std::thread::spawn(use_files).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
     assert!(!unwritten().exists(), "a node wrote a real file");
     // Configuration and certificates are real files.
     repeats(|| std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")).unwrap()[..9].to_owned());

@@ -143,21 +143,22 @@ fn test_of(over: Over) -> Test<Register, Kv> {
     test.faults(&["partition", "loss", "delay", "reset", "stall"]).out(out)
 }
 
-fn answered(over: Over) -> usize {
-    let summary = test_of(over).verify_determinism().check().unwrap_or_else(|failure| panic!("{failure}"));
+fn answered(test: Test<Register, Kv>) -> usize {
+    let summary = test.verify_determinism().check().unwrap_or_else(|failure| panic!("{failure}"));
     summary.runs.iter().map(|run| run.operations.ok).sum()
 }
 
 #[test]
 #[cfg_attr(not(long_tests), ignore = "long")]
 fn tokio_net_is_as_fast_as_the_simulated_types() {
-    let (tokio, simulated) = (answered(Over::Tokio), answered(Over::Shakedown));
+    let tokio = answered(test_of(Over::Tokio).mild());
+    let simulated = answered(test_of(Over::Shakedown).mild());
     assert!(tokio > 500 && tokio.abs_diff(simulated) < simulated / 20, "{tokio} and {simulated} operations");
 }
 
 #[test]
 #[cfg_attr(not(long_tests), ignore = "long")]
 fn listeners_of_the_standard_library_and_datagrams_work() {
-    let answered = answered(Over::Std);
+    let answered = answered(test_of(Over::Std));
     assert!(answered > 300, "{answered} operations");
 }

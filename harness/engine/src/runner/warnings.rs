@@ -11,7 +11,7 @@ const THREAD_PANIC: Rule = Rule { name: "thread-panic", summary: "no thread pani
 const REPEATED_EXITS: Rule = Rule { name: "repeated-exits", summary: "no process exits again and again" };
 const SLOW_CONVERGENCE: Rule =
     Rule { name: "slow-convergence", summary: "the final state is right soon after the faults" };
-const HUNG_REQUEST: Rule = Rule { name: "hung-request", summary: "no request times out in a run without faults" };
+pub const HUNG_REQUEST: Rule = Rule { name: "hung-request", summary: "no request times out in a run without faults" };
 pub const WARNINGS: [Rule; 4] = [THREAD_PANIC, REPEATED_EXITS, SLOW_CONVERGENCE, HUNG_REQUEST];
 
 /// A request that fails sooner was refused, and did not hang.
@@ -49,7 +49,8 @@ impl Run {
     }
 
     pub(super) fn may_judge_hangs(&self) -> bool {
-        self.is_harsh() && self.nemesis.records().iter().all(|fault| fault.began.is_none())
+        let has_failed = self.findings.iter().any(|finding| finding.claim.is_none());
+        self.is_harsh() && !has_failed && self.nemesis.records().iter().all(|fault| fault.began.is_none())
     }
 
     fn is_harsh(&self) -> bool {
@@ -95,7 +96,8 @@ fn hung_requests(history: &History) -> Vec<Operation<'_>> {
 
     let later = history.operations().filter(|operation| operation.invoked_at() >= first_answer);
     let (answered, mut others): (Vec<_>, Vec<_>) = later.partition(is_answered);
-    let longest_wait = answered.iter().filter_map(duration).fold(SHORTEST_HANG, u64::max);
+    let slowest_answer = answered.iter().filter_map(duration).max().unwrap_or(0);
+    let longest_wait = SHORTEST_HANG.max(2 * slowest_answer);
 
     others.retain(|operation| duration(operation) > Some(longest_wait));
     others

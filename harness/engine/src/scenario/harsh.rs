@@ -57,8 +57,8 @@ impl ServiceProfile<'_> {
         if self.scenario.kinds().is_none() {
             relevant::adapt(self, &plan, &mut faults);
         }
-        if self.only_races(plan.seed) {
-            faults.retain(|fault| fault.kind().needs(Need::Signals));
+        if self.only_races(plan.seed) && !faults.iter().any(|fault| fault.kind().needs(Need::Signals)) {
+            faults.clear();
             plan.healed = plan.nodes.clone();
         }
 

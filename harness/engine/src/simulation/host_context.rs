@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Once};
 use std::task::{Context, Poll, Waker};
 
@@ -312,8 +313,32 @@ pub fn message_of(panicked: &(dyn Any + Send)) -> String {
 fn message_and_place(panicked: &(dyn Any + Send)) -> (String, Option<String>) {
     PANIC.take().unwrap_or_else(|| {
         let text = panicked.downcast_ref::<&str>().copied().or(panicked.downcast_ref::<String>().map(String::as_str));
+        notice_turmoil(text);
         (text.unwrap_or("a panic without a message").to_owned(), None)
     })
+}
+
+fn notice_turmoil(panic_message: Option<&str>) {
+    if panic_message.is_some_and(advice::is_outside_turmoil) {
+        usage::record(|usage| usage.turmoil = true);
+    }
+}
+
+static IS_HOOK_REPLACED: AtomicBool = AtomicBool::new(false);
+
+/// A part of the panic hook, which `panic::set_hook` drops with it.
+struct HookWitness;
+
+impl Drop for HookWitness {
+    fn drop(&mut self) {
+        IS_HOOK_REPLACED.store(true, Ordering::Relaxed);
+    }
+}
+
+/// False once other code has replaced the panic hook. Only tokio then knows that a spawned task has panicked.
+#[cfg(tokio_unstable)]
+pub(super) fn sees_panics() -> bool {
+    !IS_HOOK_REPLACED.load(Ordering::Relaxed)
 }
 
 /// Installs a panic hook. On threads that record a run, panics are recorded instead of printed.
@@ -321,7 +346,9 @@ fn catch_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         let before = panic::take_hook();
+        let witness = HookWitness;
         panic::set_hook(Box::new(move |panicked| {
+            let _captured = &witness;
             let place = panicked.location().map(|place| format!("{}:{}", file_name(place.file()), place.line()));
             let message = advice::instead_of(panicked.payload_as_str().unwrap_or("a panic without a message"));
             let message = place.as_ref().map_or_else(|| message.to_owned(), |place| format!("{message} ({place})"));
@@ -333,9 +360,7 @@ fn catch_panics() {
                 }
                 return;
             }
-            if panicked.payload_as_str().is_some_and(advice::is_outside_turmoil) {
-                usage::record(|usage| usage.turmoil = true);
-            }
+            notice_turmoil(panicked.payload_as_str());
 
             // tokio catches panics of directly spawned tasks itself, and then ends the whole process.
             if CURRENT.get().0 == NOBODY && STEPPED.get() != NOBODY {

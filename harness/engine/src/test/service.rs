@@ -8,7 +8,7 @@ use shakedown_system::{Invariant, Observation, Violation};
 use shakedown_workloads::operations::rule_of;
 
 use super::{Summary, Test};
-use crate::runner::Supervisor;
+use crate::runner::{HUNG_REQUEST, Supervisor};
 use crate::stand_ins::{NewInvariant, UNSUPPORTED};
 
 #[derive(Clone, Default)]
@@ -123,7 +123,13 @@ impl Service {
             let rule = rule.summary;
             format!("the rule `{rule}` was never tested: no task emitted `tracing::info!(event = {event:?}, …)`")
         };
-        self.event_rules.iter().filter(|(rule, ..)| is_idle(rule)).map(sentence).collect()
+
+        let mut untested: Vec<String> =
+            self.event_rules.iter().filter(|(rule, ..)| is_idle(rule)).map(sentence).collect();
+        if is_idle(&HUNG_REQUEST) {
+            untested.push("`hung-request` was never tested, because every run had faults: use .faults(&[])".to_owned());
+        }
+        untested
     }
 }
 

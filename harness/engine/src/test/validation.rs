@@ -8,6 +8,7 @@ use super::Test;
 use crate::faults::{Kind, Runner};
 use crate::judge::judged_claims;
 use crate::plan::{PlanError, Regions, invalid_at, offered, refusal};
+use crate::runner::WARNINGS;
 use crate::scenario::Rollout;
 
 impl<S: System, W: Workload> Test<S, W> {
@@ -40,6 +41,12 @@ impl<S: System, W: Workload> Test<S, W> {
         if let Some(unjudged) = self.claims.iter().find(|claim| !judged.contains(claim)) {
             return Err(invalid_at("claim", cannot_judge(self.workload.name(), *unjudged, &checks)));
         }
+        if let Some(rule) =
+            WARNINGS.iter().find(|rule| self.service.is_mild && self.claims.contains(&Claim::Rule(**rule)))
+        {
+            return Err(invalid_at("claim", format!("the mild simulation can't judge `{}`", rule.name)));
+        }
+
         match self.workload.open_load() {
             Some(OpenLoad { rate }) if !(1..=OpenLoad::MAX_RATE).contains(&rate) => {
                 let most = OpenLoad::MAX_RATE;

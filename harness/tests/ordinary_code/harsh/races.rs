@@ -88,6 +88,7 @@ fn a_lost_wake_up_is_mentioned_or_fails() {
     let no_hangs = Rule { name: "hung-request", summary: "no request hangs" };
 
     test(false).claim(no_hangs).run();
+    assert!(report(test(true).claim(no_hangs).faults(&["pause"]).seeds(0..1).check()).contains("never tested"));
     assert!(test(true).check().unwrap().to_string().contains("warning: hung-request"));
     assert!(report(test(true).claim(no_hangs).check()).contains("The run passes if no task is made to yield"));
 }

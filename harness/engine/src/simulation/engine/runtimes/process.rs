@@ -105,9 +105,13 @@ fn install_hooks(builder: &mut Builder, yields: Option<Arc<Yields>>) {
         builder.on_before_task_poll(move |task| yields.before_poll(task.id()));
     }
 
+    // This is the last resort: tokio drops the other tasks while it borrows their queue, and the program aborts if one
+    // of them wakes two others.
+    if !host_context::sees_panics() {
+        builder.unhandled_panic(tokio::runtime::UnhandledPanic::ShutdownRuntime);
+    }
+
     builder.on_after_task_poll(move |task| {
-        // `UnhandledPanic::ShutdownRuntime` would drop the other tasks while it borrows their queue. The program then
-        // aborts if one of them wakes two others.
         if host_context::has_task_unwound() {
             std::panic::resume_unwind(Box::new("a spawned task panicked"));
         }
