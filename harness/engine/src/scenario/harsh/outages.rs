@@ -71,10 +71,12 @@ pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultS
             *time = now_ms + nth * lasts_ms / SPARSE as u64;
         }
 
-        let id = next_id(faults);
         let kind = *kinds.choose(chance).expect("there is a kind");
-        let fault = service.fault_of(&target(service, plan, kind, chance), kind, chance);
-        faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
+        for target in targets(service, plan, kind, chance) {
+            let id = next_id(faults);
+            let fault = service.fault_of(&target, kind, chance);
+            faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
+        }
 
         // Connections take a while to come back.
         now_ms = at_ms + lasts_ms + chance.random_range(0..2_000);
@@ -113,13 +115,20 @@ fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
     });
 }
 
-/// A node or a role.
-fn target(service: &ServiceProfile, plan: &Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> String {
+/// Nodes, or a role.
+fn targets(service: &ServiceProfile, plan: &Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
     if !service.mode.roles.is_empty() && chance.random_bool(0.5) {
-        return one_of(service.mode.roles, chance);
+        return vec![one_of(service.mode.roles, chance)];
     }
 
     let mut nodes = plan.nodes.clone();
     nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !service.servers.contains(&node));
-    nodes.choose(chance).cloned().expect("a plan has a node that is no server")
+    let drawn = nodes.choose(chance).expect("a plan has a node that is no server");
+
+    // Replicas that never talk to each other need no majority, so one can continue while all others are cut off.
+    let replicas = service.own_nodes(&plan.nodes);
+    if !service.usage.peers && replicas.len() > 2 && replicas.contains(drawn) {
+        return replicas.iter().filter(|replica| *replica != drawn).cloned().collect();
+    }
+    vec![drawn.clone()]
 }

@@ -31,6 +31,9 @@ const ADDED: u64 = 2;
 const SHORTEST_MS: u64 = 50;
 const LONGEST_MS: u64 = 800;
 
+/// Each node gets these in every fourth seed, because only one of them may hold a lease or the last copy of a value.
+const OF_EVERY_NODE: [Kind; 3] = [Kind::Pause, Kind::FailingSync, Kind::PowerLoss];
+
 /// The limit of `adjtimex(2)`. tokio's timers follow the clock, so a larger drift would shorten every timeout.
 const LARGEST_DRIFT: f64 = 0.1;
 
@@ -56,7 +59,7 @@ pub fn adapt(service: &ServiceProfile, plan: &Plan, faults: &mut Vec<FaultSpec>)
 
     for fault in faults.iter_mut().filter(|fault| !assumed.is_affected_by(fault)) {
         let kind = *kinds.choose(&mut Seed(fault.seed).stream("instead")).expect("there is a kind");
-        let everyday = draw(service, plan, kind, fault.id, Seed(fault.seed));
+        let everyday = draw(service, plan, service.own_nodes(&plan.nodes), kind, fault.id, Seed(fault.seed));
 
         // The faults of an open load must all end together.
         let lasts_ms = if service.has_open_load { kind.duration(fault.lasts_ms) } else { everyday.lasts_ms };
@@ -64,17 +67,33 @@ pub fn adapt(service: &ServiceProfile, plan: &Plan, faults: &mut Vec<FaultSpec>)
     }
 
     if !service.has_open_load {
-        for nth in 0..ADDED {
-            let seed = Seed(plan.seed).below(&format!("everyday/{nth}"));
-            let kind = *kinds.choose(&mut seed.stream("kind")).expect("there is a kind");
-            faults.push(draw(service, plan, kind, next_id(faults), seed));
+        add_everyday_faults(service, plan, &kinds, faults);
+    }
+}
+
+fn add_everyday_faults(service: &ServiceProfile, plan: &Plan, kinds: &[Kind], faults: &mut Vec<FaultSpec>) {
+    let nodes = service.own_nodes(&plan.nodes);
+    for nth in 0..ADDED {
+        let seed = Seed(plan.seed).below(&format!("everyday/{nth}"));
+        let kind = *kinds.choose(&mut seed.stream("kind")).expect("there is a kind");
+        faults.push(draw(service, plan, nodes, kind, next_id(faults), seed));
+    }
+
+    if plan.seed % 4 != 2 {
+        return;
+    }
+    for node in nodes.chunks(1) {
+        for kind in OF_EVERY_NODE.into_iter().filter(|kind| kinds.contains(kind)) {
+            let seed = Seed(plan.seed).below(&format!("everyday/{}/{kind}", node[0]));
+            faults.push(draw(service, plan, node, kind, next_id(faults), seed));
         }
     }
 }
 
-fn draw(service: &ServiceProfile, plan: &Plan, kind: Kind, id: u32, seed: Seed) -> FaultSpec {
+/// Draws a fault of one of these nodes.
+fn draw(service: &ServiceProfile, plan: &Plan, nodes: &[String], kind: Kind, id: u32, seed: Seed) -> FaultSpec {
     let chance = &mut seed.stream("everyday");
-    let node = service.own_nodes(&plan.nodes).choose(chance).expect("a plan has a node");
+    let node = nodes.choose(chance).expect("a plan has a node");
     let at_ms = chance.random_range(plan.stop_ms / 20..=plan.stop_ms * 7 / 8);
     let lasts_ms = chance.random_range(SHORTEST_MS..=LONGEST_MS);
 
