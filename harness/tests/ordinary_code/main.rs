@@ -62,6 +62,12 @@ fn the_order_of_a_map_repeats() {
 }
 
 #[test]
+fn a_file_that_is_read_once_in_the_program_changes_no_plan() {
+    static IS_CONFIGURED: std::sync::LazyLock<bool> = std::sync::LazyLock::new(|| std::fs::read("settings").is_ok());
+    repeats(|| IS_CONFIGURED.to_string());
+}
+
+#[test]
 fn temporary_names_repeat() {
     repeats(|| {
         tempfile::Builder::new().make(|path| Ok(path.to_owned())).map_or(String::new(), |made| format!("{made:?}"))

@@ -53,7 +53,8 @@ struct State {
     is_replacement: bool,
     /// See [`SimulatedDisk::set_stopped`].
     is_stopped: bool,
-    /// True once a process has asked for a file of `file_system`.
+    /// True once a process has written or synced. Reads do not count, because libraries read some files only once in the
+    /// whole program, such as those that limit the number of processors.
     is_used: bool,
     /// The syncs since the last call of `take_syncs`. `None` before the first call.
     syncs: Option<Vec<BegunSync>>,
@@ -250,9 +251,7 @@ impl SimulatedDisk {
 
     /// Runs an action on the files of services that use [`fs`](crate::fs).
     pub fn with_files<R>(&self, act: impl FnOnce(&mut FileSystem) -> R) -> R {
-        let mut state = self.state();
-        state.is_used = true;
-        act(&mut state.file_system)
+        act(&mut self.state().file_system)
     }
 
     pub(crate) fn is_used(&self) -> bool {
@@ -326,6 +325,7 @@ impl SimulatedDisk {
         let (mut latency, mut fails, mut lies) = (self.latency(), false, false);
         {
             let mut state = self.state();
+            state.is_used = true;
             let State { faults, effects, syncs, .. } = &mut *state;
             for ActiveFault { id: fault, what, chance } in faults {
                 match *what {
@@ -375,6 +375,8 @@ impl SimulatedDisk {
     /// If the disk is full.
     pub fn check_room(&self, more: usize) -> io::Result<()> {
         let mut state = self.state();
+        state.is_used = true;
+
         let full = state.faults.iter().find(|active| active.what == DiskFault::Full).map(|active| active.id);
         let Some(fault) = full.filter(|_| more > 0) else { return Ok(()) };
         state.effects.push((fault, "writes refused", 1));
