@@ -229,6 +229,7 @@ impl Scenario {
         }
 
         healed.extend(mode.stand_ins.iter().cloned());
+        stand_ins::join_rings(mode, &mut faults);
         faults.extend(stand_ins::faults(self, nodes, mode, next_id(&faults), has_open_load, seed));
 
         if let Some(rollout) = self.rollout() {
@@ -439,6 +440,20 @@ mod tests {
             for seed in 0..60 {
                 let plan = scenario.plan(&shakedown_workloads::Kv::default(), seed, &system);
                 assert!(plan.faults.iter().all(|fault| !never.contains(&fault.fault.name())), "{nodes} nodes");
+            }
+        }
+    }
+
+    #[test]
+    fn plans_with_stand_ins_are_valid() {
+        let mut system = SystemInfo::of_family::<RaftKv>();
+        system.modes[0].stand_ins = vec!["db".to_owned()];
+
+        for kind in FaultKind::ordinary() {
+            let scenario =
+                Scenario { faults: Some(vec![kind]), operations: Some(1), ..Scenario::new("raft-kv", "log") };
+            for seed in 0..4 {
+                scenario.plan(&shakedown_workloads::Kv::default(), seed, &system).validate().expect(kind);
             }
         }
     }

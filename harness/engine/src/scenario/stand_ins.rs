@@ -9,7 +9,7 @@ use shakedown_workloads::OpenLoad;
 
 use super::{Scenario, kinds, next_id};
 use crate::chance::Seed;
-use crate::faults::{Draw, Focus, Kind, Runner};
+use crate::faults::{AnyFault, Draw, Focus, Kind, Runner};
 use crate::plan::Moment;
 use crate::spec::{FaultSpec, RunSpec};
 
@@ -42,6 +42,15 @@ pub(super) fn faults(
         faults.extend(target.outages("stand-in", |chance| kinds.choose(chance).copied()));
     }
     (first_id..).zip(faults).map(|(id, fault)| FaultSpec { id, ..fault }).collect()
+}
+
+/// Adds the stand-ins to the rings of the system's own nodes, because a ring has all nodes.
+pub(super) fn join_rings(mode: &ModeInfo, faults: &mut [FaultSpec]) {
+    for planned in faults {
+        if let AnyFault::Ring(ring) = &mut planned.fault {
+            ring.order.extend_from_slice(&mode.stand_ins);
+        }
+    }
 }
 
 /// Replaces the faults that a node has got as a stand-in with those of a real server.
