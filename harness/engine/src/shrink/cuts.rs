@@ -227,11 +227,26 @@ impl Search<'_> {
 
         loop {
             let removable = removable_nodes(&self.best.spec(), stand_ins);
-            let candidates = removable.into_iter().map(|node| without_node(&self.best.plan, node)).collect();
+            let mut candidates: Vec<Plan> =
+                removable.into_iter().map(|node| without_node(&self.best.plan, node)).collect();
+
+            // Without a node that has a job of its own, such as a proxy, correct code fails too.
+            candidates.retain(|smaller| !self.fails_untouched(smaller));
             if self.take_first(candidates).is_none() {
                 return;
             }
         }
+    }
+
+    /// True if the cluster of a plan fails to work at all, without any fault or planned operation.
+    fn fails_untouched(&self, plan: &Plan) -> bool {
+        if self.failure.harm_in(&self.best).is_some() {
+            return false;
+        }
+
+        let clients = vec![ClientPlan { operations: Vec::new() }; plan.clients.len()];
+        let untouched = Plan { healed: plan.nodes.clone(), clients, ..plan.clone() }.with_faults(&[]);
+        self.pairing.run(untouched).is_ok_and(|run| self.failure.is_in(&run))
     }
 
     /// If no operation succeeded, the system may never have started. Such runs are slow, so one step tries to remove

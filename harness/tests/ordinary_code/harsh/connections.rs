@@ -134,3 +134,20 @@ fn a_loop_that_misses_the_end_of_a_stream_is_endless() {
         report(test_of(echoes(), node).clients(1).operations(1).seeds(0..1).idle(Duration::from_secs(2)).check());
     assert!(report.contains("endless loop"), "{report}");
 }
+
+#[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
+fn a_reduction_keeps_the_backend_of_a_proxy() {
+    let starts_only_once = |node: Node| async move {
+        if &*node.name == "n2" {
+            return echo(80).await;
+        }
+        if node.start > 1 {
+            return std::future::pending().await;
+        }
+        serve(80, Arc::new(()), |_, request| async move { Caller::of("n2", 80).call(request).await }).await
+    };
+
+    let report = report(test_of(echoes(), starts_only_once).nodes(2).faults(&["kill"]).check());
+    assert!(report.contains("no-recovery") && !report.contains("No fault is needed"), "{report}");
+}
