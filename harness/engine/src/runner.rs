@@ -60,7 +60,7 @@ use trace_file::TraceFile;
 
 pub use execution::{Execution, Finding};
 pub use hosts::names as host_names;
-pub(crate) use warnings::{HUNG_REQUEST, WARNINGS, is_warning};
+pub(crate) use warnings::{HUNG_REQUEST, THREAD_PANIC, WARNINGS, is_warning};
 
 pub fn host_name(nodes: &[String], host: Host) -> &str {
     nodes.get(host).map_or(CLIENTS, String::as_str)
@@ -354,6 +354,9 @@ impl Run {
                 self.recording.sort_since_panic();
                 self.engine.step_aborted(&mut self.fabric, &mut self.nemesis, self.step);
                 self.mailboxes.sort_last_messages();
+            }
+            StepError::Panicked(_) if !host_context::sees_panics() => {
+                self.fails("a task panicked, and a hook of `panic::set_hook` got the message: set no hook in tests");
             }
             StepError::Panicked(panicked) => self.fails(&host_context::message_of(panicked.as_ref())),
         }

@@ -149,6 +149,9 @@ fn a_store_that_does_not_sync_or_overwrites_in_place_loses_data() {
     let is_torn = report.contains("EOF while parsing");
     let is_empty = report.contains("read nil") && report.contains("the loss of unsynced data");
     assert!(is_torn || is_empty, "{report}");
+
+    let torn = store(Saves::ByOverwriting).mild().out(out.path()).check().expect_err("its file is torn");
+    assert!(torn.to_string().contains("EOF while parsing"), "{torn}");
 }
 
 #[test]

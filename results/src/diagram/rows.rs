@@ -107,8 +107,8 @@ fn completion_words(proof: &Proof) -> String {
 fn sync_words(sync: &DiskSync, end: u64) -> String {
     let file = sync.file.as_deref().unwrap_or("its disk");
     match sync.ended {
+        _ if sync.is_faulty => format!("tried to sync {file}, which a fault prevented"),
         None => format!("began to sync {file}, and never finished"),
-        Some(_) if sync.is_faulty => format!("tried to sync {file}, which a fault prevented"),
         Some(ended) if ended > end => format!("began to sync {file}, and finished at {}", text::seconds(ended)),
         Some(_) => format!("synced {file}"),
     }

@@ -6,12 +6,14 @@ use shakedown_results::{AnomalyRecord, plural};
 
 use super::{Finding, MILLISECOND, Run, host_name};
 use crate::simulation::host::Host;
+use crate::simulation::host_context;
 
-const THREAD_PANIC: Rule = Rule { name: "thread-panic", summary: "no thread panics" };
+pub const THREAD_PANIC: Rule = Rule { name: "thread-panic", summary: "no thread panics" };
 const REPEATED_EXITS: Rule = Rule { name: "repeated-exits", summary: "no process exits again and again" };
 const SLOW_CONVERGENCE: Rule =
     Rule { name: "slow-convergence", summary: "the final state is right soon after the faults" };
-pub const HUNG_REQUEST: Rule = Rule { name: "hung-request", summary: "no request times out in a run without faults" };
+pub const HUNG_REQUEST: Rule =
+    Rule { name: "hung-request", summary: "no request fails slowly in a run without faults" };
 pub const WARNINGS: [Rule; 4] = [THREAD_PANIC, REPEATED_EXITS, SLOW_CONVERGENCE, HUNG_REQUEST];
 
 /// A request that fails sooner was refused, and did not hang.
@@ -62,7 +64,14 @@ impl Run {
     }
 
     pub(super) fn unexercised_warnings(&self) -> Vec<Claim> {
-        if self.is_harsh() && !self.may_judge_hangs() { vec![HUNG_REQUEST.into()] } else { Vec::new() }
+        let mut unexercised = Vec::new();
+        if self.is_harsh() && !self.may_judge_hangs() {
+            unexercised.push(HUNG_REQUEST.into());
+        }
+        if self.is_harsh() && !host_context::sees_panics() {
+            unexercised.push(THREAD_PANIC.into());
+        }
+        unexercised
     }
 
     /// Keeps the first warning of each kind.
@@ -96,8 +105,12 @@ fn hung_requests(history: &History) -> Vec<Operation<'_>> {
 
     let later = history.operations().filter(|operation| operation.invoked_at() >= first_answer);
     let (answered, mut others): (Vec<_>, Vec<_>) = later.partition(is_answered);
-    let slowest_answer = answered.iter().filter_map(duration).max().unwrap_or(0);
-    let longest_wait = SHORTEST_HANG.max(2 * slowest_answer);
+
+    // The slowest answer is no measure, because it may have hung until another request woke it.
+    let mut durations: Vec<u64> = answered.iter().filter_map(duration).collect();
+    durations.sort_unstable();
+    let median = durations.get(durations.len() / 2).copied().unwrap_or(0);
+    let longest_wait = SHORTEST_HANG.max(2 * median);
 
     others.retain(|operation| duration(operation) > Some(longest_wait));
     others

@@ -336,8 +336,7 @@ impl Drop for HookWitness {
 }
 
 /// False once other code has replaced the panic hook. Only tokio then knows that a spawned task has panicked.
-#[cfg(tokio_unstable)]
-pub(super) fn sees_panics() -> bool {
+pub(crate) fn sees_panics() -> bool {
     !IS_HOOK_REPLACED.load(Ordering::Relaxed)
 }
 

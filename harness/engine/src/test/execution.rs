@@ -76,6 +76,7 @@ impl ErasedTest<'_> {
     /// repeat, the seeds therefore run again one at a time, as on a machine with one core.
     pub fn seeds(&self, seeds: &[u64], limit: Option<Duration>) -> Result<Summary, TestFailure> {
         loop {
+            self.plans.check_claims().map_err(test_failure)?;
             match self.try_seeds(seeds, limit) {
                 Ok(summary) => return Ok(summary),
                 Err(Stop::FellBack) => {}

@@ -9,7 +9,8 @@ use super::service::Service;
 use crate::catalogue::{Pairing, Replanned};
 use crate::chance::Seed;
 use crate::faults::{AnyFault, GracefulStop};
-use crate::plan::{Harsh, LASTING_MS, Moment, Plan, PlanError};
+use crate::plan::{Harsh, LASTING_MS, Moment, Plan, PlanError, invalid_at};
+use crate::runner::WARNINGS;
 use crate::scenario::harsh::ServiceProfile;
 use crate::scenario::stand_ins::redraw_for_server;
 use crate::scenario::{Scenario, next_id};
@@ -47,6 +48,17 @@ impl<'a> Plans<'a> {
     /// Returns false if the plans were mild already.
     pub fn make_mild(&self) -> bool {
         self.usage().take().is_some()
+    }
+
+    /// Refuses the claims that only the harsh simulation judges, if the plans are mild.
+    pub fn check_claims(&self) -> Result<(), PlanError> {
+        let claims = &self.base.system().modes[0].claims;
+        match WARNINGS.into_iter().find(|rule| claims.contains(&(*rule).into())) {
+            Some(rule) if self.usage().is_none() => {
+                Err(invalid_at("claim", format!("the mild simulation can't judge `{}`", rule.name)))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn usage(&self) -> MutexGuard<'_, Option<Usage>> {

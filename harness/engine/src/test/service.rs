@@ -8,7 +8,7 @@ use shakedown_system::{Invariant, Observation, Violation};
 use shakedown_workloads::operations::rule_of;
 
 use super::{Summary, Test};
-use crate::runner::{HUNG_REQUEST, Supervisor};
+use crate::runner::{HUNG_REQUEST, Supervisor, THREAD_PANIC};
 use crate::stand_ins::{NewInvariant, UNSUPPORTED};
 
 #[derive(Clone, Default)]
@@ -127,7 +127,11 @@ impl Service {
         let mut untested: Vec<String> =
             self.event_rules.iter().filter(|(rule, ..)| is_idle(rule)).map(sentence).collect();
         if is_idle(&HUNG_REQUEST) {
-            untested.push("`hung-request` was never tested, because every run had faults: use .faults(&[])".to_owned());
+            let advice = "use .faults(&[]), without .versions(…) or .graceful_stop(…)";
+            untested.push(format!("`hung-request` was never tested, because every run had faults: {advice}"));
+        }
+        if is_idle(&THREAD_PANIC) {
+            untested.push("`thread-panic` was never tested, because the program calls `panic::set_hook`".to_owned());
         }
         untested
     }

@@ -8,7 +8,6 @@ use super::Test;
 use crate::faults::{Kind, Runner};
 use crate::judge::judged_claims;
 use crate::plan::{PlanError, Regions, invalid_at, offered, refusal};
-use crate::runner::WARNINGS;
 use crate::scenario::Rollout;
 
 impl<S: System, W: Workload> Test<S, W> {
@@ -40,11 +39,6 @@ impl<S: System, W: Workload> Test<S, W> {
         let judged = judged_claims(&self.claims, &checks, &inside);
         if let Some(unjudged) = self.claims.iter().find(|claim| !judged.contains(claim)) {
             return Err(invalid_at("claim", cannot_judge(self.workload.name(), *unjudged, &checks)));
-        }
-        if let Some(rule) =
-            WARNINGS.iter().find(|rule| self.service.is_mild && self.claims.contains(&Claim::Rule(**rule)))
-        {
-            return Err(invalid_at("claim", format!("the mild simulation can't judge `{}`", rule.name)));
         }
 
         match self.workload.open_load() {
