@@ -406,10 +406,10 @@ impl Invoke<Locking> for LockClient {
 fn a_lock_service_is_checked_by_a_rule() {
     let out = tempfile::tempdir().expect("files can be written");
     let lock = || test(LockService).nodes(1).workload(Locking).claim(MUTUAL_EXCLUSION).out(out.path());
-    let unreliable = lock().faults(&["loss", "delay"]).seeds(0..12);
-    unreliable.clone().verify_determinism().run();
+    let unreliable = || lock().faults(&["loss", "delay"]).seeds(0..12);
+    unreliable().verify_determinism().run();
 
-    let summary = unreliable.mild().check().expect("it holds");
+    let summary = unreliable().mild().check().expect("it holds");
     for run in &summary.runs {
         assert_eq!(run.claims[0].claim, "mutual-exclusion");
         assert!(run.claims[0].verdict == VerdictWord::Valid && run.operations.ok > 20, "{:?}", run.operations);
