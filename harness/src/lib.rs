@@ -119,7 +119,7 @@ pub use shakedown_results::{self as results, RunRecord};
 pub use shakedown_system as door;
 pub use shakedown_system::{
     self as system, Client, Defect, FaultName, Glossary, Invariant, Meaning, Mode, Node, Observation, System,
-    SystemWithModes, Violation,
+    SystemWithModes, Violation, limit,
 };
 pub use shakedown_workloads::{
     self as workloads, Append, Bank, Cart, Check, Comments, Counter, FinalRead, Invocation, Invoke, Kv, ListAppend,

@@ -26,6 +26,7 @@ const TRIAL: u64 = 50_000;
 
 /// Configurations that all trials together may cost.
 const TRIALS: u64 = 2_000_000;
+const QUICK_TRIALS: u64 = 20_000;
 
 /// The most calls for a trial over the whole history.
 const WHOLE: usize = 200_000;
@@ -156,7 +157,9 @@ struct Trials<'a> {
 
 impl<'a> Trials<'a> {
     fn new(automaton: &'a mut dyn Automaton, budget: &'a Budget) -> Self {
-        Trials { automaton, left: TRIALS, budget, gave_up: false }
+        // A caller that allows less than one round wants a quick answer more than a short proof.
+        let left = if budget.configurations < super::FIRST_ROUND { QUICK_TRIALS } else { TRIALS };
+        Trials { automaton, left, budget, gave_up: false }
     }
 
     /// True if no order is legal from any of these states with only the calls in `bound` bound.

@@ -83,7 +83,8 @@ impl Campaign<'_> {
     }
 
     /// Like [`Campaign::run`], for long campaigns and long runs. Keeps no records in memory, and streams a long trace
-    /// to a file. Use [`JudgedRun::trace`] to get all events of such a run.
+    /// to a file. Use [`JudgedRun::trace`] to get all events of such a run. A passing run that is not kept may lack
+    /// its spans.
     pub fn for_each(&self, jobs: &[Job<'_>], finished: impl FnMut(JudgedRun, Option<WriteError>)) {
         self.execute(jobs, Some(self.out.unwrap_or(&std::env::temp_dir())), finished);
     }
@@ -128,7 +129,11 @@ impl Campaign<'_> {
 
         // The caller has checked every scenario against its system.
         let plan = job.pairing.draw(job.scenario, job.seed).expect("a plan that is drawn makes sense");
-        let run = |plan: Plan| job.pairing.run_drawn(plan, traces).expect("a drawn plan is valid");
+        let run = |plan: Plan| {
+            let is_whole = job.keep || traces.is_none();
+            let run = if is_whole { job.pairing.run_drawn(plan, traces) } else { job.pairing.run_unkept(plan, traces) };
+            run.expect("a drawn plan is valid")
+        };
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
 

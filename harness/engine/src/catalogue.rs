@@ -7,7 +7,7 @@ use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
 use shakedown_results::directory::{self, Run, WriteError};
-use shakedown_results::{RunRecord, terminal};
+use shakedown_results::{RunRecord, VerdictWord, terminal};
 use shakedown_system::{Design, ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};
 
@@ -100,6 +100,11 @@ pub trait Pairing: Send + Sync {
     fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
         _ = traces;
         self.run(plan)
+    }
+    /// Like [`Pairing::run_drawn`], for a run that gets no page unless it fails. A passing one may lack its spans.
+    #[doc(hidden)]
+    fn run_unkept(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        self.run_drawn(plan, traces)
     }
     /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
     /// observed.
@@ -252,6 +257,8 @@ pub(crate) struct Conditions {
     pub supervisor: Supervisor,
     /// Set if each run has to wait until no other one executes in this program.
     pub is_alone: Arc<AtomicBool>,
+    /// True if the system never calls `traceparent`, so that it runs the same without spans.
+    pub ignores_spans: bool,
 }
 
 impl Conditions {
@@ -275,7 +282,7 @@ where
     F::Client: Invoke<W>,
 {
     warn_if_tokio_is_not_seeded();
-    pair_family::<F, W>(workload, SystemInfo::of_family::<F>())
+    pair_family::<F, W>(workload, SystemInfo::of_family::<F>(), Conditions::default())
 }
 
 /// Pairs a built-in system with a workload, for some of its modes.
@@ -288,10 +295,10 @@ where
 {
     let mut info = without_signals(SystemInfo::of_family::<F>());
     info.modes.retain(serves);
-    pair_family::<F, W>(workload, info)
+    pair_family::<F, W>(workload, info, Conditions { ignores_spans: true, ..Conditions::default() })
 }
 
-fn pair_family<F, W>(workload: W, mut info: SystemInfo) -> Box<dyn Pairing>
+fn pair_family<F, W>(workload: W, mut info: SystemInfo, conditions: Conditions) -> Box<dyn Pairing>
 where
     F: SystemWithModes,
     W: Workload + Send + Sync,
@@ -299,7 +306,7 @@ where
 {
     let source = OfFamily::<F>(PhantomData);
     info.modes.retain(|mode| !source.judged(mode, &workload).is_empty());
-    Box::new(Pair { source, info, workload, conditions: Conditions::default() })
+    Box::new(Pair { source, info, workload, conditions })
 }
 
 /// Pairs a built-in system with a workload, in a mode that was created at run time. It has no defects.
@@ -377,13 +384,23 @@ where
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         let plan_hash = &plan.content_hash();
-        self.run_with(plan, Options { plan_hash, traces: None, depth: capture::requested() })
+        self.run_with(plan, Options { plan_hash, traces: None, depth: capture::requested(), has_spans: true })
     }
 
     fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
         debug_assert!(!plan.is_edited());
         let plan_hash = &plan.hash.clone();
-        self.run_with(plan, Options { plan_hash, traces, depth: capture::requested() })
+        self.run_with(plan, Options { plan_hash, traces, depth: capture::requested(), has_spans: true })
+    }
+
+    fn run_unkept(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        if !self.conditions.ignores_spans {
+            return self.run_drawn(plan, traces);
+        }
+
+        let plan_hash = &plan.hash.clone();
+        let run = self.run_with(plan, Options { plan_hash, traces, depth: None, has_spans: false })?;
+        if run.record.verdict == VerdictWord::Valid { Ok(run) } else { self.run_drawn(run.plan, traces) }
     }
 
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {

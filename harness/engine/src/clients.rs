@@ -1,6 +1,7 @@
 //! The clients of a run. Each invokes its planned operations one at a time and records the outcomes.
 
 mod commands;
+mod holds;
 mod inspector;
 mod pace;
 mod rounds;
@@ -27,6 +28,7 @@ use rounds::Rounds;
 use schedule::Schedule;
 
 pub(crate) use commands::FaultCommand;
+pub(crate) use holds::{HeldRead, Holds};
 pub use inspector::Inspector;
 pub use pace::{InvokedStep, Pace};
 pub use rounds::Unread;
@@ -79,6 +81,7 @@ pub struct Shared {
     schedule: Schedule,
     /// The earliest time of the step at each position, under [`Pace::AfterAnswer`].
     not_before_ms: Vec<u64>,
+    pub(crate) holds: Holds,
     /// True if the run may last for minutes. Clients then neither poll, nor retry at a constant rate.
     pub(crate) skips_idle_time: bool,
     /// The newest process number of each client.
@@ -113,6 +116,7 @@ impl Shared {
             pace: Pace::AfterAnswer,
             schedule: Schedule::default(),
             not_before_ms: Vec::new(),
+            holds: Holds::default(),
             skips_idle_time: false,
             processes: (0..clients).map(Cell::new).collect(),
             invoked: None,
@@ -121,11 +125,13 @@ impl Shared {
         }
     }
 
-    pub(crate) fn of_simulation(spec: &RunSpec) -> Shared {
+    pub(crate) fn of_simulation(spec: &RunSpec, holds: Holds) -> Shared {
         let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
         match &spec.harsh {
-            Some(harsh) => Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, ..shared },
-            None => shared,
+            Some(harsh) => {
+                Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, holds, ..shared }
+            }
+            None => Shared { holds, ..shared },
         }
     }
 

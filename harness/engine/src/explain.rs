@@ -115,6 +115,11 @@ impl JudgedRun {
             (cause.rule, cause.risk) = (meaning.rule.map(str::to_owned), Some(meaning.risk.to_owned()));
         }
         cause.facts.extend(self.facts_of_the_system(anomaly, &trace));
+        if !execution.limits.is_empty() {
+            let limits: Vec<String> =
+                execution.limits.iter().map(|(name, limit)| format!("{name} = {limit}")).collect();
+            cause.facts.push(format!("This run changed size limits: {}", limits.join(", ")));
+        }
         let warnings = record.anomalies.iter().filter(|other| is_warning(other));
         cause.facts.extend(warnings.map(|warning| format!("In this run, {}", warning.sentence)));
         Some(cause)

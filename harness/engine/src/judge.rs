@@ -28,6 +28,8 @@ pub use proof::proved;
 /// The search budget for one run. It is deterministic, and much larger than valid histories of this size need. It also
 /// limits bytes, because a single state can be large, such as the content of a shopping cart.
 pub(crate) const BUDGET: Budget = Budget { bytes: Some(64 << 20), ..Budget::of_configurations(3_000_000) };
+/// Below 8,192 configurations, the checker also spends little on shortening its proofs.
+const QUICK_BUDGET: Budget = Budget { bytes: BUDGET.bytes, ..Budget::of_configurations(8_000) };
 
 /// Invariants of built-in systems that break before clients can notice. For example, a node has forgotten its vote, but
 /// no other candidate has asked for it yet. A later violation is more informative, so it is reported before these.
@@ -45,7 +47,7 @@ pub fn judge<W: Workload>(plan: &Plan, mode: &ModeInfo, workload: &W, execution:
 
 /// Like [`judge`], for checks that belong to no [`Workload`].
 pub fn judge_by(spec: &RunSpec, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
-    record(spec, spec.content_hash(), mode, Judgement::of(checks, execution), &[], execution)
+    record(spec, spec.content_hash(), mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
 }
 
 /// Like [`judge`], for a caller that has decoded the plan and knows [`Plan::content_hash`].
@@ -57,7 +59,8 @@ pub fn judge_hashed<W: Workload>(
     execution: &Execution,
 ) -> RunRecord {
     let figures = workload.figures(&execution.history);
-    record(spec, plan_hash, mode, Judgement::of(&checks_of(mode, workload), execution), &figures, execution)
+    let judged = Judgement::of_claims(spec, mode, &checks_of(mode, workload), execution);
+    record(spec, plan_hash, mode, judged, &figures, execution)
 }
 
 pub(crate) fn checks_of<W: Workload>(mode: &ModeInfo, workload: &W) -> Vec<Check> {
@@ -113,7 +116,7 @@ fn record(
         undecided,
         nodes: spec.nodes.to_vec(),
         roles: mode.roles.iter().map(|role| (*role).to_owned()).collect(),
-        applied_faults: execution.faults.iter().map(|fault| met(fault, history)).collect(),
+        applied_faults: with_operations(&execution.faults, history),
         phases: execution.phases,
         reach: mode.marks.iter().map(|(mark, _)| reached(mark)).collect(),
         messages: execution.messages,
@@ -240,14 +243,26 @@ struct Judgement {
 }
 
 impl Judgement {
-    fn of(checks: &[Check], execution: &Execution) -> Judgement {
+    /// Spends little on the levels that a passing run does not claim, because their search can cost as much as forty
+    /// runs. Real runs, comparisons and the plans of earlier releases, get the whole budget.
+    fn of_claims(spec: &RunSpec, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
+        if spec.reads_first && spec.origin.is_none() && !spec.deployment.open_load && !mode.claims.is_empty() {
+            let quick = Judgement::of(checks, execution, &QUICK_BUDGET);
+            if mode.claims.iter().all(|claim| quick.verdict(*claim, execution) == Verdict::Valid) {
+                return quick;
+            }
+        }
+        Judgement::of(checks, execution, &BUDGET)
+    }
+
+    fn of(checks: &[Check], execution: &Execution, for_levels: &Budget) -> Judgement {
         let mut judged = Judgement::default();
         for one in checks {
             match one {
                 Check::Claim { claim, judge, .. } => judged.claims.push((*claim, judge(&execution.history, &BUDGET))),
                 Check::Levels(subject) => {
                     let question = Question::new(*subject, Consistency::Fingerprint);
-                    match check(&execution.history, &Question { quiet: execution.quiet, ..question }, &BUDGET) {
+                    match check(&execution.history, &Question { quiet: execution.quiet, ..question }, for_levels) {
                         Ok(answer) => {
                             judged.figures.extend(answer.figures());
                             judged.fingerprint.extend(answer.into_fingerprint());
@@ -311,16 +326,21 @@ fn severity(verdict: &Verdict) -> VerdictWord {
     }
 }
 
-/// Returns a copy of the fault's record, with the number of operations that overlapped the fault.
-fn met(fault: &FaultRecord, history: &History) -> FaultRecord {
-    let operations = fault.began.map_or(0, |began| {
-        let is_met = |operation: &Operation<'_>| {
-            let begins_in_time = operation.invoked_at() <= Some(fault.ended.unwrap_or(u64::MAX));
-            begins_in_time && operation.completed_at().is_none_or(|completed| completed >= began)
-        };
-        history.operations().filter(is_met).count() as u64
-    });
-    FaultRecord { operations, ..fault.clone() }
+/// Returns copies of the faults' records, each with the number of operations that overlapped the fault.
+fn with_operations(faults: &[FaultRecord], history: &History) -> Vec<FaultRecord> {
+    let mut invoked: Vec<u64> = history.operations().map(|operation| operation.invoked_at().unwrap_or(0)).collect();
+    let mut completed: Vec<u64> = history.operations().filter_map(Operation::completed_at).collect();
+    invoked.sort_unstable();
+    completed.sort_unstable();
+
+    let mut faults = faults.to_vec();
+    for fault in &mut faults {
+        fault.operations = fault.began.map_or(0, |began| {
+            let begun = invoked.partition_point(|time| fault.ended.is_none_or(|ended| *time <= ended));
+            begun.saturating_sub(completed.partition_point(|time| *time < began)) as u64
+        });
+    }
+    faults
 }
 
 /// The broken levels to report: `linearizable` and `eventual`, the claimed levels, and the levels directly above the

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
 use shakedown_results::FaultRecord;
 
 use crate::faults::{Cluster, DiskFault, Impact, LinkRule, Tag};
@@ -35,8 +36,8 @@ pub struct Nemesis {
     cluster: Cluster,
     kind_of: KindOf,
     faults: Vec<ActiveFault>,
-    /// The indices of the faults that begin after an event.
-    triggered: Vec<usize>,
+    /// The indices of the faults that begin after each event.
+    triggered: FxHashMap<String, Vec<usize>>,
     rules: Vec<ActiveRule>,
     /// Number of faults that keep each node down.
     down: Vec<u32>,
@@ -142,10 +143,17 @@ impl Nemesis {
     fn with_faults(nodes: &[String], clients_are_apart: bool, faults: &[FaultSpec]) -> Nemesis {
         let cluster = Cluster { nodes: nodes.to_vec(), clients_are_apart, holders: BTreeMap::new(), there: None };
 
+        let mut triggered: FxHashMap<String, Vec<usize>> = FxHashMap::default();
+        for (at, fault) in faults.iter().enumerate() {
+            if let Moment::On { on, .. } = &fault.begins {
+                triggered.entry(on.clone()).or_default().push(at);
+            }
+        }
+
         Nemesis {
             kind_of: Box::new(|_| None),
             faults: faults.iter().map(|fault| ActiveFault::waiting(fault, &cluster)).collect(),
-            triggered: (0..faults.len()).filter(|at| matches!(faults[*at].begins, Moment::On { .. })).collect(),
+            triggered,
             cluster,
             rules: Vec::new(),
             down: vec![0; nodes.len()],
@@ -180,6 +188,10 @@ impl Nemesis {
         Nemesis { kind_of: Box::new(kind_of), ..self }
     }
 
+    pub(crate) fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
+        (self.kind_of)(datagram)
+    }
+
     /// Observes an event of a node. Some faults wait for events, others target the holder of a role.
     pub fn observe(&mut self, host: Host, event: &str, role: Option<&str>, epoch: Option<u64>, now: u64) {
         let holders = &mut self.cluster.holders;
@@ -192,12 +204,13 @@ impl Nemesis {
                 holders.insert(role.to_owned(), (epoch, host));
             }
         }
-        for at in &self.triggered {
+
+        let taken_role = if event == "role" { role } else { None };
+        for at in [event].into_iter().chain(taken_role).filter_map(|name| self.triggered.get(name)).flatten() {
             let fault = &mut self.faults[*at];
-            let (Moment::On { on, node, nth, plus_ms }, None) = (&fault.spec.begins, fault.due) else { continue };
+            let (Moment::On { node, nth, plus_ms, .. }, None) = (&fault.spec.begins, fault.due) else { continue };
             let name = self.cluster.nodes.get(host);
-            let has_happened = on == event || event == "role" && role == Some(on);
-            if has_happened && (node.is_none() || node.as_ref() == name) {
+            if node.is_none() || node.as_ref() == name {
                 fault.seen += 1;
                 if fault.seen == *nth {
                     fault.due = Some(now + plus_ms);
@@ -383,7 +396,7 @@ impl Nemesis {
 
     /// Counts an effect of a disk fault on a node.
     pub fn count_disk_effect(&mut self, node: Host, fault: u32, effect: &str, times: u64) {
-        if let Some(active) = self.faults.iter_mut().find(|active| active.spec.id == fault) {
+        if let Some(active) = with_id(&mut self.faults, fault) {
             active.disk_effects_on.insert(node);
         }
         self.count_effect(fault, effect, times);
@@ -415,11 +428,20 @@ impl Nemesis {
 
 /// An fsync that started during a fault may still fail this long after the fault has ended.
 const AFTERMATH_MS: u64 = 1_000;
+
+/// Drawn plans number their faults in order, which saves a search for each message.
+fn with_id(faults: &mut [ActiveFault], id: u32) -> Option<&mut ActiveFault> {
+    if faults.get(id as usize).is_some_and(|fault| fault.spec.id == id) {
+        return faults.get_mut(id as usize);
+    }
+    faults.iter_mut().find(|fault| fault.spec.id == id)
+}
+
 fn count(faults: &mut [ActiveFault], id: u32, effect: &str, times: u64) {
     if times == 0 {
         return;
     }
-    if let Some(fault) = faults.iter_mut().find(|fault| fault.spec.id == id) {
+    if let Some(fault) = with_id(faults, id) {
         match fault.effects.get_mut(effect) {
             Some(known) => *known += times,
             None => {

@@ -11,8 +11,10 @@ mod observers;
 mod outage;
 mod phases;
 mod processes;
+mod size_limits;
 mod trace_file;
 mod trace_line;
+mod triggers;
 mod unanswered;
 mod warnings;
 
@@ -27,7 +29,7 @@ use shakedown_system::System;
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::chance::Seed;
-use crate::clients::{Phase, Shared, Step, steps_of};
+use crate::clients::{Holds, Phase, Shared, Step, steps_of};
 use crate::ending::{Ended, FinalState};
 use crate::faults::{CLIENTS, Need, Runner};
 use crate::nemesis::Nemesis;
@@ -56,7 +58,9 @@ use hosts::Machine;
 use observers::Observers;
 use phases::Limits;
 use processes::Processes;
+use size_limits::SizeLimits;
 use trace_file::TraceFile;
+use triggers::Triggers;
 
 pub use execution::{Execution, Finding};
 pub use hosts::names as host_names;
@@ -77,7 +81,7 @@ where
     W: Workload,
     S::Client: Invoke<W>,
 {
-    let options = Options { plan_hash: &plan.content_hash(), traces: None, depth: None };
+    let options = Options { plan_hash: &plan.content_hash(), traces: None, depth: None, has_spans: true };
     run_with(&RunSpec::decode(plan)?, workload, FinalState::default(), system, &Supervisor::default(), options)
 }
 
@@ -98,6 +102,8 @@ pub(crate) struct Options<'a> {
     pub traces: Option<&'a Path>,
     /// The content to record in addition to the trace.
     pub depth: Option<Depth>,
+    /// False to leave out the causes of datagrams and syncs, which only a page shows.
+    pub has_spans: bool,
 }
 
 /// Like [`run`], with options.
@@ -115,16 +121,18 @@ where
     S::Client: Invoke<W>,
 {
     let operations = steps_of::<W>(spec)?;
+    let holds = Holds::of::<W>(&spec.search)?;
     let system = Rc::new(system);
     let begin = untyped::client_factory(Rc::clone(&system), workload.clone());
     let limits = Limits::of(spec, !workload.setup().is_empty(), state);
 
-    execute(spec, Load { operations, begin }, limits, &(system as _), supervisor, options)
+    execute(spec, Load { operations, holds, begin }, limits, &(system as _), supervisor, options)
 }
 
 /// The clients of a run, without the type of its workload.
 struct Load {
     operations: Vec<Vec<Step>>,
+    holds: Holds,
     begin: Begin,
 }
 
@@ -204,6 +212,8 @@ struct Run {
     engine: Box<dyn Engine>,
     fabric: Fabric,
     nemesis: Nemesis,
+    triggers: Triggers,
+    size_limits: SizeLimits,
     observers: Observers,
     nodes: Vec<String>,
     seed: u64,
@@ -240,10 +250,12 @@ impl Run {
         supervisor: &Supervisor,
         options: Options<'_>,
     ) -> (Box<Run>, Option<engine::Driver>) {
-        let shared = Rc::new(Shared::of_simulation(spec));
+        let shared = Rc::new(Shared::of_simulation(spec, load.holds));
+        let size_limits = SizeLimits::install(&spec.search);
         let names = hosts::names(spec);
         let recording = Recording::begin(names.to_vec());
         spans::begin(options.plan_hash);
+        spans::ARE_WANTED.set(options.has_spans);
 
         let mailboxes = Arc::new(Mailboxes::new(Arc::clone(&names)));
         let disks = hosts::disks(spec, &names);
@@ -277,6 +289,8 @@ impl Run {
             engine,
             fabric: hosts::fabric(spec, &names),
             nemesis: nemesis(spec, Rc::clone(cluster)),
+            triggers: Triggers::watch(spec, own_nodes),
+            size_limits,
             observers: Observers::new(cluster.invariants(), spec),
             nodes: spec.nodes.to_vec(),
             seed: spec.seed,
@@ -323,6 +337,7 @@ impl Run {
         }
         self.has_stepped = true;
         self.take_events();
+        self.fire_trigger();
 
         if self.shared.phase.get() != Phase::Setup && !self.broken {
             self.perform(due);
@@ -490,6 +505,9 @@ impl Run {
             tap,
             usage,
             choices,
+            fired: self.triggers.fired,
+            held_reads: self.shared.holds.take_reads(),
+            limits: self.size_limits.changed.take(),
             skipped_ms: self.skipped,
             explanation: None,
         }

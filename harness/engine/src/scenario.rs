@@ -1,13 +1,15 @@
 //! Draws a plan from a seed.
 
 mod details;
+mod episodes;
 pub(crate) mod harsh;
-mod incidents;
 mod kinds;
+mod load;
 #[doc(hidden)]
 pub mod rollouts;
 mod schedule;
 pub(crate) mod stand_ins;
+mod swarm;
 mod twins;
 
 use std::fmt::Display;
@@ -21,9 +23,11 @@ use shakedown_workloads::{OpenLoad, Workload};
 
 use crate::chance::Seed;
 use crate::faults::{Group, Tag};
-use crate::plan::{ClientPlan, FaultKind, LASTING_MS, PLAN_SCHEMA, Plan, Step};
+use crate::plan::{FaultKind, LASTING_MS, PLAN_SCHEMA, Plan, SearchSetting};
 use crate::shell::quoted;
 use crate::spec::FaultSpec;
+use load::DrawnLoad;
+use swarm::Environment;
 
 #[doc(hidden)]
 pub use kinds::is_damaging;
@@ -43,7 +47,7 @@ pub struct Scenario {
     pub defect: Option<String>,
     /// Number of nodes. By default, mostly three and sometimes more.
     pub nodes: Option<u32>,
-    /// Number of clients.
+    /// Number of clients. With five or ten, some plans give operations to fewer, unless `operations` is set.
     pub clients: u32,
     /// Number of operations for each client. By default, enough to fill the time.
     pub operations: Option<usize>,
@@ -161,30 +165,45 @@ impl Scenario {
             return Plan { name, ..longer.plan(workload, seed, system) }.sealed();
         }
 
-        let seed = Seed(seed);
-        let workload = &workload.varied(&mut seed.stream("workload"));
-        let load = DrawnLoad {
-            workload: workload.name(),
-            parameters: workload.parameters(),
-            is_open: workload.open_load().is_some(),
-            clients: (0..self.clients).map(|client| self.client(workload, seed, client)).collect(),
-        };
-        self.plan_around(load, seed, system)
+        let mut drawn = PlanSeed { number: seed, seed: Seed(seed) };
+        if self.searches(workload.open_load().is_some()) {
+            drawn.seed = drawn.seed.below(&self.mode).below(workload.name());
+        }
+        self.plan_around(self.load(workload, drawn.seed), drawn, system)
+    }
+
+    /// True if each plan draws its own configuration. The others serve to measure and to compare.
+    fn searches(&self, has_open_load: bool) -> bool {
+        self.weather == FaultSchedule::Bursts && !has_open_load && self.kinds().is_none_or(|kinds| !kinds.is_empty())
     }
 
     /// Draws the cluster and its faults. It is not generic, so that it is compiled only once.
-    fn plan_around(&self, load: DrawnLoad, seed: Seed, system: &SystemInfo) -> Plan {
+    fn plan_around(&self, load: DrawnLoad, drawn: PlanSeed, system: &SystemInfo) -> Plan {
+        let PlanSeed { number, seed } = drawn;
         // The caller reports an unknown mode when it checks the plan against the system.
         let mode = system.mode(&self.mode).unwrap_or(&system.modes[0]);
 
-        let count = self.nodes.unwrap_or_else(|| usual_nodes(mode, seed));
+        let count = self.nodes.unwrap_or_else(|| usual_nodes(mode, self.searches(load.is_open), seed));
         let own_nodes: Vec<String> = (1..=count).map(|n| format!("n{n}")).collect();
         let nodes = [&own_nodes[..], &mode.stand_ins].concat();
-        let Disturbance { faults, healed } = self.disturb(&own_nodes, &nodes, mode, load.is_open, seed);
+        let Disturbance { faults, mut search, healed } = self.disturb(&own_nodes, &nodes, mode, load.is_open, drawn);
+
+        let environment = if self.searches(load.is_open) {
+            Environment::draw(&kinds::possible(self, &own_nodes, mode, false), &mut seed.stream("environment"))
+        } else {
+            Environment::USUAL
+        };
+        search.limits_seed = environment.limits_seed;
+        if self.operations.is_some() {
+            search.holds.clear();
+        }
+        if !search.holds.is_empty() {
+            search.reads = load.reads();
+        }
 
         let mut plan = Plan {
             schema: PLAN_SCHEMA.to_owned(),
-            name: self.run_name(load.workload, seed.0),
+            name: self.run_name(load.workload, number),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             hash: String::new(),
             system: self.system.clone(),
@@ -192,10 +211,10 @@ impl Scenario {
             defect: self.defect.clone(),
             workload: load.workload.to_owned(),
             parameters: load.parameters,
-            seed: seed.0,
-            latency_ms: [1, 3],
+            seed: number,
+            latency_ms: environment.latency_ms,
             branch: None,
-            sync_ms: [0, 1],
+            sync_ms: environment.sync_ms,
             stop_ms: self.stop_ms,
             recovery_ms: 5_000,
             quiet_ms: 800,
@@ -205,6 +224,7 @@ impl Scenario {
             clients: load.clients,
         };
         plan.store_simulation(details::draw(&faults, mode, seed));
+        plan.change_search(|stored| *stored = search);
         plan.with_faults(&faults).sealed()
     }
 
@@ -215,11 +235,12 @@ impl Scenario {
         nodes: &[String],
         mode: &ModeInfo,
         has_open_load: bool,
-        seed: Seed,
+        drawn: PlanSeed,
     ) -> Disturbance {
+        let seed = drawn.seed;
         let recovery = if self.heal_all || self.rollout().is_some() { Recovery::All } else { mode.recovery };
         let mut healed = healed(own_nodes, recovery, &mut seed.stream("heal"));
-        let mut faults = schedule::faults(self, own_nodes, &healed, mode, has_open_load, seed);
+        let (mut faults, search) = schedule::faults(self, own_nodes, &healed, mode, has_open_load, drawn);
         twins::add(self, own_nodes, mode, &mut faults, seed);
 
         // Without a lasting fault, all nodes are healed. Clients cannot reach unhealed nodes, so an unhealed node
@@ -230,7 +251,7 @@ impl Scenario {
 
         healed.extend(mode.stand_ins.iter().cloned());
         stand_ins::join_rings(mode, &mut faults);
-        faults.extend(stand_ins::faults(self, nodes, mode, next_id(&faults), has_open_load, seed));
+        faults.extend(stand_ins::faults(self, nodes, mode, next_id(&faults), has_open_load, Seed(drawn.number)));
 
         if let Some(rollout) = self.rollout() {
             if !rollout.allows_damage() {
@@ -247,32 +268,7 @@ impl Scenario {
             };
             faults.extend(rollouts::faults(rollout, &setting, next_id(&faults), seed));
         }
-        Disturbance { faults, healed }
-    }
-
-    fn client<W: Workload>(&self, workload: &W, seed: Seed, client: u32) -> ClientPlan {
-        let mut chance = operations_stream(seed, client);
-        let mut rests = seed.stream(&format!("rest/{client}"));
-        let mut arrivals = workload.open_load().map(|load| Arrivals::new(load, self.clients));
-
-        let count = match &arrivals {
-            // No client sends a request after `stop_ms`, so none is planned after it.
-            Some(arrivals) => {
-                let arriving = (self.stop_ms as f64 / arrivals.mean_ms).ceil() as usize;
-                self.operations.map_or(arriving, |most| most.min(arriving))
-            }
-            None => self.operations_per_client(),
-        };
-
-        let planned = workload.plan(client, self.clients, count, &mut chance);
-        let steps = planned.iter().map(|operation| Step {
-            after_ms: match &mut arrivals {
-                Some(arrivals) => arrivals.next_pause(&mut rests),
-                None => rests.random_range(0..=18),
-            },
-            operation: serde_json::to_value(operation).expect("a planned operation serializes to JSON"),
-        });
-        ClientPlan { operations: steps.collect() }
+        Disturbance { faults, search, healed }
     }
 }
 
@@ -282,22 +278,27 @@ pub fn operations_stream(seed: Seed, client: u32) -> Xoshiro256PlusPlus {
     seed.stream(&format!("client/{client}"))
 }
 
-/// The part of a plan that its workload draws.
-struct DrawnLoad {
-    workload: &'static str,
-    parameters: serde_json::Value,
-    is_open: bool,
-    clients: Vec<ClientPlan>,
+#[derive(Clone, Copy)]
+struct PlanSeed {
+    /// The seed that the user gave.
+    number: u64,
+    /// The source of all draws.
+    seed: Seed,
 }
 
 struct Disturbance {
     faults: Vec<FaultSpec>,
+    search: SearchSetting,
     /// The nodes that are healed before the final checks.
     healed: Vec<String>,
 }
 
-fn usual_nodes(mode: &ModeInfo, seed: Seed) -> u32 {
+fn usual_nodes(mode: &ModeInfo, is_search: bool, seed: Seed) -> u32 {
     match mode.least_nodes {
+        // Some code runs only if a node lacks a copy of the key.
+        ..=3 if is_search && matches!(mode.copies, Some(2..=4)) => {
+            swarm::pick(&[3, 3, 4, 5, 5], &mut seed.stream("nodes"))
+        }
         ..=3 => *NODES.choose(&mut seed.stream("nodes")).unwrap_or(&3),
         least => least as u32,
     }
@@ -305,27 +306,6 @@ fn usual_nodes(mode: &ModeInfo, seed: Seed) -> u32 {
 
 pub(crate) fn next_id(faults: &[FaultSpec]) -> u32 {
     faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0)
-}
-
-/// The arrivals of one client's operations in an open load: a Poisson process.
-struct Arrivals {
-    /// The mean time between two arrivals, in milliseconds.
-    mean_ms: f64,
-    /// The time of the last arrival.
-    at_ms: f64,
-}
-
-impl Arrivals {
-    fn new(load: OpenLoad, clients: u32) -> Arrivals {
-        Arrivals { mean_ms: 1_000.0 * f64::from(clients) / f64::from(load.rate), at_ms: 0.0 }
-    }
-
-    /// The whole milliseconds until the next arrival. Fractions are kept, so that they add up to the planned rate.
-    fn next_pause(&mut self, chance: &mut Xoshiro256PlusPlus) -> u64 {
-        let before = self.at_ms as u64;
-        self.at_ms -= self.mean_ms * (1.0 - chance.random::<f64>()).ln();
-        self.at_ms as u64 - before
-    }
 }
 
 /// Number of operations that a client completes in a simulated second without faults.
@@ -537,17 +517,6 @@ mod tests {
             changed += usize::from(of(changes_members).count() > 0);
         }
         assert!(damaged > 20 && changed > 15, "{damaged} and {changed} of 300");
-    }
-
-    #[test]
-    fn arrivals_keep_to_the_planned_rate() {
-        let mut chance = Seed(3).stream("arrivals");
-        let mut arrivals = Arrivals::new(OpenLoad { rate: 2_000 }, 10);
-        let pauses: Vec<u64> = (0..20_000).map(|_| arrivals.next_pause(&mut chance)).collect();
-        let seconds = pauses.iter().sum::<u64>() as f64 / 1_000.0;
-        assert!((98.0..102.0).contains(&seconds), "20,000 arrivals at 200 a second took {seconds} s");
-        let at_once = pauses.iter().filter(|pause| **pause == 0).count();
-        assert!((1_700..2_050).contains(&at_once), "{at_once} arrivals in the same millisecond as another");
     }
 
     #[test]

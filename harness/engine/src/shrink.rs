@@ -15,6 +15,7 @@
 mod choices;
 mod cuts;
 mod failure;
+mod fixing;
 mod simpler;
 
 use std::collections::HashSet;
@@ -224,6 +225,7 @@ impl<'a> Search<'a> {
     /// Applies all steps until none changes the plan. `quiet_ms` is that of the original plan.
     fn reduce(&mut self, quiet_ms: u64) {
         self.cut_all_if_never_served();
+        self.fix_holds();
         self.cut_after_failure();
         self.cut_late_events();
         self.fix_fault_times();
@@ -255,12 +257,15 @@ impl<'a> Search<'a> {
         loop {
             let before = self.best.plan.content_hash();
             self.cut_faults();
+            self.fix_holds();
+            self.fix_fault_times();
             self.cut_many_faults();
             self.cut_clients();
             self.cut_keys();
             self.weaken_faults();
             self.weaken_simulation();
             self.cut_operations();
+            self.cut_limits();
             self.cut_chances();
             self.cut_choices();
             self.weaken_harshness();
@@ -398,6 +403,15 @@ pub struct Invoked {
 
 /// The planned operations that were invoked, for each client.
 pub fn invocations(judged: &JudgedRun) -> Vec<Vec<Invoked>> {
+    let mut times = all_invocations(judged);
+    for of_client in &mut times {
+        of_client.retain(|invoked| !judged.execution.is_held_read(invoked.index));
+    }
+    times
+}
+
+/// Like [`invocations`], with the reads of holds.
+fn all_invocations(judged: &JudgedRun) -> Vec<Vec<Invoked>> {
     let (clients, phases) = (judged.plan.clients.len(), judged.record.phases);
     let mut times = vec![Vec::new(); clients];
     for operation in judged.execution.history.operations() {

@@ -27,6 +27,7 @@
 //!   time               the time since the start of the simulation
 //!   host_context       runs a future as part of a host: attributes its events and panics, and suspends it
 //!   spans              which message, disk sync or `tracing` span led to which
+//!   boundaries         the calls of a node at which a fault can begin
 //!   tap                the content of messages, in a run that `capture` repeats
 //!   machine            answers system calls of a host's code: std clocks, randomness, threads
 //!   shared             facts about a run for the threads that nodes start
@@ -43,6 +44,7 @@
 //! API for systems. `docs/simulation.md` describes the behaviour, and what makes a run repeat.
 
 pub(crate) mod admission;
+pub(crate) mod boundaries;
 pub(crate) mod choices;
 pub mod current;
 pub mod disk;

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use crate::faults::{HALVES, Need};
-use crate::plan::{Branch, ClientPlan, Deployment, Harsh, Plan, PlanError, Setting, Simulation};
+use crate::plan::{Branch, ClientPlan, Deployment, Harsh, Plan, PlanError, SearchSetting, Setting, Simulation};
 use crate::stand_ins::ServerBuild;
 
 pub use fault::FaultSpec;
@@ -51,6 +51,7 @@ pub struct RunSpec<'p> {
     pub simulation: Simulation,
     /// `None` in the mild simulation.
     pub(crate) harsh: Option<Harsh>,
+    pub(crate) search: SearchSetting,
     /// The builds of the real servers inside the simulation, by node.
     pub servers: BTreeMap<String, ServerBuild>,
     /// The system file, if the nodes are real processes.
@@ -72,6 +73,7 @@ impl<'p> RunSpec<'p> {
 
         spec.deployment.validate(spec.nodes)?;
         plan.validate_faults(&spec.faults)?;
+        spec.search.validate()?;
         if let Some(harsh) = &spec.harsh {
             harsh.validate(spec.nodes)?;
         }
@@ -107,6 +109,7 @@ impl<'p> RunSpec<'p> {
             deployment: plan.setting(Setting::Deployment)?.unwrap_or_default(),
             simulation: plan.setting(Setting::Simulation)?.unwrap_or_default(),
             harsh: plan.setting(Setting::Harsh)?,
+            search: plan.setting(Setting::Search)?.unwrap_or_default(),
             servers: plan.setting(Setting::Servers)?.unwrap_or_default(),
             origin: plan.setting(Setting::Processes)?,
             waits: plan.setting(Setting::Waits)?,

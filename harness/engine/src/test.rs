@@ -157,7 +157,7 @@ impl<S, W> Test<S, W> {
         Test { regions: Some(regions), ..self }
     }
 
-    /// Sets the number of clients.
+    /// Sets the number of clients. With five or ten, some plans use fewer, unless [`Test::operations`] is set.
     pub fn clients(self, clients: u32) -> Test<S, W> {
         Test { clients, ..self }
     }

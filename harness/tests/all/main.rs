@@ -36,6 +36,7 @@ mod request_logs;
 mod rollouts;
 mod runs;
 mod scripted;
+mod search;
 mod service_mistakes;
 mod service_tiers;
 mod shared_runtime;

@@ -138,7 +138,6 @@ fn rare_defects_are_found_by_pinned_plans_and_runs_without_them_pass() {
     find_pinned(rows, 40);
 }
 
-/// The defect acts in every run, but a stale read after the faults have ended is rare.
 #[test]
 fn a_late_cache_fill_is_found() {
     let scenario = |defect: Option<&str>| Scenario {
@@ -150,7 +149,7 @@ fn a_late_cache_fill_is_found() {
         ..Scenario::new(NAME, "near-cache-invalidate")
     };
     let registers = serving(NAME, "registers");
-    let verdict = |defect| run(&*registers, &scenario(defect), 258..259, false)[0].verdict;
+    let verdict = |defect| run(&*registers, &scenario(defect), 2..3, false)[0].verdict;
     assert_eq!((verdict(Some("late-fill")), verdict(None)), (VerdictWord::Invalid, VerdictWord::Valid));
 }
 

@@ -74,7 +74,7 @@ fn planted_defects_are_found_and_runs_without_them_pass() {
         ("read-without-quorum", "read-index", &["partition", "bridge"], "current-reads", 0..40),
         ("vote-ignores-log", "log", &["partition", "one-way", "crash"], "votes", 0..20),
         ("amnesiac-votes", "log", &["wipe", "partition", "kill"], "votes", 0..40),
-        ("votes-counted-twice", "log", &["delay", "crash"], "votes", 0..40),
+        ("votes-counted-twice", "log", &["delay", "duplicate", "crash"], "votes", 0..100),
         ("read-before-own-commit", "read-index", &["kill", "crash"], "current-reads", 0..40),
         ("commit-past-verified", "log", &["partition", "one-way", "loss", "crash"], "writes-kept", 0..40),
         ("no-directory-sync", "log", &["power-loss"], "writes-kept", 0..20),

@@ -13,6 +13,7 @@ fn shrinking_gives_the_same_minimal_plan_with_any_number_of_threads() {
     let scenario = Scenario {
         defect: Some("read-without-quorum".to_owned()),
         faults: Some(vec!["partition", "kill"]),
+        nodes: Some(3),
         stop_ms: 2_500,
         ..Scenario::new("raft-kv", "read-index")
     };

@@ -89,7 +89,8 @@ impl Workload for Strict {
     type Memory = <Kv as Workload>::Memory;
 
     fn name(&self) -> &'static str {
-        "strict"
+        // The name enters the seed.
+        "kv"
     }
 
     fn parameters(&self) -> Json {

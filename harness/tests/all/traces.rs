@@ -68,7 +68,8 @@ fn the_trace_of_an_operation_contains_the_answers_of_replicas_that_the_client_di
     // A client of bft-kv asks one node to write, and waits for equal answers from several.
     for (mode, needed) in [("ordered", 2), ("direct-reads", 3)] {
         let pairing = serving("bft-kv", "kv");
-        let scenario = Scenario { clients: 4, stop_ms: 1_500, ..Scenario::new("bft-kv", mode) };
+        let scenario =
+            Scenario { clients: 4, stop_ms: 1_500, faults: Some(vec!["loss"]), ..Scenario::new("bft-kv", mode) };
         let judged = pairing.run(pairing.draw(&scenario, 3).unwrap()).unwrap();
         let traces = connected(&judged);
         let mut answered = 0;

@@ -57,7 +57,8 @@ impl System for Register {
             });
             loop {
                 let (stream, from) = listener.accept().await?;
-                assert_eq!(stream.peer_addr()?, from);
+                // A connection that was reset has no peer any more.
+                assert_eq!(stream.peer_addr().unwrap_or(from), from);
                 let (read, write) = stream.into_split();
                 tokio::spawn(serve(tokio::io::join(read, write), Arc::clone(&values)));
             }

@@ -58,7 +58,8 @@ impl Client {
                 self.known.include(&known);
                 Outcome::Ok(value)
             }
-            Some((Answer::Refused, _)) => Outcome::Fail("the clock of the node is too far behind".to_owned()),
+            // The network may duplicate the request, and the node may accept the copy once its clock has caught up.
+            Some((Answer::Refused, _)) => Outcome::Info("the clock of the node is too far behind".to_owned()),
             None => {
                 let next = (self.node + 1) % self.context.cluster.len();
                 self.node = self.route.after(self.node as NodeId).map_or(next, usize::from);

@@ -107,7 +107,7 @@ impl Explored for Clocks {
     ) -> Option<Ended<Registers>> {
         match input {
             Input::Message(_, Packet::Reply(number, answer, known)) if *number == client.number => {
-                let Answer::Value(value) = answer else { return Some(Outcome::Fail("refused".to_owned())) };
+                let Answer::Value(value) = answer else { return Some(Outcome::Info("refused".to_owned())) };
                 client.known.include(known);
                 Some(Outcome::Ok(*value))
             }

@@ -18,6 +18,7 @@ use crate::parts::cells::version::{Actor, Context, Dot};
 use crate::parts::replicated_log::{self, Effect, Kept, ReplicatedLog};
 use crate::raft::{Index, NodeId, Payload, Raft, Time};
 use crate::system::Address;
+use crate::system::limit;
 
 use super::Bug;
 use super::clients::{Action, Clients};
@@ -169,7 +170,7 @@ impl Certifying {
             }
         }
         let taken = self.log.raft().snapshot().map_or(0, |snapshot| snapshot.index);
-        if self.applied >= taken + SNAPSHOT_AFTER {
+        if self.applied >= taken + limit("snapshot", SNAPSHOT_AFTER as usize) as Index {
             let state = postcard::to_stdvec(&self.values).expect("every value can be encoded");
             let applied = self.applied;
             carry_out(self.log.step(|raft, out| raft.compact(applied, state, out)), out);

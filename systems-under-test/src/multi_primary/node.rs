@@ -8,7 +8,7 @@ use crate::parts::cells::client::PORT;
 use crate::parts::journal::{Flaw, Journal, Opened};
 use crate::parts::link::Link;
 use crate::raft::{NodeId, RaftEvent, Time};
-use crate::system::{Address, Failure, Node};
+use crate::system::{Address, Failure, Node, limit};
 
 use super::asynchronous::Asynchronous;
 use super::certifying::Certifying;
@@ -116,7 +116,7 @@ impl<P: Primary> Driver<P> {
         for (to, packet) in packets {
             self.link.send(&to, &packet);
         }
-        if self.journal.is_long() && self.records >= COMPACT_AFTER {
+        if self.journal.is_long() && self.records >= limit("compaction", COMPACT_AFTER) {
             self.records = 0;
             let segment = self.journal.roll(&self.primary.checkpoint()).await?;
             self.journal.keep_from(segment);

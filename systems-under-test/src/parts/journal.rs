@@ -22,6 +22,7 @@ use thiserror::Error;
 
 use crate::parts::checksum::checksum;
 use crate::system::Disk;
+use crate::system::limit;
 
 pub mod frame;
 mod header;
@@ -287,7 +288,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
 
     /// Returns true if the current segment has reached its maximum length.
     pub fn is_long(&self) -> bool {
-        self.length > SEGMENT
+        self.length > limit("segment", SEGMENT as usize) as u64
     }
 
     /// Starts a new segment with these records and makes it durable, including its name: otherwise a power failure

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Ballot, Command, Members, Message, NodeId, Output, Paxos, PaxosEvent, Record, Role, Slot, Value, Vote};
+use crate::system::limit;
 
 /// The time after which a proposal is sent again to nodes that have not accepted it.
 const RESEND: Duration = Duration::from_millis(60);
@@ -77,7 +78,7 @@ impl<C: Command> Paxos<C> {
             let due = proposals.open.iter().filter(|(_, open)| is_due(open) && !open.accepted_by.contains(&peer));
             let value = |slot: &Slot| Some((*slot, self.memory.votes.get(slot)?.value.clone()));
             let due: Vec<(Slot, Value<C>)> = due.filter_map(|(slot, _)| value(slot)).collect();
-            for proposals in due.chunks(BATCH) {
+            for proposals in due.chunks(limit("batch", BATCH)) {
                 let message = Message::Accept { ballot, proposals: proposals.to_vec(), learned };
                 out.push(Output::Send(peer, message));
             }

@@ -8,6 +8,7 @@ use crate::paxos::{self, Ballot, Members, Message, NodeId, Paxos, Slot, Start, V
 use crate::raft::Time;
 use crate::raft_kv::message::{Ask, Told};
 use crate::system::Address;
+use crate::system::limit;
 
 use super::Bug;
 
@@ -141,7 +142,7 @@ impl Server {
         self.restore(out);
         self.apply(out);
         let taken = self.paxos.memory().snapshot.as_ref().map_or(0, |snapshot| snapshot.slot);
-        if self.applied >= taken + self.machine.snapshot_interval(SNAPSHOT_AFTER) {
+        if self.applied >= taken + self.machine.snapshot_interval(limit("snapshot", SNAPSHOT_AFTER as usize) as Slot) {
             self.take_snapshot(out);
         }
     }

@@ -14,6 +14,7 @@ use crate::parts::store::machine::Machine;
 use crate::parts::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation};
 use crate::raft::{Index, Log, NodeId, Payload, Snapshot};
 use crate::system::Address;
+use crate::system::limit;
 
 use super::Bug;
 use super::leading::{Leading, Waiting};
@@ -348,7 +349,7 @@ impl Replica {
                 self.begin_snapshot(&mut leading, replica, out);
             }
             while let Some(next) = leading.next(replica).filter(|next| *next <= self.log.last_index()) {
-                let entries = self.log.from(next, BATCH.0, BATCH.1).to_vec();
+                let entries = self.log.from(next, limit("batch", BATCH.0), BATCH.1).to_vec();
                 leading.advance(replica, next + entries.len() as Index);
                 out.push(Output::Send(replica, Packet::Append(self.append_after(next - 1, entries))));
             }

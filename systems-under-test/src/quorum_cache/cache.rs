@@ -19,6 +19,7 @@ use super::defects::Bug;
 use super::message::CellAnswer;
 use super::ring::NodeId;
 use super::version::Stamp;
+use crate::system::limit;
 
 /// The lifetime of an entry in caches without invalidations.
 pub const TTL: Duration = Duration::from_millis(150);
@@ -117,7 +118,7 @@ pub enum Fill {
 impl NearCache {
     /// Creates an empty cache.
     pub fn new(caching: Caching, bug: Option<Bug>) -> NearCache {
-        let capacity = if caching == Caching::Ttl { TTL_CAPACITY } else { CAPACITY };
+        let capacity = if caching == Caching::Ttl { TTL_CAPACITY } else { limit("cache", CAPACITY) };
         NearCache { capacity, bug, ..NearCache::default() }
     }
 

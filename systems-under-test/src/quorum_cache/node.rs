@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::parts::alarm::Alarm;
 use crate::parts::journal::{self, Corruption, Journal, Opened};
 use crate::parts::packet;
-use crate::system::{Address, Failure, Node};
+use crate::system::{Address, Failure, Node, limit};
 
 use super::defects::Bug;
 use super::link::Link;
@@ -41,9 +41,7 @@ pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Op
     }
     let records: Vec<Record> = segments.into_iter().flat_map(|(_, records)| records).collect();
     let is_new = records.is_empty();
-    if !is_new {
-        tracing::info!(event = "recovered-from-disk", records = records.len());
-    }
+    let recovered = records.len();
     let start = Start {
         me: node.number() as NodeId,
         nodes: node.cluster.len() as u8,
@@ -59,6 +57,8 @@ pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Op
         // The state becomes durable together with the first segment. Otherwise a node that has lost its data could crash
         // in between, and restart as a new one.
         journal.roll(&[server.all()]).await?;
+    } else {
+        tracing::info!(event = "recovered-from-disk", records = recovered, missing_ranges = server.missing_ranges());
     }
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
     let mut driver = Driver { node, link, journal, server, peers, records: 0 };
@@ -135,7 +135,7 @@ impl Driver {
                 Output::Write(_) | Output::Tell(_) => {}
             }
         }
-        if self.journal.is_long() && self.records >= COMPACT_AFTER {
+        if self.journal.is_long() && self.records >= limit("compaction", COMPACT_AFTER) {
             self.records = 0;
             let segment = self.journal.roll(&[self.server.all()]).await?;
             self.journal.keep_from(segment);

@@ -87,7 +87,9 @@ impl Operator {
             return false;
         }
         self.absent.insert(node);
-        self.absent.len() <= self.spare
+
+        // A ring that is smaller than the write quorum has fewer copies, one on each member.
+        self.absent.len() <= self.spare && !view.members.is_subset(&self.absent)
     }
 
     /// Brings all nodes to the same view: the given one, or a later one that some of them already have. Returns that

@@ -1,7 +1,7 @@
 //! The invariant that a node which lost its disk becomes a replica again. Until then it refuses all requests, so no read
 //! shows that it is behind.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::system::{Invariant, Observation, Violation};
 
@@ -10,6 +10,9 @@ use crate::system::{Invariant, Observation, Violation};
 pub struct Refills {
     /// The nodes without their data, each with the position of the loss.
     empty: BTreeMap<String, usize>,
+    /// The nodes among them that may still have their data. A process can die after a wrong read, before it has
+    /// discarded anything, and the next process can find the disk intact.
+    maybe_intact: BTreeSet<String>,
 }
 
 impl Invariant for Refills {
@@ -18,9 +21,28 @@ impl Invariant for Refills {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        let node = seen.node();
         match seen.event() {
-            "wiped" | "corruption-found" => _ = self.empty.insert(seen.node().to_owned(), seen.position()),
-            "refilled" => _ = self.empty.remove(seen.node()),
+            "wiped" => {
+                self.maybe_intact.remove(node);
+                self.empty.insert(node.to_owned(), seen.position());
+            }
+            "corruption-found" => {
+                if !self.empty.contains_key(node) {
+                    self.maybe_intact.insert(node.to_owned());
+                }
+                self.empty.insert(node.to_owned(), seen.position());
+            }
+            "recovered-from-disk" => {
+                let is_intact = self.maybe_intact.remove(node) && seen.number("missing_ranges").is_none();
+                if is_intact {
+                    self.empty.remove(node);
+                }
+            }
+            "refilled" => {
+                self.maybe_intact.remove(node);
+                self.empty.remove(node);
+            }
             _ => {}
         }
         Ok(())
@@ -40,6 +62,21 @@ impl Invariant for Refills {
 mod tests {
     use super::*;
     use crate::parts::events::TestEvent;
+
+    #[test]
+    fn only_a_disk_that_proves_intact_needs_no_refill() {
+        let rows: [(_, &[_], _); 3] = [
+            ("corruption-found", &[], true),
+            ("corruption-found", &[("missing_ranges", 8)], false),
+            ("wiped", &[], false),
+        ];
+        for (loss, fields, holds) in rows {
+            let mut invariant = Refills::default();
+            invariant.observe(&TestEvent("n2", loss, &[])).unwrap();
+            invariant.observe(&TestEvent("n2", "recovered-from-disk", fields)).unwrap();
+            assert_eq!(invariant.finish().is_ok(), holds, "{loss} {fields:?}");
+        }
+    }
 
     #[test]
     fn every_loss_of_a_disk_needs_a_refill() {

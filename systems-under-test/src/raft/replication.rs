@@ -4,6 +4,7 @@ use smallvec::SmallVec;
 
 use super::progress::{BATCH, BATCH_BYTES, Flow, Progress};
 use super::{Body, Bug, Command, Entry, Index, NodeId, Output, Payload, Raft, RaftEvent, Role, Term};
+use crate::system::limit;
 
 impl<C: Command> Raft<C> {
     /// Appends a command to the log and returns its index. Returns `None` if this node is not the leader or is
@@ -152,7 +153,7 @@ impl<C: Command> Raft<C> {
             if it.next <= self.log.base().index {
                 return self.begin_snapshot(peer, out);
             }
-            let (next, entries) = (it.next, self.log.from(it.next, BATCH, BATCH_BYTES).to_vec());
+            let (next, entries) = (it.next, self.log.from(it.next, limit("batch", BATCH), BATCH_BYTES).to_vec());
             it.sent(next + entries.len() as Index - 1);
             self.send_append(peer, next, entries, out);
         }

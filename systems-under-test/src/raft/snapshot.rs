@@ -7,6 +7,7 @@ use super::progress::Flow;
 use super::{
     Body, Bug, Command, HEARTBEAT, Index, Log, NodeId, Output, Place, Raft, RaftEvent, Role, Snapshot, SnapshotHead,
 };
+use crate::system::limit;
 
 /// The size of a snapshot piece in bytes. A UDP datagram carries at most 65,507.
 const PIECE_SIZE: usize = 4 * 1024;
@@ -35,7 +36,8 @@ impl<C: Command> Raft<C> {
             return;
         }
         let snapshot = Snapshot { index, term, chain, configuration: self.configuration_at(index), state };
-        let kept = if self.compacts_eagerly() { FEW_ENTRIES } else { KEPT_ENTRIES };
+        let kept =
+            if self.compacts_eagerly() { FEW_ENTRIES } else { limit("kept-entries", KEPT_ENTRIES as usize) as Index };
         let base = index.saturating_sub(kept).min(self.needed_after(index));
         self.log.compact(base.max(self.log.base().index));
         self.forget_configurations_before(index);
@@ -75,7 +77,7 @@ impl<C: Command> Raft<C> {
         let Role::Leader { progress, reads, .. } = &self.role else { return };
         let Some(Flow::Snapshot(snapshot, offset)) = progress.get(&peer).map(|it| &it.flow) else { return };
         let from = (*offset as usize).min(snapshot.state.len());
-        let to = (from + PIECE_SIZE).min(snapshot.state.len());
+        let to = (from + limit("snapshot-piece", PIECE_SIZE)).min(snapshot.state.len());
         let body = Body::InstallSnapshot {
             head: snapshot.head().into(),
             offset: from as u64,

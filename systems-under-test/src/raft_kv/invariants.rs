@@ -14,6 +14,7 @@ mod commitment;
 mod current_reads;
 mod features;
 mod persistent_state;
+mod sole_voters;
 
 use crate::parts::store::logs::Logs;
 pub use application::AppliesInOrder;
@@ -21,11 +22,13 @@ pub use commitment::Commitment;
 pub use current_reads::CurrentReads;
 pub use features::FeaturesKnown;
 pub use persistent_state::PersistentState;
+use sole_voters::SoleVoters;
 
 /// **Election safety:** a term has at most one leader.
 #[derive(Default)]
 pub struct ElectionSafety {
     leaders: BTreeMap<u64, String>,
+    sole_voters: SoleVoters,
 }
 
 impl Invariant for ElectionSafety {
@@ -38,6 +41,10 @@ impl Invariant for ElectionSafety {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        if let Some(term) = self.sole_voters.lost_term(seen) {
+            self.leaders.remove(&term);
+        }
+
         let Some(term) = leads(seen) else { return Ok(()) };
         let first = self.leaders.entry(term).or_insert_with(|| seen.node().to_owned());
         if first == seen.node() {
@@ -82,6 +89,7 @@ pub struct LogMatching {
     /// For each index, the terms of entries seen there, each with the digest of the log and the first node that
     /// reported it.
     logs: Vec<SmallVec<[(u64, u64, String); 1]>>,
+    sole_voters: SoleVoters,
 }
 
 impl Invariant for LogMatching {
@@ -90,6 +98,12 @@ impl Invariant for LogMatching {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        if let Some(lost) = self.sole_voters.lost_term(seen) {
+            for entries in &mut self.logs {
+                entries.retain(|(term, ..)| *term != lost);
+            }
+        }
+
         if seen.event() == "snapshot-installed" {
             // The entries kept after the snapshot must continue the same log.
             return match (seen.number("index"), seen.number("follows"), seen.number("chain")) {

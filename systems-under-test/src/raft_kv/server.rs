@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::raft::{self, AddedBug, Body, Change, Index, NodeId, Payload, Raft, Refusal, Start, Term, Time};
 use crate::system::Address;
+use crate::system::limit;
 
 use super::defects::Bug;
 use super::message::{Ask, Command, Message, Reply, Request, StoreAnswer, StoreOperation, Told};
@@ -250,7 +251,11 @@ impl Server {
             }
         }
         let taken = self.raft.snapshot().map_or(0, |snapshot| snapshot.index);
-        let after = if self.raft.compacts_eagerly() { EAGER_SNAPSHOT_AFTER } else { SNAPSHOT_AFTER };
+        let after = if self.raft.compacts_eagerly() {
+            EAGER_SNAPSHOT_AFTER
+        } else {
+            limit("snapshot", SNAPSHOT_AFTER as usize) as Index
+        };
         if self.applied >= taken + self.machine.snapshot_interval(after) {
             self.take_snapshot(out);
         }

@@ -8,7 +8,7 @@ use shakedown_workloads::saga::Step;
 use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::{epoch, packet};
-use crate::system::{Address, Failure, Node, Socket};
+use crate::system::{Address, Failure, Node, Socket, limit};
 
 use super::message::{Command, NodeId, Packet, Record};
 use super::orchestrator::{self, Orchestrator, Output};
@@ -123,7 +123,7 @@ impl Driver {
         self.written += records.len();
         self.journal.write(records)?;
         self.journal.sync().await?;
-        if self.written > CHECKPOINT && self.journal.is_long() {
+        if self.written > limit("checkpoint", CHECKPOINT) && self.journal.is_long() {
             let all: Vec<Record> = self.shard.records().chain(self.orchestrator.records()).collect();
             let segment = self.journal.roll(&all).await?;
             self.journal.keep_from(segment);

@@ -7,7 +7,7 @@ use crate::parts::alarm::Alarm;
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::{epoch, packet};
 use crate::raft;
-use crate::system::{Address, Failure, Node, Socket};
+use crate::system::{Address, Failure, Node, Socket, limit};
 
 use super::defects::Bug;
 use super::message::{NodeId, Packet, TransactionId, Vote};
@@ -98,7 +98,7 @@ impl Driver {
                 }
                 self.carry_out(&mut out).await?;
             }
-            if self.written > CHECKPOINT && self.journal.is_long() {
+            if self.written > limit("checkpoint", CHECKPOINT) && self.journal.is_long() {
                 let checkpoint = self.server.checkpoint();
                 let segment = self.journal.roll(&checkpoint).await?;
                 self.journal.keep_from(segment);

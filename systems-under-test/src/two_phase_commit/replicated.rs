@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::parts::replicated_log::{Effect, Kept, Record, ReplicatedLog};
 use crate::raft::{self, Index, Payload, Raft};
+use crate::system::limit;
 
 use super::message::{Body, Decision, Horizons, NodeId, Timestamp, TransactionId};
 use super::output::{self, Context, Output, TransactionEvent};
@@ -133,7 +134,7 @@ impl Replicated {
             self.applied += 1;
         }
         let taken = self.log.raft().snapshot().map_or(0, |snapshot| snapshot.index);
-        if self.applied >= taken + SNAPSHOT_AFTER {
+        if self.applied >= taken + limit("snapshot", SNAPSHOT_AFTER as usize) as Index {
             let state = postcard::to_stdvec(&(&self.outcomes, &self.horizons)).expect("every outcome has an encoding");
             let applied = self.applied;
             carry_out(self.log.step(|raft, out| raft.compact(applied, state, out)), context);

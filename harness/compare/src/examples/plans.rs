@@ -25,6 +25,10 @@ pub fn draw(trial: &Trial<'_>, faults: &[&'static str], seed: u64) -> Option<Pla
     let nodes = trial.least_nodes() + if round % 5 >= 3 { 2 } else { 0 };
     let scenario = Scenario { operations: Some(70), stop_ms: 1_500, ..trial.scenario(nodes, CLIENTS, faults) };
     let mut plan = pairing.draw(&scenario, seed).ok().filter(|plan| plan.faults.is_empty() == faults.is_empty())?;
+    // A kept example does not store the speeds that a seed draws.
+    plan.latency_ms = [1, 3];
+    plan.sync_ms = [0, 1];
+
     let aimed = faults.iter().zip(0..).map(|(kind, id)| aimed_fault(trial, &plan, kind, id));
     if let Some(aimed) = aimed.collect::<Option<Vec<Fault>>>().filter(|aimed| !aimed.is_empty() && round % 2 == 0) {
         plan.faults = aimed;

@@ -151,6 +151,10 @@ impl Pairing for Deployed<'_> {
         self.base.run_drawn(plan, traces)
     }
 
+    fn run_unkept(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+        self.base.run_unkept(plan, traces)
+    }
+
     fn judge(&self, plan: Plan, execution: Execution) -> Result<JudgedRun, PlanError> {
         self.base.judge(plan, execution)
     }

@@ -42,6 +42,10 @@ impl Commands {
         self.pending.borrow().front().map(|first| first.command.name)
     }
 
+    pub fn pending(&self) -> usize {
+        self.pending.borrow().len()
+    }
+
     pub fn take_completed(&self) -> Vec<(u32, bool)> {
         self.completed.take()
     }

@@ -57,6 +57,7 @@ pub(super) async fn after_answers(client: &mut ClientRun, steps: Vec<Step>) {
         let Some(step) = steps.next() else { break };
 
         pause(&shared, step.after_ms.max(least_pause_ms(&shared, position, failures))).await;
+        shared.holds.delay(client, position).await;
         if client.phase() != Phase::Faults {
             break;
         }

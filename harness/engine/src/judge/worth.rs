@@ -17,7 +17,7 @@ pub fn measure(spec: &RunSpec, mode: &ModeInfo, execution: &Execution) -> Worth 
     // An aborted run was never healed.
     let load = phases.begun..if phases.healed > 0 { phases.healed } else { phases.ended };
     worth.operations_planned = spec.clients.iter().map(|client| client.operations.len() as u64).sum();
-    for operation in history.operations() {
+    for operation in history.operations().filter(|operation| !execution.is_held_read(operation.index())) {
         if worth.operations_planned > 0 && operation.invoked_at().is_some_and(|time| load.contains(&time)) {
             worth.operations_run += 1;
             worth.operations_ok += u64::from(operation.outcome() == Outcome::Ok);

@@ -16,18 +16,20 @@ pub(crate) enum Setting {
     Faults,
     Harsh,
     Processes,
+    Search,
     Servers,
     Simulation,
     Waits,
 }
 
 impl Setting {
-    const ALL: [Setting; 8] = [
+    const ALL: [Setting; 9] = [
         Setting::Deployment,
         Setting::Ending,
         Setting::Faults,
         Setting::Harsh,
         Setting::Processes,
+        Setting::Search,
         Setting::Servers,
         Setting::Simulation,
         Setting::Waits,
@@ -40,6 +42,7 @@ impl Setting {
             Setting::Faults => "shakedown:faults",
             Setting::Harsh => "shakedown:harsh",
             Setting::Processes => "shakedown:processes",
+            Setting::Search => "shakedown:search",
             Setting::Servers => "shakedown:servers",
             Setting::Simulation => "shakedown:simulation",
             Setting::Waits => "shakedown:waits",

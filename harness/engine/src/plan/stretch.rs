@@ -31,6 +31,13 @@ impl Plan {
             stretch(time, HOUR_MS);
         }
 
+        self.change_search(|search| {
+            let of_holds = search.holds.iter_mut().flat_map(|hold| [&mut hold.after_ms, &mut hold.lasts_ms]);
+            for time in search.triggers.iter_mut().map(|trigger| &mut trigger.after_ms).chain(of_holds) {
+                stretch(time, HOUR_MS);
+            }
+        });
+
         let mut faults = self.fault_specs()?;
         for fault in &mut faults {
             let (Moment::At { at_ms: start } | Moment::On { plus_ms: start, .. }) = &mut fault.begins;

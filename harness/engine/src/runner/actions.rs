@@ -7,6 +7,7 @@ use crate::chance::{Seed, mix};
 use crate::clients::FaultCommand;
 use crate::faults::DiskLoss;
 use crate::nemesis::Action;
+use crate::simulation::boundaries::{self, Boundary, Detail};
 use crate::simulation::host::Host;
 use crate::simulation::host_context::FieldValue;
 use crate::simulation::tap::Cut;
@@ -33,6 +34,7 @@ impl Run {
                 Action::Stop { node, loss, fault } => self.interrupt(node, loss, fault, sudden),
                 Action::Start { node } => {
                     self.engine.start(node);
+                    boundaries::cross(node, Boundary::Start, || Detail::Named("start"));
                     self.emit(node, "started", Vec::new());
                 }
                 Action::BeginTwin { node } => {
@@ -124,6 +126,7 @@ impl Run {
         self.machines[node].disk.set_stopped(false);
         self.facts.reports.forget_panics(node);
         self.thread_panics.remove(&node);
+        boundaries::forget(node);
         self.mailboxes.sort_last_messages();
     }
 }

@@ -15,10 +15,11 @@ use super::observers::Observers;
 use super::trace_file::TraceFile;
 use super::trace_line::Line;
 use super::{Passage, TraceEvent};
-use crate::clients::{InvokedStep, Unread};
+use crate::clients::{HeldRead, InvokedStep, Unread};
 use crate::ending::Ended;
 use crate::plan::Plan;
 use crate::simulation::choices::Choice;
+use crate::simulation::host::Host;
 use crate::simulation::spans::Span;
 use crate::simulation::tap::Tap;
 use crate::simulation::usage::Usage;
@@ -72,6 +73,11 @@ pub struct Execution {
     pub(crate) usage: Usage,
     /// The choices of the harsh simulation that took effect.
     pub(crate) choices: Vec<Choice>,
+    /// The triggers that fired, each with its node.
+    pub(crate) fired: BTreeMap<String, Host>,
+    pub(crate) held_reads: Vec<HeldRead>,
+    /// The size limits that differed from their usual values.
+    pub(crate) limits: BTreeMap<&'static str, usize>,
     /// The idle time that was not simulated step by step.
     pub(crate) skipped_ms: u64,
     pub(crate) explanation: Option<Box<Explanation>>,
@@ -113,9 +119,17 @@ impl Execution {
             tap: None,
             usage: Usage::default(),
             choices: Vec::new(),
+            fired: BTreeMap::new(),
+            held_reads: Vec::new(),
+            limits: BTreeMap::new(),
             skipped_ms: 0,
             explanation: None,
         }
+    }
+
+    /// True if a hold has added the operation with this index in the history.
+    pub(crate) fn is_held_read(&self, index: u64) -> bool {
+        self.held_reads.binary_search_by_key(&index, |read| read.index).is_ok()
     }
 
     /// Adds what the ending of a real run has found.

@@ -158,7 +158,14 @@ impl HealedRun<'_> {
         let is_done =
             |run: &Run| run.shared.all_finished(phase) && !(heals_all && run.shared.commands.first_pending().is_some());
 
-        run.advance_until(run.step + self.limits.recovery_ms, is_done).await;
+        // The operator works through a queue, so the time begins again as long as that gets shorter.
+        loop {
+            let pending = run.shared.commands.pending();
+            run.advance_until(run.step + self.limits.recovery_ms, is_done).await;
+            if is_done(run) || !run.shared.all_finished(phase) || run.shared.commands.pending() >= pending {
+                break;
+            }
+        }
         if !is_done(run) && run.must_recover() {
             let sentence = run.describe_missing_recovery(phase, self.limits.recovery_ms);
             run.find(NO_RECOVERY, sentence);

@@ -170,9 +170,12 @@ impl NodeHost {
     fn start(self: Rc<Self>) -> Local<'static, ()> {
         let start = self.starts.get() + 1;
         self.starts.set(start);
-        let node = self.context(start, Arc::clone(&self.machine.disk), false);
+        let mut node = self.context(start, Arc::clone(&self.machine.disk), false);
 
         engine::process(self.host, async move {
+            // The disk may have lost its last file since the start.
+            node.has_new_disk = self.machine.disk.is_replacement();
+
             let cluster = &self.run.cluster;
             let first = cluster.node(node);
             let second = self.machine.second.run(|disk| cluster.node(self.context(start, disk, true)));

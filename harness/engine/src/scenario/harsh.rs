@@ -64,7 +64,7 @@ impl ServiceProfile<'_> {
 
         let mut harsh = Harsh { chances: self.chances(&plan, style, &mut seed.stream("chances")), ..Harsh::default() };
         if !self.has_open_load {
-            harsh.not_before_ms = waves(&plan, style, &mut seed.stream("waves"));
+            harsh.not_before_ms = waves(&plan, self.scenario, style, &mut seed.stream("waves"));
         }
 
         match style {
@@ -83,6 +83,15 @@ impl ServiceProfile<'_> {
         plan.store_harsh(&harsh);
         plan.store_simulation(details::draw(&faults, self.mode, Seed(plan.seed)));
         Ok(plan.with_faults(&faults))
+    }
+
+    /// Lockstep and outages need all clients, each with its usual number of operations.
+    pub fn scenario_of(&self, seed: u64) -> Scenario {
+        let mut scenario = self.scenario.clone();
+        if self.style(seed) != Style::Waves {
+            scenario.operations = Some(scenario.operations_per_client());
+        }
+        scenario
     }
 
     fn style(&self, seed: u64) -> Style {
@@ -162,9 +171,9 @@ impl ServiceProfile<'_> {
 }
 
 /// The earliest times of the operations. Within a wave they follow each other closely, so that they overlap.
-fn waves(plan: &Plan, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
+fn waves(plan: &Plan, scenario: &Scenario, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
     let operations = plan.clients.iter().map(|client| client.operations.len() as u64).max().unwrap_or(0);
-    let all_ms = plan.stop_ms.min(operations * 1_000 / OPERATIONS_PER_SECOND);
+    let all_ms = plan.stop_ms.min(scenario.operations_per_client() as u64 * 1_000 / OPERATIONS_PER_SECOND);
     let size = if matches!(style, Style::Lockstep { .. }) { 1 } else { chance.random_range(2..=8) };
 
     (0..operations).map(|position| (position - position % size) * all_ms / operations).collect()

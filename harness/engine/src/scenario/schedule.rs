@@ -1,22 +1,7 @@
 //! Chooses the faults of a plan, with their times and durations.
 //!
-//! Systems seldom fail because of a single fault. Most failures need the same few faults repeatedly, so close together
-//! that the system cannot recover in between, on a network or disk that is slightly degraded. Most plans therefore
-//! combine two parts:
-//!
-//! - background faults, which are mild and last for the whole run;
-//! - bursts, which repeat one to three kinds of faults, some with a second fault at the same time. Most bursts have one
-//!   node or role as their target.
-//!
-//! In half of these plans, another fault follows the first few occurrences of an event. The remaining plans are calm,
-//! with a few independent faults. A quarter of these plans delay messages of one kind at a time, while all others
-//! arrive on time.
-//!
-//! Most plans with the default faults repeat incidents instead: see `incidents.rs`.
-
-mod bursts;
-
-use std::time::Duration;
+//! The default schedule is in `episodes.rs`. This file has those of an open load and of the baselines, and the fault
+//! of the nodes that are never healed.
 
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -24,44 +9,23 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::{ModeInfo, Recovery};
 use shakedown_workloads::OpenLoad;
 
-use super::Scenario;
-use super::incidents::{self, Incidents};
-use super::kinds::{any, choose_mostly_first, possible};
+use super::kinds::{choose_mostly_first, possible};
+use super::{PlanSeed, Scenario, episodes};
 use crate::chance::Seed;
-use crate::faults::{AnyFault, Draw, Focus, Kill, Kind, OneWay, Partition, THERE, Tag, largest_minority, one_of};
-use crate::plan::{LASTING_MS, Moment};
+use crate::faults::{AnyFault, Draw, Focus, Kill, Kind, OneWay, Partition, Tag, largest_minority, one_of};
+use crate::plan::{LASTING_MS, Moment, SearchSetting};
 use crate::spec::FaultSpec;
-
-/// Faults that separate nodes for a while, or depose the leader.
-const SEPARATING: [Kind; 9] = [
-    Kind::Partition,
-    Kind::Partition,
-    Kind::OneWay,
-    Kind::Kill,
-    Kind::Crash,
-    Kind::PowerLoss,
-    Kind::PowerLoss,
-    Kind::Pause,
-    Kind::Transfer,
-];
 
 /// The most frequent triggers of metastable failures (Huang et al., OSDI 2022).
 const TRIGGERS: [Kind; 5] = [Kind::SlowNode, Kind::Kill, Kind::Partition, Kind::Burst, Kind::EmptyCache];
 
-/// This fault gets dedicated plans, because it would seldom show an effect among many other faults.
-const LATE: Kind = Kind::LateMessage;
-/// The share of plans that delay messages of one kind.
-const LATE_PLANS: f64 = 0.25;
-/// The range of durations of such a fault, in milliseconds.
-const LATE_MS: (f64, f64) = (150.0, 1_200.0);
-
-/// An upper bound on the occurrences of a frequent event during a run.
-const FREQUENT: f64 = 500.0;
+/// Two of this many seeds have one fault of every kind, so that the default suite leaves out none.
+const TOUR_PERIOD: u64 = 256;
 
 /// The schedule of the faults in a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultSchedule {
-    /// Mostly bursts, each of one to three kinds of faults in turn. This is the default.
+    /// Episodes of a few faults in quick succession, in a configuration that each seed draws. This is the default.
     Bursts,
     /// One to eight independent faults with random kinds, times and durations.
     Uniform,
@@ -90,11 +54,7 @@ struct UnaimedFault {
 
 impl UnaimedFault {
     fn at(kind: Kind, at_ms: u64, lasts_ms: u64) -> UnaimedFault {
-        UnaimedFault::new(kind, Moment::At { at_ms }, lasts_ms)
-    }
-
-    fn new(kind: Kind, begins: Moment, lasts_ms: u64) -> UnaimedFault {
-        UnaimedFault { kind, begins, lasts_ms, focus: Focus::Nobody }
+        UnaimedFault { kind, begins: Moment::At { at_ms }, lasts_ms, focus: Focus::Nobody }
     }
 
     fn aimed(self, focus: &Focus) -> UnaimedFault {
@@ -110,8 +70,8 @@ pub(super) fn faults(
     healed: &[String],
     mode: &ModeInfo,
     has_open_load: bool,
-    seed: Seed,
-) -> Vec<FaultSpec> {
+    PlanSeed { number, seed }: PlanSeed,
+) -> (Vec<FaultSpec>, SearchSetting) {
     let possible = possible(scenario, nodes, mode, has_open_load);
     let frail = frail(nodes, mode.recovery, &mut seed.stream("frail"));
     let first = (scenario.stop_ms / 4).min(300);
@@ -120,48 +80,36 @@ pub(super) fn faults(
     // A damaged disk and a membership change at the same time could leave too few healthy nodes. Each plan has at most
     // one of the two.
     let mut chance = seed.stream("faults");
-    let left_out = if chance.random_bool(0.5) { Tag::Damages } else { Tag::ChangesMembers };
+    let is_tour =
+        scenario.searches(has_open_load) && scenario.kinds().is_none() && matches!(number % TOUR_PERIOD, 2 | 3);
+    let changes_members = if is_tour { number.is_multiple_of(2) } else { chance.random_bool(0.5) };
+    let left_out = if changes_members { Tag::Damages } else { Tag::ChangesMembers };
     let mut kinds: Vec<Kind> = possible.iter().copied().filter(|kind| !kind.has(left_out)).collect();
-
-    // An incident combines several kinds of faults, so it needs all of them.
-    let mut faults = Vec::new();
-    let may_have_incidents = scenario.kinds().is_none() && scenario.weather == FaultSchedule::Bursts && !has_open_load;
-    if may_have_incidents && seed.stream("incidents/share").random_bool(incidents::SHARE) {
-        faults = Incidents { kinds: &kinds, nodes, frail: &frail, mode, first, stop }.faults(seed);
+    if has_open_load && scenario.weather == FaultSchedule::Bursts {
+        // A few late messages can't overload a system.
+        kinds.retain(|kind| *kind != Kind::LateMessage);
     }
 
-    // This includes the modes that exclude every fault of an incident.
-    if faults.is_empty() {
-        if scenario.weather == FaultSchedule::Bursts {
-            kinds.retain(|kind| *kind != LATE);
-        }
-        let kinds = if kinds.is_empty() { &possible } else { &kinds };
-        let builder = ScheduleBuilder { kinds, nodes, mode, first, stop };
-
-        let has_late_plans = possible.contains(&LATE) && possible.len() > 1 && !mode.message_kinds.is_empty();
-        let mut late = seed.stream("faults/late-message");
-        let planned = match scenario.weather {
-            _ if has_open_load => builder.trigger(&mut chance),
-            FaultSchedule::Bursts if has_late_plans && late.random_bool(LATE_PLANS) => builder.late_messages(&mut late),
-            FaultSchedule::Bursts if chance.random_ratio(7, 8) => builder.bursts(&mut chance),
-            FaultSchedule::Bursts => builder.calm(&mut chance),
-            FaultSchedule::Uniform => builder.uniform(&mut chance),
-            FaultSchedule::OnAndOff => builder.on_and_off(&mut chance),
-        };
-        faults = aim(planned, nodes, &frail, mode, seed);
-    }
+    let kinds = if kinds.is_empty() { &possible } else { &kinds };
+    let bounds = Bounds { kinds, nodes, frail: &frail, mode, first, stop };
+    let aimed = |planned| (aim(planned, nodes, &frail, mode, seed), SearchSetting::default());
+    let (mut faults, search) = match scenario.weather {
+        _ if kinds.is_empty() => return Default::default(),
+        _ if has_open_load => aimed(bounds.trigger(&mut chance)),
+        FaultSchedule::Bursts if is_tour => (episodes::tour(&bounds, seed), SearchSetting::default()),
+        FaultSchedule::Bursts => episodes::draw(&bounds, scenario.rollout().is_some(), seed),
+        FaultSchedule::Uniform => aimed(bounds.uniform(&mut chance)),
+        FaultSchedule::OnAndOff => aimed(bounds.on_and_off(&mut chance)),
+    };
 
     if !has_open_load {
         faults.extend(lasting(&faults, nodes, healed, &possible, mode, stop, seed));
     }
-    faults
+    (faults, search)
 }
 
 /// Draws the targets and sizes of the faults.
 fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &ModeInfo, seed: Seed) -> Vec<FaultSpec> {
-    // A fault that follows an event mostly targets the node of that event.
-    let with_there = [mode.roles, &[THERE, THERE]].concat();
-
     let mut faults: Vec<FaultSpec> = Vec::new();
     for (id, UnaimedFault { kind, begins, lasts_ms, focus }) in (0..).zip(planned) {
         // Two drifts of the same clock could exceed the bound.
@@ -170,9 +118,9 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
         }
 
         let fault_seed = seed.below(&format!("fault/{id}"));
-        let roles = if matches!(begins, Moment::On { .. }) { &with_there } else { mode.roles };
         let chance = &mut fault_seed.stream("what");
-        let mut fault = kind.draw(Draw { nodes, frail, roles, drift_bound: mode.drift_bound, focus, chance });
+        let mut fault =
+            kind.draw(Draw { nodes, frail, roles: mode.roles, drift_bound: mode.drift_bound, focus, chance });
         if let AnyFault::LateMessage(late) = &mut fault {
             late.message = choose_mostly_first(&mode.message_kinds, &mut fault_seed.stream("message"));
         }
@@ -184,7 +132,7 @@ fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &Mo
 
 /// The shortest useful duration of a fault. In a mode without clock jumps, only a long freeze sets clocks further apart
 /// than the mode's timeouts.
-fn least_ms(kind: Kind, mode: &ModeInfo) -> u64 {
+pub(super) fn least_ms(kind: Kind, mode: &ModeInfo) -> u64 {
     if kind != Kind::ClockFreeze || !Kind::ClockJump.is_in(&mode.excludes) {
         return 0;
     }
@@ -230,61 +178,22 @@ fn lasting(
 }
 
 /// The possible faults and their times.
-struct ScheduleBuilder<'a> {
-    kinds: &'a [Kind],
-    nodes: &'a [String],
-    mode: &'a ModeInfo,
+pub(super) struct Bounds<'a> {
+    pub kinds: &'a [Kind],
+    pub nodes: &'a [String],
+    /// The nodes whose disks may be damaged.
+    pub frail: &'a [String],
+    pub mode: &'a ModeInfo,
     /// The earliest start of a fault, in milliseconds.
-    first: u64,
+    pub first: u64,
     /// The time at which clients stop, in milliseconds.
-    stop: u64,
+    pub stop: u64,
 }
 
-impl ScheduleBuilder<'_> {
-    /// The latest start of a fault.
-    fn last(&self) -> u64 {
+impl Bounds<'_> {
+    /// A time at which the clients are still busy.
+    pub fn last(&self) -> u64 {
         (self.stop * 3 / 4).max(self.first)
-    }
-
-    /// With probability `share` a fault that separates nodes, otherwise any of `kinds`.
-    fn mostly_separating(&self, share: f64, kinds: &[Kind], chance: &mut Xoshiro256PlusPlus) -> Option<Kind> {
-        let separating = self.possible_of(&SEPARATING);
-        let is_separating = !separating.is_empty() && chance.random_bool(share);
-        if is_separating { separating.choose(chance).copied() } else { any(kinds, self.mode, chance) }
-    }
-
-    /// Chooses the target of a burst. Most bursts have one.
-    fn choose_target(&self, chance: &mut Xoshiro256PlusPlus) -> Focus {
-        match chance.random_range(0..5) {
-            0 | 1 if !self.mode.roles.is_empty() => Focus::Role,
-            0..=3 => self.nodes.choose(chance).cloned().map_or(Focus::Nobody, Focus::Node),
-            _ => Focus::Nobody,
-        }
-    }
-
-    /// The possible kinds among `wanted`, with repetitions.
-    fn possible_of(&self, wanted: &[Kind]) -> Vec<Kind> {
-        wanted.iter().filter(|kind| self.kinds.contains(kind)).copied().collect()
-    }
-
-    /// Delays one or two kinds of messages for a while, then others. Half of these periods include another fault.
-    fn late_messages(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
-        let (mut planned, mut at) = (Vec::new(), self.first);
-        while at <= self.last() {
-            let lasts = chance.random_range(LATE_MS.0.ln()..LATE_MS.1.ln()).exp();
-            for _ in 0..if chance.random_ratio(1, 3) { 2 } else { 1 } {
-                planned.push(UnaimedFault::at(LATE, at, lasts as u64));
-            }
-            if chance.random_bool(0.5)
-                && let Some(kind) = self.mostly_separating(0.75, self.kinds, chance)
-            {
-                let begins = at + (lasts * chance.random_range(0.1..1.0)) as u64;
-                let focus = self.choose_target(chance);
-                planned.push(UnaimedFault::at(kind, begins, duration(self.mode.timeouts, chance)).aimed(&focus));
-            }
-            at += lasts as u64 + chance.random_range(0..200);
-        }
-        planned
     }
 
     /// One or two faults at the same node that begin together and last for the planned part of an open load. At least
@@ -306,7 +215,7 @@ impl ScheduleBuilder<'_> {
         let count = chance.random_range(1..=8);
         let one = |_| {
             let kind = *self.kinds.choose(chance)?;
-            Some(UnaimedFault::at(kind, chance.random_range(self.first..=self.last()), duration(&[], chance)))
+            Some(UnaimedFault::at(kind, chance.random_range(self.first..=self.last()), duration(chance)))
         };
         (0..count).filter_map(one).collect()
     }
@@ -315,54 +224,10 @@ impl ScheduleBuilder<'_> {
         let begins = (self.first..=self.last()).step_by(2 * ON_MS as usize);
         begins.filter_map(|at_ms| Some(UnaimedFault::at(*self.kinds.choose(chance)?, at_ms, ON_MS))).collect()
     }
-
-    /// Draws a few independent faults, usually one to four. Their kinds are a random subset, because faults can
-    /// suppress each other (swarm testing, Groce et al. 2012).
-    fn calm(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
-        let some: Vec<Kind> = self.kinds.iter().copied().filter(|_| chance.random_bool(0.5)).collect();
-        let kinds = if some.is_empty() { self.kinds } else { &some };
-        // Times at which several faults occur together. A system may survive each one alone, but not their combination.
-        let incidents: Vec<u64> =
-            (0..chance.random_range(1..=3)).map(|_| chance.random_range(self.first..=self.last())).collect();
-        let count = if chance.random_ratio(1, 8) { chance.random_range(5..=8) } else { chance.random_range(1..=4) };
-        (0..count)
-            .filter_map(|_| {
-                let kind = any(kinds, self.mode, chance)?;
-                let begins = self.moment(&incidents, chance);
-                Some(UnaimedFault::new(kind, begins, duration(self.mode.timeouts, chance)))
-            })
-            .collect()
-    }
-
-    /// A random time. It is often close to other faults, and sometimes relative to an event of the system.
-    fn moment(&self, incidents: &[u64], chance: &mut Xoshiro256PlusPlus) -> Moment {
-        let mode = self.mode;
-        if !mode.moments.is_empty() && chance.random_bool(0.25) {
-            if !mode.frequent_moments.is_empty() && chance.random_bool(0.25) {
-                let nth = chance.random_range(0.0..FREQUENT.ln()).exp() as u32;
-                let on = one_of(mode.frequent_moments, chance);
-                return Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=1) };
-            }
-            let nth = chance.random_range(1..=3);
-            let on = one_of(mode.moments, chance);
-            let plus_ms = if chance.random_bool(0.25) { 0 } else { chance.random_range(0..=60) };
-            return Moment::On { on, node: None, nth, plus_ms };
-        }
-
-        let at_ms = match incidents.choose(chance) {
-            Some(incident) if chance.random_bool(0.5) => (incident + chance.random_range(0..=200)).min(self.last()),
-            _ => chance.random_range(self.first..=self.last()),
-        };
-        Moment::At { at_ms }
-    }
 }
 
-/// A random duration: half to twice a timeout of the system, or 80 ms to 2 s with more short ones.
-fn duration(timeouts: &[Duration], chance: &mut Xoshiro256PlusPlus) -> u64 {
-    if let (Some(timeout), true) = (timeouts.choose(chance), chance.random_bool(0.5)) {
-        let milliseconds = (timeout.as_millis() as u64).max(2);
-        return chance.random_range(milliseconds / 2..=2 * milliseconds);
-    }
+/// A random duration of 80 ms to 2 s, with more short ones.
+fn duration(chance: &mut Xoshiro256PlusPlus) -> u64 {
     let exponent = chance.random_range((80f64).ln()..(2_000f64).ln());
     exponent.exp() as u64
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::catalogue::JudgedRun;
-use crate::faults::{THERE, Tag};
+use crate::faults::Tag;
 use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use crate::runner::MILLISECOND;
 use crate::spec::{FaultSpec, RunSpec};
@@ -38,31 +38,6 @@ impl Search<'_> {
         times.sort_unstable();
         let ends = [64, 16, 4, 2].into_iter().filter_map(|part| times.get(times.len() / part));
         self.take_first(ends.map(|at_ms| until(&self.best, *at_ms)).collect());
-    }
-
-    /// Replaces the event that starts a fault by a fixed time, because the event may not occur in a smaller plan. Keeps
-    /// the event if the fault targets its node.
-    pub fn fix_fault_times(&mut self) {
-        let anchored = |best: &JudgedRun, which: Option<usize>| {
-            let mut plan = best.plan.clone();
-            let chosen = |at: &usize| which.is_none_or(|which| which == *at);
-            for (_, fault) in plan.faults.iter_mut().enumerate().filter(|(at, _)| chosen(at)) {
-                let applied = best.record.applied_faults.iter().find(|applied| applied.id == fault.id);
-                let strikes_there = fault.fault.groups().into_iter().flatten().any(|name| name == THERE);
-                if let (Moment::On { plus_ms, .. }, Some(began), false) =
-                    (&fault.begins, applied.and_then(|applied| applied.began), strikes_there)
-                {
-                    // A fault without delay starts after its event, in the same step.
-                    fault.begins = Moment::At { at_ms: began / MILLISECOND + u64::from(*plus_ms == 0) };
-                }
-            }
-            plan
-        };
-        if self.take_first(vec![anchored(&self.best, None)]).is_none() {
-            for at in 0..self.best.plan.faults.len() {
-                self.take_first(vec![anchored(&self.best, Some(at))]);
-            }
-        }
     }
 
     /// Tries to keep only the operations that prove the failure, or only those on the same keys. Also keeps the very
@@ -106,6 +81,12 @@ impl Search<'_> {
                     fault.lasts_ms = fault.lasts_ms.min(ends.saturating_sub(from));
                     *at_ms = (*at_ms).max(from) - sooner;
                     ends >= from
+                });
+                plan.change_search(|search| {
+                    search
+                        .triggers
+                        .iter_mut()
+                        .for_each(|trigger| trigger.after_ms = trigger.after_ms.saturating_sub(sooner));
                 });
                 keep_operations(&mut plan, &times, from, |client, nth| {
                     times[client].get(nth).is_none_or(|invoked| invoked.at_ms >= from)
@@ -347,7 +328,12 @@ fn busy_clients(clients: &[ClientPlan], regions: usize) -> Vec<ClientPlan> {
 }
 
 /// Keeps only the operations for which `stays` is true. They keep their times, counted from `from`, the new start.
-fn keep_operations(plan: &mut Plan, times: &[Vec<Invoked>], from: u64, stays: impl Fn(usize, usize) -> bool) {
+pub(super) fn keep_operations(
+    plan: &mut Plan,
+    times: &[Vec<Invoked>],
+    from: u64,
+    stays: impl Fn(usize, usize) -> bool,
+) {
     let is_open = plan.deployment().open_load;
     plan.change_harsh(|harsh| harsh.not_before_ms.clear());
 
@@ -365,6 +351,6 @@ fn keep_operations(plan: &mut Plan, times: &[Vec<Invoked>], from: u64, stays: im
 }
 
 /// The time at which clients began, in milliseconds.
-fn begun_ms(judged: &JudgedRun) -> u64 {
+pub(super) fn begun_ms(judged: &JudgedRun) -> u64 {
     judged.record.phases.begun / MILLISECOND
 }

@@ -58,6 +58,16 @@ struct State {
     is_used: bool,
     /// The syncs since the last call of `take_syncs`. `None` before the first call.
     syncs: Option<Vec<BegunSync>>,
+    /// The boundaries since the last call of `take_boundaries`. `None` before the first call.
+    boundaries: Option<Vec<&'static str>>,
+}
+
+impl State {
+    fn cross(&mut self, boundary: &'static str) {
+        if let Some(boundaries) = &mut self.boundaries {
+            boundaries.push(boundary);
+        }
+    }
 }
 
 struct ActiveFault {
@@ -84,6 +94,7 @@ impl SimulatedDisk {
             is_stopped: false,
             is_used: false,
             syncs: None,
+            boundaries: None,
         };
         SimulatedDisk { state: Mutex::new(state), sync_ms, is_of_clients: false }
     }
@@ -106,6 +117,7 @@ impl SimulatedDisk {
             is_stopped: false,
             is_used: false,
             syncs: None,
+            boundaries: None,
         };
         SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms, is_of_clients: false }
     }
@@ -237,6 +249,16 @@ impl SimulatedDisk {
         self.state().syncs.replace(Vec::new()).unwrap_or_default()
     }
 
+    /// Returns the kinds of the boundaries since the last call. The first call starts their recording.
+    pub(crate) fn take_boundaries(&self) -> Vec<&'static str> {
+        self.state().boundaries.replace(Vec::new()).unwrap_or_default()
+    }
+
+    /// Records an instant at which a fault may begin.
+    pub(super) fn cross(&self, boundary: &'static str) {
+        self.state().cross(boundary);
+    }
+
     /// Set while the tasks of a stopped process end. Destructors and blocking tasks still run then, but must not change
     /// the files of services that use [`fs`](crate::fs).
     pub fn set_stopped(&self, stopped: bool) {
@@ -308,6 +330,7 @@ impl SimulatedDisk {
     async fn synchronise(&self, path: Option<&Path>) -> io::Result<bool> {
         let (latency, persisted) = self.begin_sync(path);
         tokio::time::sleep(latency).await;
+        self.cross("synced");
         persisted
     }
 
@@ -317,6 +340,7 @@ impl SimulatedDisk {
         if shakedown_machine::IS_SUPPORTED {
             std::thread::sleep(latency);
         }
+        self.cross("synced");
         persisted
     }
 
@@ -326,6 +350,7 @@ impl SimulatedDisk {
         {
             let mut state = self.state();
             state.is_used = true;
+            state.cross("sync");
             let State { faults, effects, syncs, .. } = &mut *state;
             for ActiveFault { id: fault, what, chance } in faults {
                 match *what {

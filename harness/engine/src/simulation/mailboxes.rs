@@ -13,6 +13,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::spans::{SpanContext, SpanId};
 use shakedown_system::{Address, Datagrams, Sent, Socket};
 
+use super::boundaries::{self, Boundary};
 use super::fabric::{Due, Fabric};
 use super::host::{Host, Instance, LinkRules};
 use super::udp::{Endpoint, Transit, Udp};
@@ -314,9 +315,10 @@ impl Datagrams for Bound {
 
     fn send(&self, to: &Address, bytes: &[u8]) {
         if let Some(&host) = self.mailboxes.hosts.get(&to.host) {
+            boundaries::datagram(Boundary::Send, bytes);
             let to = (host, to.port);
             let mut state = lock(&self.mailboxes.state);
-            let cause = spans::current(self.answers(&state, to));
+            let cause = if spans::ARE_WANTED.get() { spans::current(self.answers(&state, to)) } else { None };
             if let Some(cause) = cause.filter(|_| !self.serves()) {
                 state.traces.entry((self.own.0.host, self.own.1)).or_default().insert(cause.root, cause);
             }
@@ -363,6 +365,7 @@ impl Datagrams for Bound {
                 }
             }
         }
+        boundaries::datagram(Boundary::Receive, &bytes);
         Some((Address { host: Arc::clone(&self.mailboxes.names[from.0.host]), port: from.1 }, bytes))
     }
 }

@@ -4,7 +4,7 @@
 //! to its request, even if another node forwarded the request. A `tracing` span that the task has entered takes
 //! precedence over both. Clients are attributed to their operation.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
@@ -55,6 +55,8 @@ struct State {
 
 thread_local! {
     static STATE: RefCell<State> = RefCell::default();
+    /// False in a run that attributes nothing.
+    pub(crate) static ARE_WANTED: Cell<bool> = const { Cell::new(true) };
 }
 
 impl State {
@@ -114,6 +116,10 @@ pub fn handled() -> Option<SpanContext> {
 
 /// Sets the message that the current task handles.
 pub fn handle(message: Option<SpanContext>) {
+    if !ARE_WANTED.get() {
+        return;
+    }
+
     let Some(task) = task::try_id() else { return };
     STATE.with_borrow_mut(|state| {
         match message {
@@ -125,6 +131,10 @@ pub fn handle(message: Option<SpanContext>) {
 
 /// Records a disk sync.
 pub fn record_sync(lasts: Duration) {
+    if !ARE_WANTED.get() {
+        return;
+    }
+
     let parent = current(None);
     STATE.with_borrow_mut(|state| {
         let span = state.add(SpanKind::Sync, "sync", parent, Vec::new());

@@ -15,6 +15,7 @@ use tokio::time::Sleep;
 use turmoil::ToSocketAddrs;
 use turmoil::net::{self, tcp};
 
+use super::boundaries::{self, Boundary};
 use super::{host_context, schedules, spans};
 
 /// One end of a connection, or one half of an end. It behaves as in turmoil until the connection is reset.
@@ -267,6 +268,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Resettable<S> {
         ready!(Pin::new(&mut self.stream).poll_read(context, bytes))?;
         if bytes.filled().len() > before {
             self.end.received();
+            boundaries::stream(Boundary::Receive, &bytes.filled()[before..]);
         }
         Poll::Ready(Ok(()))
     }
@@ -279,6 +281,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Resettable<S> {
         self.end.check(WRITER, context)?;
         let written = ready!(Pin::new(&mut self.stream).poll_write(context, bytes))?;
         self.end.sent();
+        boundaries::stream(Boundary::Send, bytes);
         Poll::Ready(Ok(written))
     }
 

@@ -38,6 +38,7 @@ impl<'a> Plans<'a> {
     pub fn make_harsh(&self, scenario: &Scenario) -> Result<Usage, PlanError> {
         let drawn = self.draw(scenario, 0)?;
         let mut calm = Plan { healed: drawn.nodes.clone(), ..drawn }.with_faults(&[]);
+        calm.drop_holds();
         calm.store_harsh(&Harsh::default());
 
         let usage = self.run(calm)?.execution.usage;
@@ -95,8 +96,7 @@ impl Replanned for Plans<'_> {
     }
 
     fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let plan = self.mild_plan(scenario, seed)?;
-        let Some(usage) = *self.usage() else { return Ok(plan) };
+        let Some(usage) = *self.usage() else { return self.mild_plan(scenario, seed) };
 
         let service = ServiceProfile {
             scenario,
@@ -108,7 +108,8 @@ impl Replanned for Plans<'_> {
             schedules: self.schedules,
             recovery: self.service.recovery,
         };
-        service.harsh_plan(plan)
+        let plan = self.mild_plan(&service.scenario_of(seed), seed)?;
+        service.harsh_plan(Plan { name: self.base.run_name(scenario, &seed.to_string()), ..plan })
     }
 }
 

@@ -9,7 +9,7 @@ use shakedown_results::{RunRecord, Tally};
 
 use super::{folder, shakedown, text};
 
-const RUN: &str = "run raft-kv/log --workload kv --faults kill --clients 3 --time 3s";
+const RUN: &str = "run raft-kv/log --workload kv --faults kill --clients 3 --operations 120 --time 3s";
 
 fn passing(folder: &Path, command: &str) -> String {
     let output = shakedown(folder, &command.split(' ').collect::<Vec<_>>());

@@ -93,6 +93,11 @@ impl Records {
         self.entries.get(index.checked_sub(self.base + 1)? as usize).map(|entry| entry.term)
     }
 
+    /// Returns true if the log lacks the snapshot's last entry, so that recovery discards the log.
+    fn is_replaced_by(&self, snapshot: &Snapshot) -> bool {
+        self.base < snapshot.index && self.term_at(snapshot.index) != Some(snapshot.term)
+    }
+
     fn take(&mut self, record: Record, is_first_segment: bool) {
         match record {
             Record::State(term, vote, life) => self.state = Some(HardState { term, vote, life }),
@@ -135,6 +140,9 @@ impl Storage {
         let mut storage =
             Storage { disk, flaw, journal, segment_starts, state: all.state, has_given_up, end: all.end() };
         let snapshot = storage.newest_snapshot(&all.heads)?;
+        if snapshot.as_ref().is_some_and(|snapshot| all.is_replaced_by(snapshot)) {
+            storage.sync_newest_snapshot().await?;
+        }
         let state = all.state;
         let log = storage.log_after(snapshot.as_ref(), all)?;
         if is_new {
@@ -191,6 +199,14 @@ impl Storage {
             self.put(&[Record::Restart(place.index)])?;
         }
         Ok(log)
+    }
+
+    /// Makes a snapshot durable that an earlier process wrote. That process may have died before its sync, or the sync
+    /// may have failed. After a failed sync, only data that is written again reaches the disk.
+    async fn sync_newest_snapshot(&self) -> io::Result<()> {
+        let Some(name) = self.disk.list().into_iter().rfind(|name| name.starts_with("snap-")) else { return Ok(()) };
+        self.disk.write_at(&name, 0, &self.disk.read(&name)?)?;
+        self.disk.sync(&name).await
     }
 
     /// Appends records. They are durable after the next [`Storage::sync`].

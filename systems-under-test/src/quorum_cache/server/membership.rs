@@ -184,6 +184,11 @@ impl Server {
         self.report_if_refilled(out);
     }
 
+    /// The number of ranges that other nodes have yet to return, or `None` if this node has all its data.
+    pub(crate) fn missing_ranges(&self) -> Option<usize> {
+        (!self.lacking.is_empty()).then_some(self.lacking.len())
+    }
+
     pub(super) fn report_if_refilled(&self, out: &mut Vec<Output>) {
         if self.lacking.is_empty() {
             out.push(Output::Tell(CacheEvent::Refilled));

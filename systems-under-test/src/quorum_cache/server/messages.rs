@@ -33,7 +33,10 @@ impl Server {
         if !self.lacking.is_empty() {
             // Only responses to requests made after the loss of the disk are accepted.
             let is_answer = epochs.of(self.me) == self.epochs.of(self.me);
-            if !(matches!(message, Message::View(_)) || is_answer && matches!(message, Message::Refilled(..))) {
+            // Two nodes without their disks would wait for each other. Each also asks all others, so a partial answer is safe.
+            if !(matches!(message, Message::View(_) | Message::Refill(_))
+                || is_answer && matches!(message, Message::Refilled(..)))
+            {
                 return;
             }
         }

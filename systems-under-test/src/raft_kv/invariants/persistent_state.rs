@@ -3,6 +3,8 @@
 use shakedown_checkers::Claim;
 
 use crate::parts::by_node::ByNode;
+use crate::parts::events::numbers_of;
+use crate::parts::store::logs::Logs;
 use crate::system::{Invariant, Observation, Violation};
 
 use super::WRITES_KEPT;
@@ -13,6 +15,7 @@ use super::WRITES_KEPT;
 #[derive(Default)]
 pub struct PersistentState {
     promises: ByNode<Promises>,
+    logs: Logs,
     judged: u64,
     /// The positions of the events that prove the violation.
     evidence: Vec<usize>,
@@ -40,6 +43,18 @@ impl PersistentState {
         }
         promises
     }
+
+    /// Withdraws the entries after a recovered snapshot that conflicts with the node's log. The process died while it
+    /// installed a leader's snapshot, before it could report that.
+    fn withdraw_replaced_entries(&mut self, seen: &dyn Observation) {
+        let Some([base, end, chain]) = numbers_of(seen, "recovered-from-disk", ["base", "entries", "chain"]) else {
+            return;
+        };
+        if base == end && self.logs.at(seen.node(), base).is_some_and(|held| held.chain != chain) {
+            let promises = self.promises.of(seen.node());
+            promises.acknowledged = promises.acknowledged.min(base);
+        }
+    }
 }
 
 impl Invariant for PersistentState {
@@ -56,6 +71,9 @@ impl Invariant for PersistentState {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        self.withdraw_replaced_entries(seen);
+        self.logs.observe(seen);
+
         let (node, number) = (seen.node(), |field| seen.number(field));
         match seen.event() {
             "wiped" | "corruption-found" => *self.promises.of(node) = Promises::default(),
@@ -118,7 +136,13 @@ mod tests {
     fn acknowledged_entries_survive_a_restart() {
         let acknowledged = || TestEvent("n1", "acknowledged", &[("index", 7), ("life", 0)]);
         let restarted = || TestEvent("n1", "recovered-from-disk", &[("entries", 5), ("term", 2), ("life", 0)]);
+        let with_snapshot = || {
+            let fields = &[("base", 5), ("entries", 5), ("chain", 1), ("term", 2), ("life", 0)];
+            TestEvent("n1", "recovered-from-disk", fields)
+        };
         let rows = [
+            (vec![TestEvent("n1", "appended", &[("index", 5), ("chain", 1)]), acknowledged(), with_snapshot()], false),
+            (vec![TestEvent("n1", "appended", &[("index", 5), ("chain", 2)]), acknowledged(), with_snapshot()], true),
             (vec![acknowledged(), restarted()], false),
             (vec![acknowledged(), TestEvent("n1", "log-truncated", &[("from", 6)]), restarted()], true),
             (vec![acknowledged(), TestEvent("n1", "snapshot-installed", &[("index", 5)]), restarted()], true),

@@ -62,6 +62,11 @@ pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultS
     let first = earlier.len() - lengths.len() * OPERATIONS;
     let mut now_ms = earlier[first];
     end_faults(faults, now_ms);
+    plan.change_search(|search| {
+        for late in search.triggers.extract_if(.., |trigger| trigger.after_ms >= now_ms) {
+            faults.retain(|fault| !late.starts(&fault.begins));
+        }
+    });
     plan.healed = plan.nodes.clone();
 
     for (operations, lasts_ms) in earlier[first..].chunks_mut(OPERATIONS).zip(lengths.iter().copied()) {

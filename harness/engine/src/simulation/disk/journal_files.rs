@@ -7,7 +7,7 @@ use std::path::Path;
 
 use shakedown_system::{Files, Sent};
 
-use super::{SimulatedDisk, State};
+use super::SimulatedDisk;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
@@ -34,12 +34,13 @@ impl Files for SimulatedDisk {
 
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         self.check_room(bytes.len())?;
-        let State { files, created, .. } = &mut *self.state();
-        match files.get_mut(name) {
+        let mut state = self.state();
+        match state.files.get_mut(name) {
             Some(file) => file.content.extend_from_slice(bytes),
             None => {
-                files.insert(name.to_owned(), File { content: bytes.to_vec(), ..File::default() });
-                created.push(name.to_owned());
+                state.files.insert(name.to_owned(), File { content: bytes.to_vec(), ..File::default() });
+                state.created.push(name.to_owned());
+                state.cross("create");
             }
         }
         Ok(())
@@ -62,12 +63,14 @@ impl Files for SimulatedDisk {
         let length = length.ok_or_else(|| shorter(name))?;
         file.is_changed_from(length);
         file.content.truncate(length);
+        state.cross("truncate");
         Ok(())
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
         let mut state = self.state();
         let file = state.files.remove(name).ok_or_else(|| missing(name))?;
+        state.cross("remove");
         if state.names.contains(name) {
             state.removed.entry(name.to_owned()).or_insert(file);
         }

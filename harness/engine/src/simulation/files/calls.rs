@@ -104,6 +104,12 @@ impl Overlay {
                 self.import_if_empty(&absolute(to))?;
             }
         }
+
+        self.0.cross(match change {
+            Change::CreateDirectory(_) | Change::Link(..) => "create",
+            Change::RemoveDirectory(_) | Change::RemoveFile(_) => "remove",
+            Change::Rename(..) => "rename",
+        });
         self.0.with_files(|files| match change {
             Change::CreateDirectory(path) => files.create_directory(path, false),
             Change::RemoveDirectory(path) => files.remove_directory(path, false),

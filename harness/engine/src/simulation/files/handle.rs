@@ -28,6 +28,9 @@ impl Handle {
     pub fn open_on(disk: Arc<SimulatedDisk>, path: &Path, access: Access) -> io::Result<Handle> {
         disk.check_process()?;
         let entry = disk.with_files(|files| files.open(path, access, now()))?;
+        if access.create || access.create_new || access.truncate {
+            disk.cross("create");
+        }
         Ok(Handle { disk, path: absolute(path), entry, access, position: Arc::default() })
     }
 
@@ -110,6 +113,7 @@ impl Handle {
     pub fn set_length(&self, length: u64) -> io::Result<()> {
         let mut content = self.writable()?.content();
         let length = offset(length)?;
+        self.disk.cross("truncate");
         self.disk.check_room(length.saturating_sub(content.bytes.len()))?;
         content.set_length(length, now());
         Ok(())

@@ -11,6 +11,7 @@ use super::Kernel;
 use super::packet::{Endpoint, Kind, Packet, Route, SocketId};
 use super::socket::{Datagrams, Listener, Owner, Role, Socket};
 use super::tcp::Connection;
+use crate::simulation::boundaries::{self, Boundary};
 use crate::simulation::choices::{ChoiceKind, Point};
 use crate::simulation::engine::runtimes::reactor;
 use crate::simulation::event::FieldValue;
@@ -158,6 +159,7 @@ impl shakedown_machine::Socket for Descriptor {
             let route = kernel.route(self.0, socket, to)?;
             match &mut socket.role {
                 Role::Unconnected => {
+                    boundaries::connection("connect");
                     socket.role = Role::stream(Connection::open(route, socket.options), spans::current(None))
                 }
                 Role::Datagrams(datagrams) => datagrams.peer = Some(route.to.address),
@@ -182,6 +184,7 @@ impl shakedown_machine::Socket for Descriptor {
             let Some(id) = listener.established.pop_front() else { return Poll::Pending };
 
             let accepted = kernel.socket(id).expect("an established connection waits for its listener");
+            boundaries::connection("accept");
             accepted.owner = Owner::Process;
             let peer = accepted.connection().expect("it is a connection").route.to.address;
             Poll::Ready(Ok((Box::new(Descriptor(id)) as _, peer)))
@@ -197,6 +200,7 @@ impl shakedown_machine::Socket for Descriptor {
         self.change(|_, socket| match &mut socket.role {
             Role::Stream(stream) => {
                 let length = ready!(stream.connection.read(into, peek))?;
+                boundaries::stream(Boundary::Receive, &into[..length]);
                 if length == 0 {
                     reactor::count_futile_call();
                 } else if self.0.is_accepted() {
@@ -209,6 +213,7 @@ impl shakedown_machine::Socket for Descriptor {
             }
             Role::Datagrams(datagrams) => {
                 let Some(datagram) = datagrams.next(peek) else { return Poll::Pending };
+                boundaries::datagram(Boundary::Receive, &datagram.bytes);
                 let length = io::Read::read(&mut &datagram.bytes[..], into)?;
                 Poll::Ready(Ok((length, Some(datagram.route.from.address))))
             }
@@ -218,8 +223,12 @@ impl shakedown_machine::Socket for Descriptor {
 
     fn poll_send(&self, _: &mut Context<'_>, bytes: &[u8], to: Option<SocketAddr>) -> Poll<io::Result<usize>> {
         self.change(|kernel, socket| {
-            let Role::Datagrams(Datagrams { peer, .. }) = socket.role else { return kernel.write(socket, bytes) };
+            let Role::Datagrams(Datagrams { peer, .. }) = socket.role else {
+                boundaries::stream(Boundary::Send, bytes);
+                return kernel.write(socket, bytes);
+            };
 
+            boundaries::datagram(Boundary::Send, bytes);
             let route = kernel.route(self.0, socket, to.or(peer).ok_or(ErrorKind::NotConnected)?)?;
             kernel.outbox.push(Packet {
                 bytes: bytes.to_vec(),

@@ -1,0 +1,92 @@
+//! The parts of a plan that react to its run: triggers of faults, phases without writes, and size limits.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+use super::{LASTING_MS, Moment, Plan, PlanError, Setting};
+use crate::simulation::boundaries::Boundary;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct SearchSetting {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<Trigger>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<Hold>,
+    /// The operations that clients invoke during a hold, in turn.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reads: Vec<Json>,
+    /// The results of `shakedown::limit`, by name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub limits: BTreeMap<String, usize>,
+    /// Chooses the limits that are not listed. Without it, they keep their usual values.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limits_seed: Option<u64>,
+}
+
+/// An event for [`Moment::On`] that occurs once: at the first boundary of one kind after a time.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Trigger {
+    pub name: String,
+    pub after_ms: u64,
+    pub boundary: Boundary,
+    /// Chooses among the kinds that the run has shown so far, each with the same probability.
+    pub seed: u64,
+}
+
+/// A phase in which no client writes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Hold {
+    /// The trigger from which `after_ms` counts; the start of the run if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on: Option<String>,
+    pub after_ms: u64,
+    pub lasts_ms: u64,
+    /// True if the clients do not read either.
+    pub is_idle: bool,
+}
+
+impl Trigger {
+    pub fn starts(&self, begins: &Moment) -> bool {
+        matches!(begins, Moment::On { on, .. } if *on == self.name)
+    }
+}
+
+impl SearchSetting {
+    pub fn validate(&self) -> Result<(), PlanError> {
+        for (at, hold) in self.holds.iter().enumerate() {
+            let problem = if hold.after_ms.max(hold.lasts_ms) > LASTING_MS {
+                "expected times of at most 3600000 (an hour)"
+            } else if hold.on.as_ref().is_some_and(|on| self.triggers.iter().all(|trigger| trigger.name != *on)) {
+                "`on` names no trigger"
+            } else {
+                continue;
+            };
+            return Err(Setting::Search.invalid(&format!("holds[{at}]"), problem.to_owned()));
+        }
+
+        match self.limits.iter().find(|(_, limit)| **limit == 0) {
+            Some((name, _)) => Err(Setting::Search.invalid("limits", format!("{name:?} is 0, expected at least 1"))),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Plan {
+    pub(crate) fn drop_holds(&mut self) {
+        self.change_search(|search| {
+            search.holds.clear();
+            search.reads.clear();
+        });
+    }
+
+    pub(crate) fn change_search(&mut self, change: impl FnOnce(&mut SearchSetting)) {
+        let mut search = self.setting(Setting::Search).ok().flatten().unwrap_or_default();
+        change(&mut search);
+        self.store(Setting::Search, json!(search));
+    }
+}

@@ -1,0 +1,106 @@
+//! The parts of the default search: configurations, boundaries, holds and size limits.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value as Json, json};
+use shakedown::catalogue::JudgedRun;
+use shakedown::faults::{FaultKind, PowerLoss};
+use shakedown::plan::{Fault, Plan};
+use shakedown::scenario::Scenario;
+use shakedown_results::VerdictWord;
+
+use crate::defect_search::{names, on, served, serving};
+
+fn plan_with(search: Json, faults: Vec<Fault>) -> Plan {
+    let calm = Scenario {
+        faults: Some(Vec::new()),
+        nodes: Some(3),
+        clients: 3,
+        stop_ms: 1_500,
+        ..Scenario::new("raft-kv", "log")
+    };
+    let mut plan = serving("raft-kv", "kv").draw(&calm, 1).expect("the plan is valid");
+    plan.parameters["shakedown:search"] = search;
+    Plan { faults, ..plan }
+}
+
+fn run_with(search: Json, faults: Vec<Fault>) -> JudgedRun {
+    serving("raft-kv", "kv").run(plan_with(search, faults)).expect("the plan is valid")
+}
+
+fn kinds_of(system: &str, mode: &str, workload: &str, seed: u64) -> Vec<&'static str> {
+    let plan = serving(system, workload).draw(&Scenario::new(system, mode), seed).expect("the plan is valid");
+    plan.faults.iter().map(|fault| fault.fault.name()).collect()
+}
+
+#[test]
+fn modes_and_workloads_get_different_faults() {
+    let runs = [("log", "kv"), ("log", "set"), ("read-index", "kv")];
+    let sequences = runs.map(|(mode, workload)| kinds_of("raft-kv", mode, workload, 0));
+    assert_eq!(BTreeSet::from(sequences).len(), 3);
+}
+
+#[test]
+fn the_first_four_seeds_have_every_kind_that_later_ones_have() {
+    let kinds = |seeds| (0..seeds).flat_map(|seed| kinds_of("raft-kv", "log", "kv", seed)).collect::<BTreeSet<_>>();
+    assert_eq!(kinds(4), kinds(30));
+    assert!(kinds(4).is_superset(&["loss", "reorder", "wipe", "reconfigure"].into()));
+}
+
+#[test]
+fn a_fault_begins_at_a_boundary_of_the_disk() {
+    let mut lost_bytes = 0;
+    for seed in 0..8 {
+        let search = json!({"triggers": [{"name": "t", "after_ms": 500, "boundary": "disk", "seed": seed}]});
+        let fault = on(0, ("t", 1, None), 0, 5, FaultKind::PowerLoss(PowerLoss { nodes: names(&["there"]) }));
+        let plan = Plan { sync_ms: [1, 1], ..plan_with(search, vec![fault]) };
+        let run = serving("raft-kv", "kv").run(plan).expect("the plan is valid");
+
+        let applied = &run.record.applied_faults[0];
+        assert!(applied.began.is_none_or(|began| began >= 500_000_000));
+        lost_bytes += applied.effects.get("bytes lost").unwrap_or(&0);
+    }
+    assert!(lost_bytes > 0, "no power loss met a sync");
+}
+
+#[test]
+fn a_hold_has_only_reads_or_no_operations() {
+    let held = |is_idle| {
+        let hold = json!({"after_ms": 500, "lasts_ms": 200, "is_idle": is_idle});
+        let run = run_with(json!({"holds": [hold], "reads": [{"f": "read", "key": 0}]}), Vec::new());
+        assert!(served(&run, "write", 700..900) > 0);
+        ["read", "write"].map(|function| served(&run, function, 500..700) > 0)
+    };
+    assert_eq!(held(false), [true, false]);
+    assert_eq!(held(true), [false, false]);
+}
+
+#[test]
+fn a_small_limit_makes_rare_work_frequent() {
+    let snapshots = |search| run_with(search, Vec::new()).record.reach["snapshot-taken"];
+    assert!(snapshots(json!({"limits": {"snapshot": 4}})) > 2 * snapshots(json!({})));
+}
+
+#[test]
+fn a_malformed_setting_is_refused() {
+    let hold = json!({"on": "t", "after_ms": 0, "lasts_ms": 1, "is_idle": true});
+    for (search, place) in [
+        (json!({"holds": [hold]}), "holds[0]"),
+        (json!({"limits": {"batch": 0}}), "limits"),
+        (json!({"reads": [7]}), "reads"),
+    ] {
+        let error = serving("raft-kv", "kv").run(plan_with(search, Vec::new())).err().expect("it is refused");
+        assert!(error.to_string().contains(&format!("shakedown:search.{place}")), "{error}");
+    }
+}
+
+/// Each of these plans failed without a planted defect.
+#[test]
+fn the_bugs_that_the_search_found_stay_fixed() {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/fixed");
+    for file in std::fs::read_dir(folder).expect("the folder exists") {
+        let plan = Plan::read(&file.expect("it can be listed").path()).expect("it is a plan");
+        let record = serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid").record;
+        assert_eq!(record.verdict, VerdictWord::Valid, "{}: {:?}", record.run, record.anomalies.first());
+    }
+}
