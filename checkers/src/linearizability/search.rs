@@ -41,7 +41,9 @@
 //!   that could come before that get.
 //!
 //! Of other objects, only the transitions are known: for these, the rules about observers and about equal operations
-//! apply.
+//! apply, and one more:
+//! * **No idle unknowns.** An operation of unknown outcome is not directly followed by one that leads to the same state
+//!   without it. Such an order stays legal if the first one never takes effect.
 
 mod branching;
 mod counting;

@@ -2,6 +2,7 @@
 
 use proptest::prelude::*;
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, NEVER, Process};
+use shakedown_checkers::model::{Call, Model};
 use shakedown_checkers::{
     Budget, History, ModelName, Operation, OperationId, Outcome, Value, Verdict, linearizability,
 };
@@ -291,4 +292,50 @@ fn values_that_occur_only_in_cas_arguments_are_distinct() {
         push(&mut builder, process, EventType::Ok, "cas", None, value);
     }
     assert_eq!(check(&builder.finish(), ModelName::CasRegister).word(), "invalid");
+}
+
+/// A register of which the checker knows only the transitions.
+struct OpaqueRegister;
+
+impl Model for OpaqueRegister {
+    type State = Value;
+
+    fn initial(&self) -> Value {
+        Value::Nil
+    }
+
+    fn step(&self, state: &Value, call: Call<'_>) -> Option<Value> {
+        match (call.function, call.argument.as_pair()) {
+            ("write", _) => Some(call.argument.clone()),
+            ("cas", Some((expected, new))) => (expected == state).then(|| new.clone()),
+            _ => call.result.is_none_or(|result| result == state).then(|| state.clone()),
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(2_000))]
+
+    #[test]
+    fn an_opaque_model_matches_the_definition(steps in steps(22)) {
+        let history = history(&steps, false, false);
+        let verdict = linearizability::check_with(&history, &OpaqueRegister, Budget::default()).expect("it fits");
+        prop_assert_eq!(verdict == Verdict::Valid, has_order(&history, |_| true), "{}", written(&history));
+    }
+}
+
+#[test]
+fn unobserved_writes_of_unknown_outcome_cost_an_opaque_model_little() {
+    let mut builder = HistoryBuilder::new();
+    for process in 0..40 {
+        let outcome = if process < 30 { EventType::Info } else { EventType::Ok };
+        for event_type in [EventType::Invoke, outcome] {
+            push(&mut builder, process, event_type, "write", None, Value::Int(process.into()));
+        }
+    }
+    push(&mut builder, 40, EventType::Invoke, "read", None, Value::Nil);
+    push(&mut builder, 40, EventType::Ok, "read", None, Value::Int(38));
+
+    let verdict = linearizability::check_with(&builder.finish(), &OpaqueRegister, Budget::of_configurations(1_000));
+    assert_eq!(verdict.expect("it fits").word(), "invalid");
 }

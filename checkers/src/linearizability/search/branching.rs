@@ -4,7 +4,7 @@ use super::super::automaton::{Automaton, Effect, Growth, State};
 use super::super::slots::Slots;
 use super::super::timeline::Member;
 use super::{Choice, EXPIRES, Frame, Search};
-use crate::history::EventPosition;
+use crate::history::{EventPosition, NEVER};
 
 /// Number of events that are read ahead to find the next needed value.
 const AHEAD: usize = 64;
@@ -22,6 +22,7 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
         self.note_wanted(&taken);
         self.note_first_of_lanes(&taken, &absorbed);
         let nothing_to_absorb = self.cursor.writes.without(&absorbed).all(|slot| taken.has(slot));
+        let before_unknown = self.state_before_unknown(&taken);
         let mut enablers = std::mem::take(&mut self.enablers);
         for slot in self.cursor.movers.without(&taken) {
             let (at, member) = self.cursor.member(slot);
@@ -34,7 +35,7 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
                 continue;
             }
             let Some(next) = self.automaton.step(state, member.class) else { continue };
-            if stays.is_some() && next != state {
+            if stays.is_some() && next != state || leads_to(self.automaton, before_unknown, member, next) {
                 continue;
             }
             if member.growth.is_some() {
@@ -53,6 +54,7 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
         }
         self.push_enablers(enablers);
         let next = self.automaton.step(state, demanded.class).filter(|&next| next == state || stays.is_none());
+        let next = next.filter(|&next| !leads_to(self.automaton, before_unknown, demanded, next));
         let may_expire = !demanded.must || absorbed.has(demanded.slot);
         let next = next.filter(|&next| match demanded.growth {
             None => true,
@@ -68,6 +70,17 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
         let expires = may_expire.then_some(Choice { member: EXPIRES, next: state });
         self.push_closing(takes_effect, expires, &taken);
         self.frames.push(Frame { event: self.cursor.event as u32, taken, absorbed, state, choices, chosen: EXPIRES });
+    }
+
+    /// The state before the last choice, if that was an operation of unknown outcome which nothing has observed since.
+    /// Registers and strings have stronger rules.
+    fn state_before_unknown(&self, taken: &S) -> Option<State> {
+        let frame = self.frames.last().filter(|frame| frame.event as usize == self.cursor.event)?;
+        let last = self.timeline.members.get(frame.chosen as usize)?;
+        if last.must || last.closed != NEVER || last.effect.is_some() || last.growth.is_some() {
+            return None;
+        }
+        taken.without(&frame.taken).eq([last.slot]).then_some(frame.state)
     }
 
     /// Pushes the calls after which the closing one can take effect. Those that must take effect and close soonest come
@@ -166,10 +179,14 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
     }
 }
 
+fn leads_to<A: Automaton + ?Sized>(automaton: &mut A, from: Option<State>, member: &Member, next: State) -> bool {
+    from.is_some_and(|state| automaton.step(state, member.class) == Some(next))
+}
+
 /// Returns the lane of an operation. Equal operations share a lane, but those that may expire without effect have
 /// separate ones. A change of a string may expire once it is absorbed.
 fn lane<S: Slots>(member: &Member, absorbed: &S) -> usize {
     let is_absorbed = member.growth.is_some() && absorbed.has(member.slot);
-    let may_expire = (!member.must && member.closed != crate::history::NEVER) || is_absorbed;
+    let may_expire = (!member.must && member.closed != NEVER) || is_absorbed;
     member.class as usize * 2 + usize::from(may_expire)
 }
