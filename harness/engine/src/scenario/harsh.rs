@@ -6,6 +6,7 @@
 //! | 1 | all clients send each operation in the same millisecond, in every other such seed to the same node |
 //! | 3 | outages of up to two minutes |
 
+mod crashes;
 mod outages;
 mod relevant;
 
@@ -24,6 +25,7 @@ use crate::simulation::choices::{Chance, ChoiceKind};
 use crate::simulation::kernel::LONGEST_TIMEOUT_MS;
 use crate::simulation::schedules::Schedules;
 use crate::simulation::usage::Usage;
+use crate::spec::FaultSpec;
 
 /// The default time that a service gets for its own timeouts and backoff.
 const RECOVERY: Duration = Duration::from_secs(120);
@@ -57,9 +59,14 @@ impl ServiceProfile<'_> {
         if self.scenario.kinds().is_none() {
             relevant::adapt(self, &plan, &mut faults);
         }
-        if self.only_races(plan.seed) && !faults.iter().any(|fault| fault.kind().needs(Need::Signals)) {
-            faults.clear();
-            plan.healed = plan.nodes.clone();
+        if self.may_replace(&faults) {
+            if plan.seed % 16 == 9 {
+                // Only without faults, a request that hangs has no excuse.
+                faults.clear();
+                plan.healed = plan.nodes.clone();
+            } else if plan.seed.is_multiple_of(4) && self.usage.disk {
+                crashes::replace(self, &mut plan, &mut faults);
+            }
         }
 
         let mut harsh = Harsh { chances: self.chances(&plan, style, &mut seed.stream("chances")), ..Harsh::default() };
@@ -107,9 +114,10 @@ impl ServiceProfile<'_> {
         }
     }
 
-    /// True for the few seeds without faults. Only there, a request that hangs has no excuse.
-    fn only_races(&self, seed: u64) -> bool {
-        seed % 16 == 9 && self.scenario.kinds().is_none() && self.scenario.rollout().is_none() && !self.has_open_load
+    /// True if the test has asked for none of these faults.
+    fn may_replace(&self, faults: &[FaultSpec]) -> bool {
+        let has_signal = faults.iter().any(|fault| fault.kind().needs(Need::Signals));
+        self.scenario.kinds().is_none() && self.scenario.rollout().is_none() && !self.has_open_load && !has_signal
     }
 
     /// Some plans lack each kind, because choices can also hide a bug.
