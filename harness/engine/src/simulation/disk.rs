@@ -222,8 +222,8 @@ impl SimulatedDisk {
                 if let Some((name, _)) = files.pop_last() {
                     names.remove(&name);
                     removed.remove(&name);
-                    // A disk that is now empty counts as replaced, because an operator would notice the loss.
-                    *is_replacement |= files.is_empty();
+                    // A disk that is empty, now or after a power loss, counts as replaced. An operator would notice that.
+                    *is_replacement |= files.is_empty() || names.is_empty();
                     effects.push((fault, "files lost", 1));
                 } else if file_system.lose_last() {
                     *is_replacement |= file_system.files().next().is_none();
