@@ -169,7 +169,8 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     /// creation was interrupted, and returns `None`: nothing has relied on it, and a part of a summary would replace
     /// more than it restores.
     fn read_segment(&mut self, segment: u32, bytes: &[u8], is_last: bool) -> Result<Option<(Vec<R>, u64)>, Corruption> {
-        let may_be_new = is_last && self.synced_length(segment) == 0;
+        // Even a damaged note proves that the segment was synced once.
+        let may_be_new = is_last && self.synced_length(segment) == 0 && !self.disk.list().contains(&note_name(segment));
         match header::split(bytes) {
             Some((first, body)) => {
                 let (records, size) = frame::decode(body);
