@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   operations   ||| ||| ||| ||||||||   |    |    |    |   ||||||||     |     |     |     | ||| |||
-//!   faults        [] [ ] []     [        an outage        ]   [        another one         ]
+//!   faults        []            [        an outage        ]   [        another one         ]
 //! ```
 //!
 //! An outage begins amid a burst of operations, so that it meets requests in progress. Few operations follow until its
@@ -61,9 +61,12 @@ pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultS
     let (earlier, afterwards) = not_before_ms.split_at_mut(not_before_ms.len() - OPERATIONS);
     let first = earlier.len() - lengths.len() * OPERATIONS;
     let mut now_ms = earlier[first];
-    end_faults(faults, now_ms);
+
+    // The clients have to catch up first. Otherwise their backlog would replace the burst and fill the idle time.
+    let calm_ms = now_ms / 4;
+    end_faults(faults, calm_ms);
     plan.change_search(|search| {
-        for late in search.triggers.extract_if(.., |trigger| trigger.after_ms >= now_ms) {
+        for late in search.triggers.extract_if(.., |trigger| trigger.after_ms >= calm_ms) {
             faults.retain(|fault| !late.starts(&fault.begins));
         }
     });
