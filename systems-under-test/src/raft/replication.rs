@@ -153,7 +153,8 @@ impl<C: Command> Raft<C> {
             if it.next <= self.log.base().index {
                 return self.begin_snapshot(peer, out);
             }
-            let (next, entries) = (it.next, self.log.from(it.next, limit("batch", BATCH), BATCH_BYTES).to_vec());
+            let next = it.next;
+            let entries = self.log.from(next, limit("batch", BATCH), BATCH_BYTES).to_vec();
             it.sent(next + entries.len() as Index - 1);
             self.send_append(peer, next, entries, out);
         }

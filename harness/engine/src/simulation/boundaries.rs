@@ -31,7 +31,7 @@ pub struct Crossing {
     pub detail: Detail,
 }
 
-/// What tells the kinds of one boundary apart.
+/// The name or the data from which the kind of a crossing is derived.
 pub enum Detail {
     Named(&'static str),
     Datagram(Vec<u8>),
