@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use shakedown_workloads::{OpenLoad, Workload};
 
 use super::swarm::Intensity;
@@ -44,13 +44,16 @@ impl Scenario {
         let intensity =
             if is_free { Intensity::draw(self.clients, &mut seed.stream("pace")) } else { Intensity::USUAL };
 
+        // A final read that can't be serialized can't be planned either.
         let final_reads = workload.last_look(0, 1, &["n1".to_owned()]);
+        let final_reads = final_reads.iter().filter_map(|read| serde_json::to_value(&read.operation).ok());
+
         DrawnLoad {
             workload: workload.name(),
             parameters: workload.parameters(),
             is_open,
             clients: (0..self.clients).map(|client| self.client(workload, intensity, seed, client)).collect(),
-            final_reads: final_reads.iter().take(MOST_READS).map(|read| json!(read.operation)).collect(),
+            final_reads: final_reads.take(MOST_READS).collect(),
         }
     }
 
