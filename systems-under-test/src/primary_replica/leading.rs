@@ -172,7 +172,8 @@ impl Leading {
         let progress = &mut self.replicas[usize::from(replica)];
         if progress.snapshot.is_none() {
             let known = index.max(progress.held);
-            progress.next = if known == 0 { 0 } else { known + 1 };
+            // Appends are pipelined, and the refusals of the later ones must not undo that of the first.
+            progress.next = progress.next.min(if known == 0 { 0 } else { known + 1 });
         }
     }
 
@@ -237,5 +238,13 @@ mod tests {
         assert_eq!(leading.next(1), Some(13), "a late reply does not take back what is held");
         leading.advance(1, 14 + WINDOW);
         assert_eq!(leading.next(1), None);
+    }
+
+    #[test]
+    fn the_lowest_of_several_refusals_decides() {
+        let mut leading = Leading::new(0, 2, 200, Duration::ZERO, Duration::ZERO);
+        leading.lacks(1, 90);
+        leading.lacks(1, 100);
+        assert_eq!(leading.next(1), Some(91));
     }
 }
