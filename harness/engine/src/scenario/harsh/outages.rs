@@ -32,8 +32,9 @@ const KINDS: [Kind; 9] = [
     Kind::PowerLoss,
 ];
 
-/// The operations of each client in the burst, in the rest of the outage, and in both.
-const BURST: usize = 12;
+/// The operations of each client in the burst, in the rest of the outage, and in both. The burst only has to last
+/// until the outage begins: what is left of it times out one by one, and piles up in the service.
+const BURST: usize = 8;
 const SPARSE: usize = 6;
 const OPERATIONS: usize = BURST + SPARSE;
 
