@@ -13,6 +13,7 @@ use shakedown_checkers::sorting::SharedSort;
 
 use crate::failures::{Failure, page_of};
 use crate::journal::JOURNAL;
+use crate::kept::{self, KeptResult, KeptStatus};
 use crate::page::links::in_uri;
 use crate::page::text::{counted, plural};
 use crate::record::{ONLY_MODE, Place, RunRecord, VerdictWord};
@@ -24,7 +25,7 @@ pub use description::Reports;
 /// Returns a JUnit report with a suite for each system, mode and workload, and a test case for each run. Undecided runs
 /// are errors, not failures.
 pub fn junit(records: &[RunRecord]) -> String {
-    Reports::default().junit_report(records, std::iter::empty())
+    Reports::default().junit_report(records, std::iter::empty(), &[])
 }
 
 /// Like [`junit`], for a campaign of any length. Runs that are not listed share one test case for each kind.
@@ -76,12 +77,17 @@ impl<'a> Reports<'a> {
     /// Like [`junit_of`], with the reduced failures.
     pub fn junit(&self, tally: &'a Tally) -> String {
         let unlisted = tally.weighted().filter(|(_, runs)| *runs > 1);
-        self.junit_report(tally.listed(), unlisted.map(|(like, runs)| TestedRuns::Later(runs - 1, like)))
+        self.junit_report(tally.listed(), unlisted.map(|(like, runs)| TestedRuns::Later(runs - 1, like)), tally.kept())
     }
 
-    fn junit_report(&self, listed: &'a [RunRecord], unlisted: impl Iterator<Item = TestedRuns<'a>>) -> String {
+    fn junit_report(
+        &self,
+        listed: &'a [RunRecord],
+        unlisted: impl Iterator<Item = TestedRuns<'a>>,
+        kept: &[KeptResult],
+    ) -> String {
         let reductions = self.reductions(listed);
-        let mut suites: Vec<TestSuite> = Vec::new();
+        let mut suites = Vec::from_iter((!kept.is_empty()).then(|| suite_of_kept(kept)));
         for runs in listed.iter().map(TestedRuns::One).chain(unlisted) {
             let (record, title, seconds) = match runs {
                 TestedRuns::One(record) => (record, format!("seed {}", record.seed), record.seconds),
@@ -92,6 +98,7 @@ impl<'a> Reports<'a> {
             let name = subject(record);
             let mut status = match record.verdict {
                 VerdictWord::Valid => TestCaseStatus::success(),
+                VerdictWord::Invalid if record.is_accepted() => TestCaseStatus::skipped(),
                 VerdictWord::Invalid => TestCaseStatus::non_success(NonSuccessKind::Failure),
                 VerdictWord::Unknown => TestCaseStatus::non_success(NonSuccessKind::Error),
             };
@@ -119,12 +126,15 @@ impl<'a> Reports<'a> {
 
     /// Like [`markdown_of`], with the reduced failures.
     pub fn markdown(&self, tally: &'a Tally) -> String {
-        let (failed, undecided) = (tally.with_verdict(VerdictWord::Invalid), tally.with_verdict(VerdictWord::Unknown));
+        let failed = tally.new_failures();
+        let undecided = tally.with_verdict(VerdictWord::Unknown);
+        let trouble = tally.kept_trouble().map(|(_, words)| format!("; {words}")).unwrap_or_default();
         let runs = plural(tally.totals().runs, "run");
-        let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided\n\n");
+        let mut text = format!("### Shakedown: {runs}, {failed} failed, {undecided} undecided{trouble}\n\n");
+        text.extend(kept::lines(tally.kept()).iter().map(|line| in_markdown(line) + "\n\n"));
         text.extend(tally.unexercised_note().map(|note| in_markdown(&note) + "\n\n"));
         let mut groups: LiteMap<String, Group<'_>> = LiteMap::new();
-        for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict != VerdictWord::Valid) {
+        for (record, runs) in tally.weighted().filter(|(record, _)| record.effect() != VerdictWord::Valid) {
             groups.entry(identity(record)).or_default().0.push((record, runs));
         }
         let causes = self.causes(tally.listed(), |run| run.verdict != VerdictWord::Valid);
@@ -159,7 +169,6 @@ impl<'a> Reports<'a> {
         let causes = self.causes(records, |run| run.verdict == VerdictWord::Invalid);
         let annotation = |failure: &Failure<'_>| {
             let run = failure.run;
-            let property = |text: &str| escaped(text).replace(',', "%2C").replace(':', "%3A");
             let title = property(&format!("{} seed {}: {}", subject(run), run.seed, kind(run)));
             let asked = run.place.as_ref().map(|asked| format!("file={},line={},", property(&asked.file), asked.line));
             let message = format!("{}\n\n{}", failure.line(), self.description(failure));
@@ -225,8 +234,11 @@ impl<'a> Reports<'a> {
     /// first and undecided runs last, because reports have room for only a few.
     fn causes(&self, records: &'a [RunRecord], is_wanted: fn(&RunRecord) -> bool) -> Vec<Failure<'a>> {
         let reductions = self.reductions(records);
-        let mut failures: Vec<Failure<'a>> =
-            records.iter().filter(|run| is_wanted(run)).map(|run| reductions.failure(run)).collect();
+        let mut failures: Vec<Failure<'a>> = records
+            .iter()
+            .filter(|run| is_wanted(run) && !run.is_accepted())
+            .map(|run| reductions.failure(run))
+            .collect();
         failures
             .shared_sort_by_key(|failure| (failure.reduced().is_none(), failure.run.verdict != VerdictWord::Invalid));
         let mut known = BTreeSet::new();
@@ -240,6 +252,39 @@ impl<'a> Reports<'a> {
         let journal = || Place { file: JOURNAL.to_owned(), line: 1 };
         causes.into_iter().map(|failure| (failure, failure.run.place.clone().unwrap_or_else(journal))).collect()
     }
+}
+
+fn suite_of_kept(results: &[KeptResult]) -> TestSuite {
+    const NAME: &str = "kept failures";
+
+    let mut suite = TestSuite::new(NAME);
+    for result in results {
+        let mut status = match result.status {
+            KeptStatus::Passed | KeptStatus::NoLongerFails => TestCaseStatus::success(),
+            KeptStatus::Accepted => TestCaseStatus::skipped(),
+            KeptStatus::Failed => TestCaseStatus::non_success(NonSuccessKind::Failure),
+            KeptStatus::Unfit => TestCaseStatus::non_success(NonSuccessKind::Error),
+        };
+        status.set_message(result.line()).set_description(result.text());
+
+        let mut case = TestCase::new(visible(&result.file), status);
+        case.set_classname(NAME).set_system_out(result.line());
+        suite.add_test_case(case);
+    }
+    suite
+}
+
+/// Returns a GitHub annotation for each kept failure that needs attention.
+#[doc(hidden)]
+pub fn annotations_of_kept(results: &[KeptResult]) -> impl Iterator<Item = String> {
+    results.iter().filter_map(|result| {
+        let level = match result.status {
+            KeptStatus::Failed | KeptStatus::Unfit => "error",
+            KeptStatus::NoLongerFails => "warning",
+            KeptStatus::Passed | KeptStatus::Accepted => return None,
+        };
+        Some(format!("::{level} file={},title=kept failure::{}", property(&result.file), escaped(&result.text())))
+    })
 }
 
 /// Returns an identifier of a cause that is stable between campaigns.
@@ -280,6 +325,10 @@ fn in_html(text: &str) -> String {
 
 fn escaped(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
+}
+
+fn property(text: &str) -> String {
+    escaped(text).replace(',', "%2C").replace(':', "%3A")
 }
 
 /// Example: `raft-kv/log kv`.

@@ -11,6 +11,7 @@ use askama::Template;
 use shakedown_checkers::sorting::SharedSort;
 
 use crate::failures::folder_of;
+use crate::kept::KeptResult;
 use crate::page::policy;
 use crate::page::text::{anomaly_words, clipped, counted, grouped, shortened, visible};
 use crate::page::verdict::{failing, subject};
@@ -36,6 +37,8 @@ struct Index {
     /// The amount of testing: a name and a number.
     counts: Vec<(&'static str, String)>,
     causes: Vec<CauseRow>,
+    /// The text of each kept failure that failed.
+    kept: Vec<String>,
     systems: Vec<SystemRow>,
     runs: Vec<Run>,
     are_runs_unfolded: bool,
@@ -121,6 +124,7 @@ pub fn render_campaign(
         headline: Headline::of(tally, gaps),
         counts: counts(tally.totals(), &systems),
         causes: causes::rows(tally, shrunk),
+        kept: tally.kept().iter().filter(|kept| kept.finding.is_some()).map(KeptResult::text).collect(),
         systems,
         are_runs_unfolded: runs.len() <= UNFOLDED_RUNS,
         runs,
@@ -169,6 +173,7 @@ fn row(run: &RunRecord) -> Run {
     Run {
         class: run.verdict.as_str(),
         verdict: match run.verdict {
+            VerdictWord::Invalid if run.is_accepted() => "✗ accepted",
             VerdictWord::Invalid => "✗ invalid",
             VerdictWord::Unknown => "? unknown",
             VerdictWord::Valid => "✓ valid",

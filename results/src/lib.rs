@@ -36,6 +36,8 @@ pub mod index;
 pub mod jepsen;
 pub mod journal;
 #[doc(hidden)]
+pub mod kept;
+#[doc(hidden)]
 pub mod names;
 #[doc(hidden)]
 pub mod nemesis;

@@ -149,11 +149,27 @@ impl RunRecord {
         self.shrunk.as_ref().map_or(self.is_reduced(), |shrunk| shrunk.is_minimal)
     }
 
+    /// Records the number of clients whose probes a reduction has left.
+    #[doc(hidden)]
+    pub fn set_probes(&mut self, clients: usize) {
+        self.figures.insert(PROBES.to_owned(), clients as u64);
+    }
+
+    /// The parts of a reduced plan: `2 of 9 faults and 3 of 2,400 operations; 1 probe after the faults`.
+    pub(crate) fn needs(&self) -> Option<String> {
+        let size = self.shrunk.as_ref()?.size();
+        Some(match self.figures.get(PROBES) {
+            Some(&clients @ 1..) => format!("{size}; {} after the faults", crate::plural(clients as usize, "probe")),
+            _ => size,
+        })
+    }
+
     pub(crate) fn has_open_load(&self) -> bool {
         has_open_load(&self.figures)
     }
 }
 
+const PROBES: &str = "reduced-probes";
 const REDUCED: &str = "-shrunk";
 
 /// The name of the run to which this one is reduced.
@@ -241,13 +257,16 @@ pub struct ShrunkRecord {
 impl ShrunkRecord {
     /// Describes the shrunk plan: `2 of 9 faults and 3 of 2,400 operations, on 3 of 5 nodes; …`.
     pub fn describe(&self) -> String {
-        let proof = match self.faults[1] + self.operations[1] {
+        self.size() + self.minimality()
+    }
+
+    pub(crate) fn minimality(&self) -> &'static str {
+        match self.faults[1] + self.operations[1] {
             0 => "",
             _ if !self.is_minimal => "; fewer may be enough",
             1 => "; removing it makes this failure disappear",
             _ => "; removing any one of them makes this failure disappear",
-        };
-        self.size() + proof
+        }
     }
 
     /// Example: `2 of 9 faults and 3 of 2,400 operations, on 3 of 5 nodes`.
@@ -260,7 +279,7 @@ impl ShrunkRecord {
         let nodes =
             if self.nodes[0] == self.nodes[1] { String::new() } else { format!(", on {}", of(self.nodes, "node")) };
         match self.faults[1] + self.operations[1] {
-            0 => format!("only the setup, the probes and the final reads{nodes}"),
+            0 => format!("no faults and no planned operations{nodes}"),
             _ => format!("{} and {}{nodes}", of(self.faults, "fault"), of(self.operations, "operation")),
         }
     }

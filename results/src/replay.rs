@@ -10,6 +10,9 @@ use crate::record::RunRecord;
 /// The environment variable that makes a test replay the run in a directory.
 pub const REPLAY_VARIABLE: &str = "SHAKEDOWN_REPLAY";
 
+/// The environment variable that makes a test keep the failure in a directory.
+pub const KEEP_VARIABLE: &str = "SHAKEDOWN_KEEP";
+
 /// The name of the program in stored commands.
 const PROGRAM: &str = "shakedown";
 
@@ -75,6 +78,15 @@ impl ReplayCommand {
     /// True if the command runs a test of the user's own service, which the command line does not know.
     pub(crate) fn is_test(&self) -> bool {
         matches!(self.0, Kind::Test { .. })
+    }
+
+    /// The line that keeps the failure of a stored run as a test.
+    pub fn keep(&self, program: &str) -> Option<String> {
+        match &self.0 {
+            Kind::Replay { run } => Some(format!("{program} keep {run}")),
+            Kind::Test { line } => Some(line.replacen(REPLAY_VARIABLE, KEEP_VARIABLE, 1)),
+            Kind::Subcommand { .. } | Kind::Other { .. } => None,
+        }
     }
 
     /// The line that reduces the run, if the command line can find it.

@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
 
+use crate::kept::KeptResult;
+use crate::plural;
 use crate::record::{RunRecord, VerdictWord};
 use crate::saturation::{Saturation, States};
 use crate::worth::Worth;
@@ -32,6 +34,7 @@ pub struct Tally {
     totals: Totals,
     systems: LiteMap<String, Totals>,
     worth: Worth,
+    kept: Vec<KeptResult>,
 }
 
 /// The system, the mode, the workload and the defect of a run.
@@ -42,6 +45,7 @@ type Setup = (String, String, String, Option<String>);
 struct Kind {
     setup: Setup,
     verdict: VerdictWord,
+    is_accepted: bool,
     /// The name of the first anomaly of a failing or undecided run, and the guarantee that it breaks.
     first: Option<(String, String)>,
     /// The names of the anomalies that the mode allows.
@@ -129,6 +133,34 @@ impl Tally {
         self.count(|run| run.verdict == verdict)
     }
 
+    /// The number of failing runs that are not accepted.
+    #[doc(hidden)]
+    pub fn new_failures(&self) -> usize {
+        self.count(|run| run.effect() == VerdictWord::Invalid)
+    }
+
+    /// Adds the results of the kept failures, which are not counted as runs.
+    #[doc(hidden)]
+    pub fn with_kept(self, kept: Vec<KeptResult>) -> Tally {
+        Tally { kept, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn kept(&self) -> &[KeptResult] {
+        &self.kept
+    }
+
+    /// The worst effect of the kept failures, with their number in words, unless it is a pass.
+    pub(crate) fn kept_trouble(&self) -> Option<(VerdictWord, String)> {
+        let worst = self.kept.iter().map(KeptResult::verdict).max()?;
+        let files = plural(self.kept.iter().filter(|kept| kept.verdict() == worst).count(), "kept failure");
+        match worst {
+            VerdictWord::Valid => None,
+            VerdictWord::Unknown => Some((worst, format!("{files} could not be tested"))),
+            VerdictWord::Invalid => Some((worst, format!("{files} failed"))),
+        }
+    }
+
     /// True if a run with the same setup and seed may be among those that are not listed.
     pub fn may_be_unlisted(&self, run: &RunRecord) -> bool {
         self.totals.runs > self.listed.len() && self.reach.contains_key(&setup(run)) && self.states.has_seed(run.seed)
@@ -212,6 +244,7 @@ impl Kind {
         Kind {
             setup: setup(run),
             verdict: run.verdict,
+            is_accepted: run.is_accepted(),
             first: first.map(|anomaly| (anomaly.name.clone(), anomaly.breaks.clone())),
             allowed: allowed(run).into_iter().map(str::to_owned).collect(),
         }

@@ -58,7 +58,7 @@ pub fn explained_failure(
         lines.extend(details(record, anomaly, events, &explanation));
     }
     if let Some(shrunk) = &record.shrunk {
-        lines.push(label("needs", &shrunk.describe()));
+        lines.push(label("needs", &(record.needs().unwrap_or_default() + shrunk.minimality())));
     }
     // `held` would mislead if no operation succeeded, or if reduction removed the harm that clients saw.
     let has_lost_harm = explanation.is_some_and(|explanation| explanation.has_lost_harm(record));
@@ -71,6 +71,7 @@ pub fn explained_failure(
         lines.push(label("not", &above.join(", ")));
     }
     lines.push(label("replay", &ReplayCommand::of(record).line(program)));
+    lines.extend(record.keep_command(program).map(|keep| label("keep", &keep)));
     if let Some(directory) = &record.directory {
         lines.push(label("report", &format!("{directory}/report.html")));
     }
@@ -301,7 +302,11 @@ fn tally(names: &[&str]) -> String {
 fn label(name: &str, text: &str) -> String {
     let begins = format!("  {DIM}{name:<8}{DIM:#}");
     // Commands and paths stay on one line, so that they can be copied.
-    if matches!(name, "replay" | "report") { format!("{begins} {}", visible(text)) } else { listed(&begins, 11, text) }
+    if matches!(name, "replay" | "keep" | "report") {
+        format!("{begins} {}", visible(text))
+    } else {
+        listed(&begins, 11, text)
+    }
 }
 
 /// Returns a labelled text. `indent` is the width of the label. On a terminal, the text is wrapped; elsewhere it stays

@@ -1,5 +1,6 @@
 //! The command line: arguments, output and exit statuses. Each subcommand has a module.
 
+mod against;
 mod check;
 mod ci;
 mod compare;
@@ -9,6 +10,8 @@ mod ending;
 mod explore;
 mod hunt;
 mod interrupts;
+mod keep;
+mod kept;
 mod learn;
 mod limits;
 mod list;
@@ -111,6 +114,8 @@ enum Command {
     Compare(compare::CompareArguments),
     /// Reduce a failing run to a minimal reproduction
     Shrink(shrink::ShrinkArguments),
+    /// Keep a failure as a test that later campaigns run first, or accept it as known
+    Keep(keep::KeepArguments),
     /// Write the page of a run again, or export runs for other tools
     Report(report::ReportArguments),
     /// Merge the results of several machines that each ran one --shard
@@ -161,6 +166,7 @@ pub fn main() -> ExitCode {
         Command::Replay(arguments) => replay::replay(&arguments, json),
         Command::Compare(arguments) => compare::compare(&arguments, json),
         Command::Shrink(arguments) => shrink::run(&arguments, json),
+        Command::Keep(arguments) => keep::keep(&arguments, json),
         Command::Report(arguments) => report::report(&arguments),
         Command::Merge(arguments) => merge::merge(&arguments, json),
         Command::Ci(arguments) => ci::ci(&arguments),

@@ -64,7 +64,7 @@ impl Examples {
             return false;
         }
 
-        let seen = self.0.entry((cause(record), has_passed)).or_default();
+        let seen = self.0.entry((cause(record), has_passed || record.is_accepted())).or_default();
         *seen += 1;
         *seen <= KEPT_PER_CAUSE
     }
@@ -112,7 +112,7 @@ impl Campaign<'_> {
                     _ => None,
                 };
 
-                failures += usize::from(judged.record.verdict == VerdictWord::Invalid);
+                failures += usize::from(judged.record.effect() == VerdictWord::Invalid);
                 finished(judged, unwritten);
                 match self.stop_after {
                     _ if is_aborted => ControlFlow::Break(()),
@@ -143,6 +143,7 @@ impl Campaign<'_> {
 
         if let Some(again) = again.filter(|again| again.record.events_hash != judged.record.events_hash) {
             judged.record.verdict = VerdictWord::Invalid;
+            judged.record.set_accepted(false);
             judged.record.anomalies.insert(0, differs(&judged, &again));
         }
         judged.explain();

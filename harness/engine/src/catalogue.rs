@@ -33,6 +33,7 @@ mod replanned;
 pub use deployed::Deployed;
 #[doc(hidden)]
 pub use fit::mode_of;
+pub(crate) use plan_text::break_lines;
 pub use plan_text::plan_text;
 #[doc(hidden)]
 pub use replanned::Replanned;

@@ -82,6 +82,8 @@ pub struct Shared {
     /// The earliest time of the step at each position, under [`Pace::AfterAnswer`].
     not_before_ms: Vec<u64>,
     pub(crate) holds: Holds,
+    /// The clients that probe the recovery.
+    probes: Vec<u32>,
     /// True if the run may last for minutes. Clients then neither poll, nor retry at a constant rate.
     pub(crate) skips_idle_time: bool,
     /// The newest process number of each client.
@@ -117,6 +119,7 @@ impl Shared {
             schedule: Schedule::default(),
             not_before_ms: Vec::new(),
             holds: Holds::default(),
+            probes: (0..clients).collect(),
             skips_idle_time: false,
             processes: (0..clients).map(Cell::new).collect(),
             invoked: None,
@@ -127,11 +130,10 @@ impl Shared {
 
     pub(crate) fn of_simulation(spec: &RunSpec, holds: Holds) -> Shared {
         let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
+        let shared = Shared { holds, probes: spec.probes.clone(), ..shared };
         match &spec.harsh {
-            Some(harsh) => {
-                Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, holds, ..shared }
-            }
-            None => Shared { holds, ..shared },
+            Some(harsh) => Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, ..shared },
+            None => shared,
         }
     }
 

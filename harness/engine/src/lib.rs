@@ -24,6 +24,7 @@ pub mod plan;
 pub mod scenario;
 pub mod stand_ins;
 mod test;
+mod variants;
 
 // For the other packages of Shakedown.
 #[doc(hidden)]
@@ -47,6 +48,8 @@ pub mod explain;
 pub mod installed;
 #[doc(hidden)]
 pub mod judge;
+#[doc(hidden)]
+pub mod kept;
 #[doc(hidden)]
 pub mod nemesis;
 #[doc(hidden)]

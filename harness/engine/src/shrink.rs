@@ -1,10 +1,11 @@
 //! Shrinks the plan of a failing run until every remaining part is needed for the failure.
 //!
 //! ```text
-//!   failing run ──► cut what follows the detection ──► keep the operations of the proof ──► cut what happened long before
+//!   failing run ──► cut the probes, and what follows the detection ──► keep the proof ──► cut what happened long before
 //!     ──► faults ──► if many remain: more latencies, merged faults ──► clients ──► keys ──► milder faults
 //!     ──► operations ──► nodes ──► shorter faults ──► repeat until nothing changes
-//!     ──► the same again with the final reads, and with other message latencies ──► yields and split writes
+//!     ──► the same again with the final reads, and with other message latencies
+//!     ──► move the rest to where it fails under most timings ──► yields and split writes
 //! ```
 //!
 //! Removing a part does not change the rest: every fault has its own seed and time, and an operation keeps the time at
@@ -17,6 +18,7 @@ mod cuts;
 mod failure;
 mod fixing;
 mod simpler;
+mod steady;
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,8 +33,9 @@ use crate::experiments;
 use crate::plan::{Branch, Plan};
 use crate::runner::MILLISECOND;
 
-pub(crate) use cuts::{lasting_until, without_operation};
+pub(crate) use cuts::{lasting_until, until, without_operation};
 pub use failure::Failure;
+pub(crate) use failure::Symptom;
 pub(crate) use simpler::milder;
 
 /// The limits of a search.
@@ -101,6 +104,8 @@ pub fn shrink_and_report(
         is_minimal,
         left_out,
     });
+    shrunk.record.set_probes(shrunk.plan.probes().len());
+
     match effort.is_interrupted() {
         true => shrunk.explain(),
         false => crate::explain::investigate(pairing, &mut shrunk, effort.threads),
@@ -218,6 +223,7 @@ impl<'a> Search<'a> {
             }
         }
 
+        search.steady();
         search.list_choices();
         Some(search)
     }
@@ -225,6 +231,8 @@ impl<'a> Search<'a> {
     /// Applies all steps until none changes the plan. `quiet_ms` is that of the original plan.
     fn reduce(&mut self, quiet_ms: u64) {
         self.cut_all_if_never_served();
+        self.cut_all_probes();
+        self.cut_all_faults();
         self.fix_holds();
         self.cut_after_failure();
         self.cut_late_events();
@@ -260,6 +268,7 @@ impl<'a> Search<'a> {
             self.fix_holds();
             self.fix_fault_times();
             self.cut_many_faults();
+            self.cut_probes();
             self.cut_clients();
             self.cut_keys();
             self.weaken_faults();
@@ -368,6 +377,11 @@ impl<'a> Search<'a> {
             size = size.div_ceil(2);
         }
     }
+}
+
+fn retain<T>(parts: &mut Vec<T>, kept: &[bool]) {
+    let mut kept = kept.iter();
+    parts.retain(|_| kept.next() != Some(&false));
 }
 
 /// A reader can follow a plan with at most this many faults and operations.

@@ -46,6 +46,8 @@ pub struct RunSpec<'p> {
     pub quiet_ms: u64,
     /// False for stored plans whose simulated runs begin their ending with the probes.
     pub reads_first: bool,
+    /// The clients that probe the recovery of a simulated run.
+    pub(crate) probes: Vec<u32>,
 
     pub deployment: Deployment,
     pub simulation: Simulation,
@@ -106,6 +108,7 @@ impl<'p> RunSpec<'p> {
             recovery_ms: plan.recovery_ms,
             quiet_ms: plan.quiet_ms,
             reads_first: plan.reads_first()?,
+            probes: plan.probes(),
             deployment: plan.setting(Setting::Deployment)?.unwrap_or_default(),
             simulation: plan.setting(Setting::Simulation)?.unwrap_or_default(),
             harsh: plan.setting(Setting::Harsh)?,

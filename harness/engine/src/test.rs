@@ -5,6 +5,7 @@ mod claims;
 mod execution;
 mod plans;
 mod progress;
+mod regressions;
 mod seeds;
 mod service;
 mod summary;
@@ -25,14 +26,16 @@ use shakedown_system::{FaultName, System};
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::catalogue::{Conditions, Deployed, Pairing, pair_with};
+use crate::kept::Accepting;
 use crate::plan::{Regions, invalid_at};
 use crate::scenario::{Rollout, Scenario};
 use crate::simulation::machine::Schedules;
 use crate::stand_ins::{Servers, StandIn, Surrounded};
 
 pub use claims::{ClaimFor, Recovers};
-use execution::{CALL, ErasedTest, REPLAY, folder_of, name_of_the_test, target, test_failure};
+use execution::{CALL, ErasedTest, KEEP, REPLAY, folder_of, name_of_the_test, target, test_failure};
 use plans::Plans;
+use regressions::Regressions;
 pub use seeds::parse_shard;
 use service::Service;
 pub use summary::{Summary, TestFailure};
@@ -67,6 +70,8 @@ pub struct Test<S, W> {
     service: Service,
     /// True for a shard with fewer seeds than the test names. Another shard may reach what this one misses.
     is_small_shard: bool,
+    /// True if another shard has the first seed, and runs the kept failures.
+    is_later_shard: bool,
 }
 
 /// Returns a test of a system with the default settings. Choose its operations with [`Test::workload`].
@@ -93,6 +98,7 @@ pub fn test<S: System + Send + Sync>(system: S) -> Test<S, ()> {
         limit: None,
         service: Service::default(),
         is_small_shard: false,
+        is_later_shard: false,
     }
 }
 
@@ -123,6 +129,7 @@ impl<S> Test<S, ()> {
             limit,
             service: self.service,
             is_small_shard: false,
+            is_later_shard: false,
         }
     }
 }
@@ -241,7 +248,8 @@ where
     W: Workload,
     S::Client: Invoke<W>,
 {
-    /// Runs the test and prints a summary. With `SHAKEDOWN_SEEDS=1000`, it runs that many seeds, from its first one on;
+    /// Runs the test's kept failures in `shakedown-regressions` and then its seeds, and prints a summary. With
+    /// `SHAKEDOWN_SEEDS=1000`, it runs that many seeds, from its first one on; with `SHAKEDOWN_SEEDS=500..600`, these;
     /// with `SHAKEDOWN_SHARD=2/4`, the second of four parts of them.
     ///
     /// # Panics
@@ -257,7 +265,8 @@ where
             Ok(seeds) => {
                 let is_small_shard =
                     seeds::is_shard() && seeds.end - seeds.start < self.seeds.end.saturating_sub(self.seeds.start);
-                Test { seeds, is_small_shard, ..self }.check()
+                let is_later_shard = seeds::of_all_shards(self.seeds.clone()).is_ok_and(|all| all.start < seeds.start);
+                Test { seeds, is_small_shard, is_later_shard, ..self }.check()
             }
             Err(problem) => Err(TestFailure(problem)),
         };
@@ -320,8 +329,9 @@ where
         let name = name_of_the_test();
         let out = self.out.unwrap_or_else(|| target().join("shakedown").join(folder_of(&name)));
         let call = CALLS.replace(CALLS.get() + 1) + 1;
+        let regressions = Regressions::read(&name, call, &pairing.system().name);
         let test = ErasedTest {
-            pairing: &pairing,
+            pairing: &Accepting::new(&pairing, &regressions.files),
             plans: &pairing,
             scenario,
             out,
@@ -337,6 +347,13 @@ where
 
         if is_harsh && pairing.make_harsh(&test.scenario).map_err(test_failure)?.turmoil {
             test.fall_back_to_mild();
+        }
+        if let Some(run) = env::var_os(KEEP).filter(|_| call == wanted) {
+            return test.keep(Path::new(&run), seeds);
+        }
+
+        if !self.is_later_shard {
+            test.run_kept(&regressions)?;
         }
         if self.verify_determinism {
             test.diagnose(seeds.start)?;

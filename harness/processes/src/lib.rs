@@ -38,7 +38,7 @@ pub use included::INCLUDED;
 #[doc(hidden)]
 pub use notes::unused_settings;
 #[doc(hidden)]
-pub use pairing::pairings_of;
+pub use pairing::{is_real, pairings_of};
 pub use plans::{GRACEFUL_STOP, Origin};
 pub use repeat::{Repeated, repeat, shrink};
 pub use starter::{LANGUAGES, starter_files};

@@ -48,7 +48,7 @@ pub use options::Options;
 pub use store::link_latest;
 
 /// The key of the [`Options`] in a plan's parameters.
-const KEY: &str = "maelstrom";
+pub(crate) const KEY: &str = "maelstrom";
 /// The time that Maelstrom gives the nodes between the last fault and the final reads.
 const RECOVERY_MS: u64 = 10_000;
 

@@ -228,6 +228,15 @@ impl<W: Served> Pairing for RealPair<W> {
     }
 }
 
+/// True if a plan is for real processes. It starts and reads nothing.
+pub fn is_real(plan: &Plan) -> bool {
+    #[cfg(unix)]
+    if plan.parameters.get(crate::maelstrom::KEY).is_some() {
+        return true;
+    }
+    RunSpec::decode(plan).is_ok_and(|spec| spec.origin.is_some())
+}
+
 /// A violation counts unless an overload explains it. A doubt rules out a pass.
 pub fn conclude(plan: Plan, mut record: RunRecord, ran: Ran) -> JudgedRun {
     let doubt = overload::review(&plan, &mut record, &ran);

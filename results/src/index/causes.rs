@@ -35,7 +35,7 @@ impl CauseRow {
 pub fn rows(tally: &Tally, reduced: &[RunRecord]) -> Vec<CauseRow> {
     let reductions = Reductions::new(tally.listed(), reduced);
     let mut causes: LiteMap<CauseKey<'_>, Group<'_>> = LiteMap::new();
-    for (run, runs) in tally.weighted().filter(|(run, _)| run.verdict != VerdictWord::Valid) {
+    for (run, runs) in tally.weighted().filter(|(run, _)| run.effect() != VerdictWord::Valid) {
         causes.entry(cause(run)).or_default().0.push((run, runs));
     }
     let mut failures: Vec<(Failure<'_>, usize)> =

@@ -2,11 +2,11 @@
 
 use litemap::LiteMap;
 
-use crate::bound;
 use crate::page::text::{counted, grouped, visible};
-use crate::record::VerdictWord;
+use crate::record::{RunRecord, VerdictWord};
 use crate::tally::Tally;
 use crate::terminal::still_overloaded;
+use crate::{bound, kept};
 
 /// The reasons why a campaign has not passed even if all of its runs held.
 #[derive(Clone, Debug, Default)]
@@ -30,14 +30,21 @@ impl Headline {
         let runs = counted(tally.totals().runs as u64, "run");
         let count = |verdict| tally.with_verdict(verdict) as u64;
         let share = |count| format!("{} of {runs}", grouped(count));
+        let accepted = tally.count(RunRecord::is_accepted) as u64;
         let defect = tally.listed().iter().find_map(|run| run.defect.as_deref());
-        let (verdict, word, line) = match (count(VerdictWord::Invalid), count(VerdictWord::Unknown)) {
+        let (verdict, word, line) = match (tally.new_failures() as u64, count(VerdictWord::Unknown)) {
+            (0, _) if let Some((verdict, words)) = tally.kept_trouble() => {
+                (verdict, if verdict == VerdictWord::Invalid { "Failed" } else { "Undecided" }, words)
+            }
             (0, 0) if gaps.interrupted.is_some() => {
                 (VerdictWord::Unknown, "Interrupted", format!("no failure in {runs}"))
             }
             (0, 0) if tally.listed().is_empty() => (VerdictWord::Unknown, "No runs", "nothing was tested".to_owned()),
             (0, 0) if !gaps.unreached.is_empty() => {
                 (VerdictWord::Unknown, "Undecided", format!("a required state was not reached in {runs}"))
+            }
+            (0, 0) if accepted > 0 => {
+                (VerdictWord::Valid, "Passed", format!("only accepted failures, in {}", share(accepted)))
             }
             (0, 0) => match defect.map(visible) {
                 Some(defect) => (VerdictWord::Unknown, "Not found", format!("the planted bug {defect}, in {runs}")),
@@ -59,7 +66,8 @@ impl Headline {
         let mut notes: Vec<String> = gaps.interrupted.map(interrupted).into_iter().collect();
         notes.extend(gaps.unreached.iter().map(|state| format!("No run reached {}.", visible(state))));
         notes.extend(tally.unexercised_note().map(|note| visible(&note)));
-        if verdict == VerdictWord::Valid {
+        notes.extend(kept::lines(tally.kept()));
+        if verdict == VerdictWord::Valid && accepted == 0 {
             notes.push(bound::sentence(fewest_runs(tally)));
         }
         // With several systems, the row of each system lists its allowed overloads.

@@ -91,9 +91,12 @@ fn facts(record: &RunRecord, history: &History, lines: usize, end: u64) -> Vec<F
     facts.push(size(record, history));
     if !record.nodes.is_empty() {
         facts.push(extent(record, lines, end));
-        // Maelstrom's nodes get no probes, so such a run does not show a recovery.
+        // Maelstrom's nodes and most reduced runs have no probes, so they do not show a recovery.
         let is_unmeasured = record.is_real() && record.recovered && record.phases.recovered.is_none();
-        facts.extend((record.faults > 0 && !is_unmeasured).then(|| recovery(record)));
+        facts.extend(
+            (record.faults > 0 && !is_unmeasured && !(record.is_reduced() && record.recovered))
+                .then(|| recovery(record)),
+        );
     }
     facts
 }
@@ -117,7 +120,7 @@ fn identity(record: &RunRecord) -> Vec<Fact> {
         facts.push(Fact::new("defect", format!("{} (planted)", visible(defect))));
     }
     if let Some(shrunk) = &record.shrunk {
-        facts.push(Fact::new("needs", shrunk.describe()));
+        facts.push(Fact::new("needs", record.needs().unwrap_or_default() + shrunk.minimality()));
         facts.push(Fact::code("shrunk from", visible(&shrunk.from)));
     }
     facts

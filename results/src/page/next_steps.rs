@@ -14,6 +14,8 @@ pub struct NextSteps {
     pub search: Option<String>,
     /// The command that shrinks the plan, unless that has been done.
     pub shrink: Option<String>,
+    /// The command that keeps the failure as a test.
+    pub keep: Option<String>,
     /// The place of a panic: `log.rs:88`.
     pub place: Option<String>,
     /// The name of the event that broke an invariant, which leads to the code.
@@ -36,6 +38,7 @@ impl NextSteps {
             during: format!("{}..{}", seconds(from), seconds(to)),
             search: search(record, &replay),
             shrink: shrink(record, &replay),
+            keep: record.keep_command("shakedown").as_deref().map(visible),
             place: cause.place.as_deref().map(|place| clipped(place, 100)),
             event: cause.trigger.as_ref().filter(is_specific).map(|trigger| clipped(&trigger.event, 60)),
             defect: record.defect.as_deref().map(visible),

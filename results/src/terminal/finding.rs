@@ -57,8 +57,9 @@ pub fn explained_finding(
         lines.extend(record.planted_bug.iter().flat_map(|bug| labelled("Planted", &bug.wrong, 2)));
         lines.extend(record.mixed_versions.iter().flat_map(|mixed| labelled("Version", &mixed.describe(), 1)));
     }
-    lines.extend(record.shrunk.iter().flat_map(|shrunk| labelled("Needs", &shrunk.size(), 1)));
+    lines.extend(record.needs().iter().flat_map(|needs| labelled("Needs", needs, 2)));
     lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&ReplayCommand::of(record).line(program))));
+    lines.extend(record.keep_command(program).map(|keep| format!("{DIM}Keep{DIM:#}    {}", visible(&keep))));
     lines.join("\n")
 }
 

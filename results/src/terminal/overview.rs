@@ -57,7 +57,8 @@ impl Overview<'_> {
             return lines.join("\n");
         };
         let mut lines = vec![finding.to_owned(), String::new()];
-        let first = headline(self.failures[0]);
+        // A kept failure has a finding, but no run among the failures.
+        let first = self.failures.first().copied().map(headline).unwrap_or_default();
         // Each with the command that repeats it.
         let mut others: Vec<(String, String)> = Vec::new();
         for failure in self.failures {
@@ -95,7 +96,6 @@ impl Overview<'_> {
 
     /// Example: `160 runs, 40 modes: every claim held`.
     fn counts(&self) -> String {
-        let count = |word| self.runs.with_verdict(word) as u64;
         let modes: HashSet<(&str, &str)> = self.runs.listed().iter().map(|run| (&*run.system, &*run.mode)).collect();
         let mut text = counted(self.runs.totals().runs as u64, "run");
         let _ = match modes.iter().next() {
@@ -103,10 +103,16 @@ impl Overview<'_> {
             Some((system, mode)) if modes.len() == 1 => write!(text, " of {system}/{mode}"),
             _ => write!(text, ", {}", counted(modes.len() as u64, "mode")),
         };
-        let (failing, undecided) = (count(VerdictWord::Invalid), count(VerdictWord::Unknown));
+
+        let failing = self.runs.new_failures();
+        let accepted = self.runs.count(RunRecord::is_accepted);
+        let undecided = self.runs.with_verdict(VerdictWord::Unknown);
         let mut parts = Vec::new();
         parts.extend((failing > 0).then(|| format!("{failing} failing")));
         parts.extend((undecided > 0).then(|| format!("{undecided} undecided")));
+        parts.extend((accepted > 0).then(|| format!("{accepted} with accepted failures")));
+        parts.extend(self.runs.kept_trouble().map(|(_, words)| words));
+
         match &parts[..] {
             [] if self.runs.listed().is_empty() => "no runs".to_owned(),
             [] => match self.runs.listed().iter().find_map(|run| run.defect.as_ref()) {

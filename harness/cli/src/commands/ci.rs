@@ -98,6 +98,9 @@ pub(super) fn ci(arguments: &CiArguments) -> Result<Status, CliError> {
     if arguments.git.is_some() && !arguments.engine.has_checkout() {
         return Err(CliError("--git is for github and gitlab".to_owned()));
     }
+    if arguments.engine.has_checkout() && run.iter().any(|word| word.starts_with("--seed-offset")) {
+        return Err(CliError("--seed-offset differs between nights, and the job sets it".to_owned()));
+    }
     let suite = if arguments.tests { None } else { check_campaign(&run)? };
     warn_of_missing_files(arguments, suite.as_deref());
     let list: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();

@@ -2,16 +2,17 @@
 //! `merge`.
 
 use std::collections::{BTreeMap, HashSet};
-use std::io::{ErrorKind, Write};
-use std::path::{Path, PathBuf};
+use std::io::Write;
+use std::path::Path;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use shakedown_engine::campaign::cause;
 use shakedown_results::directory::WriteError;
 use shakedown_results::export::Reports;
 use shakedown_results::index::{self, Again, Gaps};
 use shakedown_results::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
+use shakedown_results::kept::{self, KeptResult};
 use shakedown_results::owned::Folder;
 use shakedown_results::replay::ReplayCommand;
 use shakedown_results::saturation::Saturation;
@@ -19,6 +20,7 @@ use shakedown_results::terminal::{self, Overview};
 use shakedown_results::worth::Worth;
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal, plural, visible};
 
+use super::against::EarlierCampaign;
 use super::{CliError, Status, print, print_command, print_line, program, real, warn};
 
 pub(super) struct Ending<'a> {
@@ -50,7 +52,7 @@ impl Ending<'_> {
     /// Writes the files and prints the summary.
     pub fn report(&self, json: bool) -> Result<Status, CliError> {
         let summary = Summary::of(self);
-        let since = self.against.map(|earlier| earlier.differences(&summary));
+        let since = self.against.map(|earlier| earlier.differences(self.runs, &summary.causes));
         let is_unreached = |mark: &&String| summary.reach.get(mark.as_str()).is_none_or(|times| *times == 0);
         let unreached = self.marks.iter().filter(is_unreached).cloned().collect();
         let gaps = Gaps { interrupted: self.interrupted.then_some(self.planned), unreached };
@@ -94,7 +96,9 @@ impl Ending<'_> {
     ) {
         let failures = self.failures();
         let finding = failures.first().map(|first| reports.finding(&with_short_replay(first)));
-        let mut notes = Vec::new();
+        let finding =
+            finding.or_else(|| self.runs.kept().iter().find(|kept| kept.finding.is_some()).map(KeptResult::text));
+        let mut notes = kept::lines(self.runs.kept());
         if let Some((differences, earlier)) = since {
             let earlier = earlier.display();
             notes.push(match differences {
@@ -127,7 +131,7 @@ impl Ending<'_> {
         let mut causes = Vec::new();
         let mut failures = Vec::new();
         for verdict in [VerdictWord::Invalid, VerdictWord::Unknown] {
-            let runs = || self.runs.listed().iter().filter(|run| run.verdict == verdict);
+            let runs = || self.runs.listed().iter().filter(|run| run.effect() == verdict);
             for run in runs() {
                 let this = cause(run);
                 if causes.contains(&this) {
@@ -179,6 +183,8 @@ struct Summary<'a> {
     runs: usize,
     valid: usize,
     invalid: usize,
+    /// The invalid runs that have only accepted failures.
+    accepted: usize,
     undecided: usize,
     interrupted: bool,
     operations: usize,
@@ -190,6 +196,7 @@ struct Summary<'a> {
     /// System, mode and claim.
     unexercised: Vec<[&'a str; 3]>,
     worth: Option<&'a Worth>,
+    kept: &'a [KeptResult],
 }
 
 impl<'a> Summary<'a> {
@@ -205,6 +212,7 @@ impl<'a> Summary<'a> {
             runs: totals.runs,
             valid: tally.with_verdict(VerdictWord::Valid),
             invalid: tally.with_verdict(VerdictWord::Invalid),
+            accepted: tally.count(RunRecord::is_accepted),
             undecided: tally.with_verdict(VerdictWord::Unknown),
             interrupted: ending.interrupted,
             operations: totals.operations,
@@ -215,15 +223,17 @@ impl<'a> Summary<'a> {
             saturation: tally.saturation(),
             unexercised: tally.unexercised().collect(),
             worth: tally.worth(),
+            kept: tally.kept(),
         }
     }
 
     fn status(&self) -> Status {
-        match (self.invalid, self.undecided) {
-            (0, 0) if !self.interrupted && self.runs > 0 => Status::Held,
-            (0, _) => Status::Undecided,
-            _ => Status::Broken,
-        }
+        let of_runs = match (self.invalid - self.accepted, self.undecided) {
+            (0, 0) if !self.interrupted && self.runs > 0 => VerdictWord::Valid,
+            (0, _) => VerdictWord::Unknown,
+            _ => VerdictWord::Invalid,
+        };
+        Status::of(self.kept.iter().map(KeptResult::verdict).fold(of_runs, VerdictWord::max))
     }
 
     fn interruption(&self, is_saved: bool) -> Option<String> {
@@ -233,6 +243,7 @@ impl<'a> Summary<'a> {
     }
 
     fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, exclusions: Option<&str>, out: Option<&Path>) {
+        self.kept.iter().map(KeptResult::text).for_each(print);
         print(terminal::table_of(runs));
         print("");
         self.worth.into_iter().flat_map(Worth::lines).for_each(print);
@@ -265,50 +276,6 @@ impl<'a> Summary<'a> {
     }
 }
 
-/// The part of an earlier campaign that is compared.
-#[derive(Deserialize)]
-pub(super) struct EarlierCampaign {
-    #[serde(skip)]
-    path: PathBuf,
-    causes: BTreeMap<String, usize>,
-    reach: BTreeMap<String, u64>,
-}
-
-impl EarlierCampaign {
-    /// Reads a `summary.json`, or the one in a directory. A missing file gives a note instead of an error, so that the
-    /// first nightly run passes.
-    pub fn read(path: &Path) -> Result<Option<EarlierCampaign>, CliError> {
-        let file = if path.extension().is_some_and(|is| is == "json") { path.to_owned() } else { path.join(SUMMARY) };
-        // After a campaign was killed, its directory has only the summary of the one before.
-        let earlier = file.with_file_name(EARLIER_SUMMARY);
-        let file = if file.ends_with(SUMMARY) && !file.exists() && earlier.exists() { earlier } else { file };
-        let trouble = |error: &dyn std::fmt::Display| CliError(format!("--against {}: {error}", file.display()));
-        match std::fs::read(&file) {
-            Ok(bytes) => {
-                let earlier: EarlierCampaign = serde_json::from_slice(&bytes).map_err(|error| trouble(&error))?;
-                Ok(Some(EarlierCampaign { path: path.to_owned(), ..earlier }))
-            }
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                warn(format_args!("{} does not exist yet: there is nothing to compare with", file.display()));
-                Ok(None)
-            }
-            Err(error) => Err(trouble(&error)),
-        }
-    }
-
-    /// Lists new causes, causes that disappeared, and states that are no longer reached.
-    fn differences(&self, now: &Summary<'_>) -> Vec<String> {
-        let new = now.causes.iter().filter(|(cause, _)| !self.causes.contains_key(*cause));
-        let new = new.map(|(cause, runs)| format!("new: {cause} ({})", plural(*runs, "run")));
-        let gone = self.causes.keys().filter(|cause| !now.causes.contains_key(*cause));
-        let gone = gone.map(|cause| format!("gone: {cause}"));
-        let is_lost = |mark: &str| now.reach.get(mark).is_none_or(|times| *times == 0);
-        let lost = self.reach.iter().filter(|(mark, times)| **times > 0 && is_lost(mark));
-        let lost = lost.map(|(mark, _)| format!("no longer reached: {mark}"));
-        new.chain(gone).chain(lost).map(|line| visible(&line)).collect()
-    }
-}
-
 /// On GitHub Actions, adds the failures to the job summary and to the annotations.
 fn report_to_ci(runs: &Tally, reports: &Reports<'_>, since: Option<&[String]>, json: bool) -> Result<(), CliError> {
     if let Some(file) = std::env::var_os("GITHUB_STEP_SUMMARY") {
@@ -321,6 +288,7 @@ fn report_to_ci(runs: &Tally, reports: &Reports<'_>, since: Option<&[String]>, j
         written.map_err(|error| CliError(format!("{place}: {error}")))?;
     }
     if std::env::var_os("GITHUB_ACTIONS").is_some() && !json {
+        export::annotations_of_kept(runs.kept()).for_each(print_command);
         reports.annotations(runs.listed()).into_iter().for_each(print_command);
     }
     Ok(())

@@ -10,9 +10,10 @@ use shakedown_results::index::Again;
 use shakedown_results::journal::{Journal, Lock, write_whole};
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
 
-use super::ending::{EarlierCampaign, Ending, warn_if_unlinked};
+use super::against::EarlierCampaign;
+use super::ending::{Ending, warn_if_unlinked};
 use super::run::{found, take_over};
-use super::{CliError, Status, command};
+use super::{CliError, Status, command, kept};
 
 #[derive(Args)]
 pub(super) struct MergeArguments {
@@ -39,6 +40,10 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
     let against = arguments.against.as_deref().map(EarlierCampaign::read).transpose()?.flatten();
     let parts = arguments.parts.iter().map(|folder| read_part(folder)).collect::<Result<Vec<_>, _>>()?;
     let (campaign, runs) = Journal::merge(&parts)?;
+    let mut kept: Vec<_> = parts.iter().flat_map(|part| kept::results_in(&part.folder)).collect();
+    let mut seen = BTreeSet::new();
+    kept.retain(|result| seen.insert(result.line()));
+
     let _root = directory::prepare(&arguments.out)?;
     let lock = Lock::take(&arguments.out)?;
     let is_out = |part: &Journal| part.folder.canonicalize().ok() == arguments.out.canonicalize().ok();
@@ -47,7 +52,7 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
     let smaller = copy_runs(&parts, &runs, &arguments.out)?;
     write_whole(&arguments.out, &campaign, &runs)?;
     let planned = (campaign.seeds[1] - campaign.seeds[0]) as usize * campaign.subjects.len();
-    let runs: Tally = found(runs, &campaign, &arguments.out).into_iter().collect();
+    let runs = Tally::from_iter(found(runs, &campaign, &arguments.out)).with_kept(kept);
     let ending = Ending {
         runs: &runs,
         smaller: &smaller,

@@ -9,18 +9,21 @@ use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::explain::investigate;
+use shakedown_engine::kept::{Accepting, KeptFile, fails_nearby};
 use shakedown_engine::plan::{Moment, Plan};
 use shakedown_engine::reproduce::{Repetitions, Replay, RunError};
 use shakedown_results::directory::{self, write_lines};
-use shakedown_results::terminal::still_overloaded;
+use shakedown_results::record::reduced_name;
+use shakedown_results::replay::ReplayCommand;
+use shakedown_results::terminal::{headline, still_overloaded};
 use shakedown_results::worth::Worth;
 use shakedown_results::{RunRecord, VerdictWord};
 
-use super::{CliError, Status, limits, print, print_line, real, unknown, warn};
+use super::{CliError, Status, kept, limits, print, print_line, real, unknown, warn};
 
 #[derive(Args)]
 pub(super) struct ReplayArguments {
-    /// A run's directory, its name under --out, or a plan.json
+    /// A run's directory, its name under --out, a plan.json, or a kept failure
     run: PathBuf,
     /// Directory of the runs
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
@@ -33,6 +36,9 @@ pub(super) struct ReplayArguments {
 pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, CliError> {
     let out = &arguments.out;
     let Found { file, plan, pairing } = find(&arguments.run, out)?;
+    if KeptFile::is_at(&file) {
+        return replay_kept(&file, &*pairing, out, json);
+    }
     let explains_rate = plan.is_edited() && pairing.has_open_load();
 
     // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
@@ -45,6 +51,16 @@ pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, 
         Ok(Replay::Sampled { worst, records }) => real::report_replay(worst, records, out, json),
         Err(error) => report_error(error, &file),
     }
+}
+
+fn replay_kept(file: &Path, pairing: &dyn Pairing, out: &Path, json: bool) -> Result<Status, CliError> {
+    let files = [KeptFile::read(file)?];
+    files[0].failure.plans().try_for_each(limits::check_plan)?;
+
+    let effort = kept::effort(parallel::cores());
+    let result = files[0].run(&Accepting::new(pairing, &files), effort, &|run| kept::report(run, Some(out)));
+    print(if json { json!({"schema": "shakedown/replay/1", "kept": result}).to_string() } else { result.text() });
+    Ok(Status::of(result.verdict()))
 }
 
 /// Reports why the plan in `file` could not be run.
@@ -110,7 +126,22 @@ fn report_exact(
         )),
         (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
     }
+    warn_of_lucky_timing(pairing, &judged);
     Ok(status)
+}
+
+/// A reduced plan is at the edge of its failure, so its pass does not show that the bug is gone.
+fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
+    let was_reduced = judged.plan.name.ends_with(&reduced_name(""));
+    if judged.record.verdict == VerdictWord::Valid
+        && was_reduced
+        && let Some(failing) = fails_nearby(pairing, &judged.plan, parallel::cores())
+    {
+        print("but the plan STILL FAILS with another timing:");
+        print(headline(&failing.record));
+        let keep = ReplayCommand::shortest(&judged.record).keep(super::program());
+        keep.iter().for_each(|keep| print_line(format_args!("Keep    {keep}")));
+    }
 }
 
 fn print_result(judged: &JudgedRun, folder: &Path) {
@@ -200,7 +231,7 @@ pub(super) fn find(typed: &Path, out: &Path) -> Result<Found, CliError> {
             out.display()
         ))
     })?;
-    let plan = Plan::read(&file)?;
+    let plan = if KeptFile::is_at(&file) { KeptFile::read(&file)?.failure.plan } else { Plan::read(&file)? };
 
     match limits::check_plan(&plan).and_then(|()| pairing_of(&plan, &file)) {
         Ok(pairing) => Ok(Found { file, plan, pairing }),
@@ -208,7 +239,7 @@ pub(super) fn find(typed: &Path, out: &Path) -> Result<Found, CliError> {
     }
 }
 
-fn pairing_of(plan: &Plan, file: &Path) -> Result<Box<dyn Pairing>, CliError> {
+pub(super) fn pairing_of(plan: &Plan, file: &Path) -> Result<Box<dyn Pairing>, CliError> {
     let pairings = real::pairings_of_plan(plan, file)?;
     let (served, others): (Vec<_>, Vec<_>) =
         pairings.into_iter().partition(|pairing| pairing.system().name == plan.system);

@@ -17,6 +17,7 @@ use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::kept::{Accepting, KeptFile};
 use shakedown_engine::plan::Network;
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::shrink::{Effort, shrink_and_report};
@@ -29,9 +30,11 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::turning::quick_turning_point;
 
+use super::against::EarlierCampaign;
 use super::durations::wall_time;
-use super::ending::{EarlierCampaign, Ending, link_to_index, warn_if_unlinked};
+use super::ending::{Ending, link_to_index, warn_if_unlinked};
 use super::interrupts::on_interrupt;
+use super::kept::{self, Regressions};
 use super::list::excluded_faults;
 use super::progress::{Activity, Progress};
 use super::selection::{ScenarioArguments, Selected, wanted};
@@ -73,17 +76,21 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let files = origins.iter().flat_map(|origin| std::fs::read(&origin.system));
     of.build.extend(files.map(|file| format!("-{:016x}", xxh3_64(&file))));
     let mut destination = Destination::open(arguments, &of)?;
-    let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
-        run_missing(arguments, json, begun, &request, &of, &mut destination)?;
-    let out = destination.out;
-    let smaller = match out {
-        Some(out) if !json => shrink_failures(runs.listed(), out, threads(arguments), arguments),
+    let kept = match request.shard {
+        (0, _) => request.regressions.run(&request.wanted, kept::effort(threads(arguments)), destination.out),
         _ => Vec::new(),
     };
-    let is_cut_short = !is_interrupted
-        && INTERRUPTED.load(Ordering::Relaxed)
-        && out.is_some()
-        && runs.with_verdict(VerdictWord::Invalid) > 0;
+
+    let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
+        run_missing(arguments, json, begun, &request, &of, &mut destination)?;
+    let runs = runs.with_kept(kept);
+    let out = destination.out;
+    let smaller = match out {
+        Some(out) if !json => shrink_failures(runs.listed(), out, &request.regressions.files, arguments),
+        _ => Vec::new(),
+    };
+    let is_cut_short =
+        !is_interrupted && INTERRUPTED.load(Ordering::Relaxed) && out.is_some() && runs.new_failures() > 0;
     if arguments.verify_determinism && !json {
         print_determinism(&runs);
     }
@@ -107,7 +114,8 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     };
     let status = ending.report(json)?;
     let status = if unwritten > 0 && status == Status::Held { Status::Bad } else { status };
-    if let (Some(defect), Status::Held, false, true) = (&arguments.what.defect, status, json, arguments.verbose) {
+    let is_missed = status == Status::Held && runs.with_verdict(VerdictWord::Invalid) == 0;
+    if let Some(defect) = arguments.what.defect.as_ref().filter(|_| is_missed && arguments.verbose && !json) {
         print(format_args!("the defect {defect} was not found in {}", plural(runs.totals().runs, "run")));
     }
     if is_cut_short {
@@ -128,6 +136,7 @@ struct Request<'a> {
     /// States that at least one run must reach.
     marks: Vec<String>,
     against: Option<EarlierCampaign>,
+    regressions: Regressions,
 }
 
 impl<'a> Request<'a> {
@@ -153,6 +162,7 @@ impl<'a> Request<'a> {
             stop_after: arguments.stop_after.or(arguments.what.defect.as_ref().map(|_| 3)),
             marks: arguments.required_marks(&wanted)?,
             against: arguments.against.as_deref().map(EarlierCampaign::read).transpose()?.flatten(),
+            regressions: Regressions::read(arguments.regressions.as_deref())?,
             wanted,
         })
     }
@@ -204,11 +214,14 @@ fn run_missing(
     destination: &mut Destination<'_>,
 ) -> Result<Finished, CliError> {
     let (out, known) = (destination.out, std::mem::take(&mut destination.known));
-    let failed_before = known.iter().filter(|record| record.verdict == VerdictWord::Invalid).count();
+    let failed_before = known.iter().filter(|record| record.effect() == VerdictWord::Invalid).count();
     let stop_after = request.stop_after.map(|enough| enough.saturating_sub(failed_before));
+    let files = &request.regressions.files;
+    let subjects: Vec<_> =
+        request.wanted.iter().map(|(pairing, scenario)| (Accepting::new(pairing, files), scenario)).collect();
     let jobs = match stop_after {
         Some(0) => Vec::new(),
-        _ => missing_jobs(arguments, &request.wanted, request.seeds.clone(), request.shard, &known),
+        _ => missing_jobs(arguments, &subjects, request.seeds.clone(), request.shard, &known),
     };
     handle_interrupts();
     let campaign = Campaign {
@@ -281,7 +294,7 @@ fn note_regions(wanted: &[Selected<'_>]) {
 /// campaign has covered every system.
 fn missing_jobs<'a>(
     arguments: &RunArguments,
-    wanted: &'a [Selected<'a>],
+    wanted: &'a [(Accepting<'a>, &'a Scenario)],
     seeds: Range<u64>,
     shard: (u64, u64),
     known: &[RunRecord],
@@ -424,16 +437,16 @@ fn options(wanted: &[Selected<'_>]) -> String {
     if let [options] = &*all { options.clone() } else { " …".to_owned() }
 }
 
-/// Number of causes to shrink, and number of smaller plans to try for each.
+/// Number of causes to shrink.
 const SHRUNK_CAUSES: usize = 3;
-const SMALLER_PLANS: usize = 1_500;
 
 /// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results. A real run would take
 /// minutes, so that is left to `shakedown shrink`.
-fn shrink_failures(records: &[RunRecord], out: &Path, threads: usize, arguments: &RunArguments) -> Vec<RunRecord> {
+fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], arguments: &RunArguments) -> Vec<RunRecord> {
+    let threads = threads(arguments);
     let mut causes: Vec<String> = Vec::new();
     let mut smaller = Vec::new();
-    for record in records.iter().filter(|record| record.verdict == VerdictWord::Invalid && !record.is_real()) {
+    for record in records.iter().filter(|record| record.effect() == VerdictWord::Invalid && !record.is_real()) {
         let (cause, Some(folder)) = (cause(record), &record.directory) else { continue };
         if causes.contains(&cause) || causes.len() == SHRUNK_CAUSES || INTERRUPTED.load(Ordering::Relaxed) {
             continue;
@@ -447,13 +460,14 @@ fn shrink_failures(records: &[RunRecord], out: &Path, threads: usize, arguments:
         let Ok(super::replay::Found { plan, pairing, .. }) = super::replay::find(Path::new(folder), out) else {
             continue;
         };
+        let pairing = Accepting::new(&*pairing, known);
         let activity = Activity::reducing(&plan);
         let Ok(failing) = pairing.run(plan) else { continue };
-        let effort = Effort { runs: SMALLER_PLANS, threads, interrupted: Some(&INTERRUPTED) };
-        let shrunk = shrink_and_report(&*pairing, failing, effort, &|operations| activity.left(operations));
+        let effort = Effort { interrupted: Some(&INTERRUPTED), ..kept::effort(threads) };
+        let shrunk = shrink_and_report(&pairing, failing, effort, &|operations| activity.left(operations));
         let Some(mut shrunk) = shrunk else { continue };
         if !INTERRUPTED.load(Ordering::Relaxed) {
-            shrunk.record.turning_point = quick_turning_point(&*pairing, &shrunk, threads);
+            shrunk.record.turning_point = quick_turning_point(&pairing, &shrunk, threads);
         }
         drop(activity);
         match shrunk.save(out, &campaign::replay) {

@@ -2,6 +2,9 @@
 
 use crate::plan::Plan;
 
+/// The beginnings of a client and of a plan.
+const WIDE: [&str; 2] = [r#"{"operations""#, r#"{"schema":"shakedown/"#];
+
 /// Formats a plan as JSON with a line for each operation and each fault.
 pub fn plan_text(plan: &Plan) -> String {
     let text = serde_json::to_string(plan).expect("a plan has a JSON form");
@@ -9,7 +12,7 @@ pub fn plan_text(plan: &Plan) -> String {
 }
 
 /// Breaks JSON into lines at the outer levels only. Each inner item stays on one line.
-fn break_lines(json: &str) -> String {
+pub(crate) fn break_lines(json: &str) -> String {
     let mut out = String::with_capacity(json.len() * 5 / 4);
     // For each open bracket: true if its items get their own lines.
     let mut open: Vec<bool> = Vec::new();
@@ -34,7 +37,9 @@ fn break_lines(json: &str) -> String {
                 let next = json.as_bytes().get(at + 1).copied();
                 // These are the plan itself, its lists of objects, and each client's list of operations.
                 let wide = open.last().copied().unwrap_or(true)
-                    && (open.is_empty() || next == Some(b'{') || json[at..].starts_with("{\"operations\""));
+                    && (open.is_empty()
+                        || next == Some(b'{')
+                        || WIDE.iter().any(|start| json[at..].starts_with(start)));
                 open.push(wide);
                 out.push(c);
                 if wide && !matches!(next, Some(b']' | b'}')) {

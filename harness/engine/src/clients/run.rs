@@ -84,6 +84,9 @@ impl ClientRun {
     /// Repeats the workload's probe until it succeeds, or the runner gives up.
     pub(super) async fn await_recovery(&mut self) {
         self.wait_for(Phase::Recovery).await;
+        if !self.seat.shared.probes.contains(&self.seat.number) {
+            return self.finish(Phase::Recovery);
+        }
 
         let since_ms = pace::now_ms();
         for attempt in 0.. {

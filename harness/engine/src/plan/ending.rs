@@ -1,4 +1,4 @@
-//! The setting that lets stored plans keep the ending that they had.
+//! The setting of a run's ending: its order in stored plans, and the probes that a reduction has left.
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -9,6 +9,9 @@ use super::{Plan, PlanError, Setting};
 #[serde(deny_unknown_fields)]
 struct EndingSetting {
     reads_first: bool,
+    /// The clients that probe the recovery; all if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    probes: Option<Vec<u32>>,
 }
 
 impl Plan {
@@ -21,7 +24,24 @@ impl Plan {
 
     pub(super) fn record_ending(&mut self) {
         if let Ok(true) = self.reads_first() {
-            self.store(Setting::Ending, json!(EndingSetting { reads_first: true }));
+            self.store(Setting::Ending, json!(EndingSetting { reads_first: true, probes: self.listed_probes() }));
         }
+    }
+
+    fn listed_probes(&self) -> Option<Vec<u32>> {
+        self.setting::<EndingSetting>(Setting::Ending).ok()??.probes
+    }
+
+    /// The clients that probe the recovery.
+    pub(crate) fn probes(&self) -> Vec<u32> {
+        let listed = self.listed_probes();
+        (0..self.clients.len() as u32).filter(|client| listed.as_ref().is_none_or(|all| all.contains(client))).collect()
+    }
+
+    pub(crate) fn with_probes(mut self, clients: Vec<u32>) -> Plan {
+        if let Ok(reads_first) = self.reads_first() {
+            self.store(Setting::Ending, json!(EndingSetting { reads_first, probes: Some(clients) }));
+        }
+        self
     }
 }

@@ -1,6 +1,6 @@
 //! The steps that reduce a plan of the harsh simulation to the few choices that its failure needs.
 
-use super::{Budget, Search};
+use super::{Budget, Search, retain};
 use crate::faults::Kind;
 use crate::plan::Plan;
 use crate::simulation::choices::{Chance, ChoiceKind};
@@ -109,9 +109,4 @@ impl Search<'_> {
 /// False if another seed for latencies and choices gives the same run.
 pub fn has_timings(plan: &Plan) -> bool {
     plan.latency_ms[0] < plan.latency_ms[1] || plan.harsh().is_none_or(|harsh| !harsh.chances.is_empty())
-}
-
-fn retain<T>(parts: &mut Vec<T>, kept: &[bool]) {
-    let mut kept = kept.iter();
-    parts.retain(|_| kept.next() != Some(&false));
 }

@@ -9,7 +9,7 @@ use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
 use crate::runner::MILLISECOND;
 use crate::spec::{FaultSpec, RunSpec};
 
-use super::{Invoked, Search, TIMINGS, invocations, timings};
+use super::{Invoked, Search, TIMINGS, invocations, retain, timings};
 
 /// The minimum duration of a fault, in milliseconds.
 const SHORTEST_MS: u64 = 10;
@@ -105,13 +105,34 @@ impl Search<'_> {
         }
     }
 
+    /// Tries the whole load without any fault. With fewer operations, a fault may be needed only to make them meet.
+    pub fn cut_all_faults(&mut self) {
+        let plan = Plan { healed: self.best.plan.nodes.clone(), ..self.best.plan.clone() };
+        self.take_first(vec![plan.with_faults(&[])]);
+    }
+
+    /// Comes before the other cuts, which would otherwise move the failure from the planned operations into the probes.
+    pub fn cut_all_probes(&mut self) {
+        self.take_first(vec![self.best.plan.clone().with_probes(Vec::new())]);
+    }
+
+    pub fn cut_probes(&mut self) {
+        self.cut(
+            |plan| plan.probes().len(),
+            |best, kept| {
+                let mut probes = best.plan.probes();
+                retain(&mut probes, kept);
+                best.plan.clone().with_probes(probes)
+            },
+        );
+    }
+
     pub fn cut_faults(&mut self) {
         self.cut(
             |plan| plan.faults.len(),
             |best, kept| {
                 let mut faults = best.spec().faults;
-                let mut kept = kept.iter();
-                faults.retain(|_| *kept.next().unwrap_or(&true));
+                retain(&mut faults, kept);
                 best.plan.clone().with_faults(&faults)
             },
         );
@@ -259,7 +280,7 @@ impl Search<'_> {
 }
 
 /// The plan of a run without what began after this time.
-fn until(run: &JudgedRun, at_ms: u64) -> Plan {
+pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> Plan {
     let mut plan = Plan { stop_ms: at_ms + 1, ..run.plan.clone() };
     plan.faults.retain(|fault| match fault.begins {
         Moment::At { at_ms: begins } => begins <= at_ms,

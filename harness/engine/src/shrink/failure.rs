@@ -1,5 +1,8 @@
 //! Decides whether two runs fail in the same way.
 
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
 use shakedown_results::AnomalyRecord;
 
 use crate::catalogue::JudgedRun;
@@ -13,13 +16,16 @@ pub struct Failure {
 }
 
 /// The parts of an anomaly that stay the same in smaller plans.
-#[derive(Clone, Debug, PartialEq)]
-struct Symptom {
-    breaks: String,
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Symptom {
+    pub breaks: String,
     /// The name of a failure inside the system. `None` for violations that clients observed, whose anomaly may change.
-    name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
     /// The reason for a panic or an exit. Different panics have the same anomaly name.
-    reason: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 impl Symptom {
@@ -32,10 +38,27 @@ impl Symptom {
         }
     }
 
+    /// Also tells a stale read from a lost write.
+    pub fn exact(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
+        Symptom { name: Some(anomaly.name.clone()), ..Symptom::of(anomaly, run) }
+    }
+
+    pub fn all_of(run: &JudgedRun) -> impl Iterator<Item = Symptom> {
+        claimed(run).map(|anomaly| Symptom::exact(anomaly, run))
+    }
+
     /// The anomaly with this symptom. A broken invariant never matches a violation that clients observed, even if both
     /// break the same claim.
     fn shown_by<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {
         claimed(run).find(|anomaly| Symptom::of(anomaly, run) == *self)
+    }
+}
+
+impl fmt::Display for Symptom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.breaks)?;
+        let name = self.name.iter().filter(|name| **name != self.breaks);
+        name.chain(&self.reason).try_for_each(|detail| write!(f, ": {detail}"))
     }
 }
 

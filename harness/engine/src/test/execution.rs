@@ -15,6 +15,7 @@ use crate::campaign::{Campaign, Job};
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::determinism::{self, Recorded};
 use crate::explain::investigate;
+use crate::kept::fails_nearby;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 use crate::shell::quoted;
@@ -29,6 +30,8 @@ use super::{Summary, TestFailure};
 
 /// A run's directory, or a `plan.json`: runs this plan instead of the test's seeds.
 pub const REPLAY: &str = shakedown_results::replay::REPLAY_VARIABLE;
+/// The same, to keep the failure of that plan as a test.
+pub const KEEP: &str = shakedown_results::replay::KEEP_VARIABLE;
 /// Selects the test to replay, from 1, when one function runs several.
 pub const CALL: &str = "SHAKEDOWN_CALL";
 /// The directory in which a child process leaves its run, for the parent to compare.
@@ -105,6 +108,11 @@ impl ErasedTest<'_> {
         if self.is_alone.load(Ordering::Relaxed) { 1 } else { parallel::cores() }
     }
 
+    pub fn effort(&self) -> Effort {
+        let runs = if self.pairing.has_open_load() { SMALLER_PLANS_UNDER_LOAD } else { SMALLER_PLANS };
+        Effort { runs, threads: self.threads(), interrupted: None }
+    }
+
     fn try_seeds(&self, seeds: &[u64], limit: Option<Duration>) -> Result<Summary, Stop> {
         let begun = Instant::now();
         let interrupted = AtomicBool::new(false);
@@ -143,7 +151,7 @@ impl ErasedTest<'_> {
                 differs = first.differs_from(&Recorded::of(judged));
             }
             let is_graver = |known: &(String, RunRecord, Recorded)| known.1.verdict < judged.record.verdict;
-            if judged.record.verdict != VerdictWord::Valid && failure.as_ref().is_none_or(is_graver) {
+            if judged.record.effect() != VerdictWord::Valid && failure.as_ref().is_none_or(is_graver) {
                 let unwritten = unwritten.map(|error| format!("  not saved: {error}\n")).unwrap_or_default();
                 failure =
                     Some((format!("{}{unwritten}", self.block(judged)), judged.record.clone(), Recorded::of(judged)));
@@ -173,7 +181,7 @@ impl ErasedTest<'_> {
                     return Err(Stop::Differs(record.seed, twice.sentence.clone()));
                 }
                 let block = self.minimal_reproduction(&record, again).unwrap_or(block);
-                let before = runs.iter().take_while(|run| run.verdict == VerdictWord::Valid).count();
+                let before = runs.iter().take_while(|run| run.effect() == VerdictWord::Valid).count();
                 let runs = if before == 1 { "run" } else { "runs" };
                 Err(TestFailure(format!("failed after {before} passing {runs}\n{block}")).into())
             }
@@ -184,7 +192,7 @@ impl ErasedTest<'_> {
         let plan = self.pairing.draw(&self.scenario, seed).map_err(test_failure)?;
         let mut judged = self.pairing.run(plan).map_err(test_failure)?;
         if self.stuck(&judged).is_some() {
-            self.keep(&mut judged, &self.out)?;
+            self.save(&mut judged)?;
         }
         self.stuck(&judged).map_or(Ok(judged), Err)
     }
@@ -207,10 +215,7 @@ impl ErasedTest<'_> {
         let page = record.directory.as_ref().map(|folder| format!(". The whole run: {folder}/report.html"));
         let note = format!("seed {} fails; reducing it may take minutes{}", record.seed, page.unwrap_or_default());
 
-        let threads = self.threads();
-        let runs = if self.pairing.has_open_load() { SMALLER_PLANS_UNDER_LOAD } else { SMALLER_PLANS };
-        let effort = Effort { runs, threads, interrupted: None };
-        let mut shrunk = with_note_if_slow(&note, || shrink(self.pairing, failing, effort))?;
+        let mut shrunk = with_note_if_slow(&note, || shrink(self.pairing, failing, self.effort()))?;
 
         let reduced = shrunk.save(&self.out, &|folder| self.again(folder)).ok()?;
         if let Some(original) = &record.directory {
@@ -227,7 +232,7 @@ impl ErasedTest<'_> {
     /// Runs the requested plan and compares it with the recorded run.
     pub fn replay(&self, path: &Path) -> Result<Summary, TestFailure> {
         let begun = Instant::now();
-        let file = if path.is_dir() { path.join("plan.json") } else { path.to_owned() };
+        let file = plan_file(path);
         let plan = Plan::read(&file).map_err(test_failure)?;
         let spec = RunSpec::decode(&plan).map_err(test_failure)?;
         self.plans.servers.check_faults(&spec).map_err(test_failure)?;
@@ -248,7 +253,7 @@ impl ErasedTest<'_> {
         let mut note = "there is no recorded run to compare with\n".to_owned();
         if !plan.is_recorded_in(folder) {
             let _root = directory::prepare(&self.out).map_err(test_failure)?;
-            self.keep(&mut judged, &self.out)?;
+            self.save(&mut judged)?;
         } else {
             let recorded = Recorded::read(folder).map_err(test_failure)?;
             judged.settle(folder, self.again(folder));
@@ -269,12 +274,15 @@ impl ErasedTest<'_> {
             }
             let note = "every claim holds now, in a run that differs from the recorded one";
             _ = writeln!(io::stderr(), "replayed: {note}. Without {REPLAY}, the test tries all seeds");
+            if judged.record.is_reduced() && fails_nearby(self.pairing, &judged.plan, 1).is_some() {
+                _ = writeln!(io::stderr(), "warning: the plan STILL FAILS with another timing. {KEEP} makes it a test");
+            }
         }
         Ok(Summary { runs: vec![judged.record], took: begun.elapsed() })
     }
 
-    fn keep(&self, judged: &mut JudgedRun, out: &Path) -> Result<(), TestFailure> {
-        judged.save(out, &|folder| self.again(folder)).map(drop).map_err(test_failure)
+    pub fn save(&self, judged: &mut JudgedRun) -> Result<(), TestFailure> {
+        judged.save(&self.out, &|folder| self.again(folder)).map(drop).map_err(test_failure)
     }
 
     pub fn diagnose(&self, seed: u64) -> Result<(), TestFailure> {
@@ -296,7 +304,7 @@ impl ErasedTest<'_> {
     }
 
     /// The text that the terminal shows for a failing run.
-    fn block(&self, judged: &JudgedRun) -> String {
+    pub fn block(&self, judged: &JudgedRun) -> String {
         let block = judged.block("shakedown");
         let plain = anstream::adapter::strip_str(&block).to_string();
         let says_roles = judged.execution.reach.contains_key("role");
@@ -310,7 +318,7 @@ impl ErasedTest<'_> {
     /// The command that replays the run stored in a directory.
     fn again(&self, folder: &Path) -> String {
         let call = if self.call > 1 { format!("{CALL}={} ", self.call) } else { String::new() };
-        format!("{call}{REPLAY}={} {}", folder.display(), self.command())
+        format!("{call}{REPLAY}={} {}", quoted(&folder.display().to_string()), self.command())
     }
 
     /// The command that runs this test alone.
@@ -321,7 +329,7 @@ impl ErasedTest<'_> {
             // Without the flag, `cargo test` would skip a test with `#[ignore]`.
             let is_ignored = env::args_os().any(|argument| argument == "--ignored" || argument == "--include-ignored");
             let ignored = if is_ignored { " --include-ignored" } else { "" };
-            return format!("cargo test {release}{}{} -- --exact{ignored}", target_of(&program), self.name);
+            return format!("cargo test {release}{}{} -- --exact{ignored}", target_of(&name_of_program()), self.name);
         }
         let folder = program.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy().into_owned();
         match (folder.as_str(), program.file_stem()) {
@@ -335,6 +343,10 @@ impl ErasedTest<'_> {
             _ => with_arguments(quoted(&program.display().to_string()), ""),
         }
     }
+}
+
+pub fn plan_file(run: &Path) -> PathBuf {
+    if run.is_dir() { run.join("plan.json") } else { run.to_owned() }
 }
 
 /// False if the run has claims and planned operations, but only those after the faults succeeded.
@@ -377,10 +389,18 @@ fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
     ))
 }
 
-/// The argument of `cargo test` that selects the program, if it is an integration test.
-fn target_of(program: &Path) -> String {
+/// The name of this program, without the hash that cargo adds to that of a test.
+pub fn name_of_program() -> String {
+    let program = env::current_exe().unwrap_or_default();
     let stem = program.file_stem().unwrap_or_default().to_string_lossy();
-    let name = stem.rsplit_once('-').map_or(&*stem, |(name, _)| name);
+    match stem.rsplit_once('-') {
+        Some((name, hash)) if hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()) => name.to_owned(),
+        _ => stem.into_owned(),
+    }
+}
+
+/// The argument of `cargo test` that selects the program, if it is an integration test.
+fn target_of(name: &str) -> String {
     let tests = Path::new("tests");
     match tests.join(name).with_extension("rs").is_file() || tests.join(name).join("main.rs").is_file() {
         true => format!("--test {name} "),
@@ -396,7 +416,7 @@ fn with_arguments(command: String, separator: &str) -> String {
 }
 
 /// The name of the main thread. `cargo test` runs tests on other threads.
-const MAIN: &str = "main";
+pub const MAIN: &str = "main";
 
 /// `cargo test` runs each test on a thread that has the test's name.
 pub fn name_of_the_test() -> String {

@@ -3,7 +3,7 @@
 use std::env;
 use std::ops::Range;
 
-/// Overrides the number of seeds of every test.
+/// Overrides the seeds of every test: their number, or a range.
 const SEEDS: &str = "SHAKEDOWN_SEEDS";
 /// The part of the seeds that this process runs, such as `2/4`.
 const SHARD: &str = "SHAKEDOWN_SHARD";
@@ -13,8 +13,15 @@ const SHARD: &str = "SHAKEDOWN_SHARD";
 /// # Errors
 /// If an environment variable has an invalid value.
 pub fn asked_for(own: Range<u64>) -> Result<Range<u64>, String> {
-    let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
     part_of(own, variable(SEEDS).as_deref(), variable(SHARD).as_deref())
+}
+
+pub fn of_all_shards(own: Range<u64>) -> Result<Range<u64>, String> {
+    part_of(own, variable(SEEDS).as_deref(), None)
+}
+
+fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// True if other processes run other parts of the seeds.
@@ -22,19 +29,28 @@ pub fn is_shard() -> bool {
     env::var(SHARD).is_ok_and(|shard| parse_shard(&shard).is_ok_and(|(_, all)| all > 1))
 }
 
-fn part_of(own: Range<u64>, count: Option<&str>, shard: Option<&str>) -> Result<Range<u64>, String> {
-    let count = match count {
-        None => own.end.saturating_sub(own.start),
-        Some(text) => match text.parse() {
-            Ok(count) if count > 0 => count,
-            _ => return Err(format!("{SEEDS}={text}: expected a number of seeds from 1")),
-        },
+/// Reads `A..B`, or a number of seeds that begin with `first`.
+fn parse_seeds(text: &str, first: u64) -> Option<Range<u64>> {
+    let seeds = match text.split_once("..") {
+        Some((from, to)) => from.parse().ok()?..to.parse().ok()?,
+        None => first..first.checked_add(text.parse().ok()?)?,
     };
+    (!seeds.is_empty()).then_some(seeds)
+}
+
+fn part_of(own: Range<u64>, seeds: Option<&str>, shard: Option<&str>) -> Result<Range<u64>, String> {
+    let seeds = match seeds {
+        None => own,
+        Some(text) => parse_seeds(text, own.start)
+            .ok_or_else(|| format!("{SEEDS}={text}: expected a number of seeds from 1, or A..B with A below B"))?,
+    };
+    let count = seeds.end.saturating_sub(seeds.start);
+
     let (nth, all) = match shard {
         None => (0, 1),
         Some(text) => parse_shard(text).map_err(|expected| format!("{SHARD}={text}: {expected}"))?,
     };
-    let until = |part: u64| own.start + (u128::from(count) * u128::from(part) / u128::from(all)) as u64;
+    let until = |part: u64| seeds.start + (u128::from(count) * u128::from(part) / u128::from(all)) as u64;
     Ok(until(nth)..until(nth + 1))
 }
 
@@ -61,6 +77,7 @@ mod tests {
             assert_eq!((1..=all).flat_map(part).collect::<Vec<_>>(), (5..45).collect::<Vec<_>>(), "{all}");
         }
         assert_eq!(part_of(5..45, Some("1000"), Some("2/4")), Ok(255..505));
+        assert_eq!(part_of(5..45, Some("700..800"), Some("2/4")), Ok(725..750));
         assert_eq!(part_of(5..45, None, None), Ok(5..45));
     }
 

@@ -43,8 +43,12 @@ impl fmt::Display for Summary {
         let Some(first) = self.runs.first() else { return f.write_str("no runs") };
         let claims: Vec<&str> = first.claims.iter().map(|claim| claim.claim.as_str()).collect();
         let claims = if claims.is_empty() { "no claims".to_owned() } else { claims.join(", ") };
-        let runs = plural(self.runs.len(), "run");
+        let accepted = self.runs.iter().filter(|run| run.is_accepted()).count();
+        let runs = plural(self.runs.len() - accepted, "run");
         write!(f, "{}: {runs} passed ({claims}), {:.1} s", first.system, self.took.as_secs_f64())?;
+        if accepted > 0 {
+            write!(f, "\n  {} had accepted failures", plural(accepted, "run"))?;
+        }
 
         let mut worth = Worth::default();
         self.runs.iter().for_each(|run| worth.add(run));
@@ -65,7 +69,8 @@ impl Summary {
     /// True if the summary must be shown although the test has passed.
     pub(super) fn needs_attention(&self) -> bool {
         let has_claims = self.runs.iter().any(|run| !run.claims.is_empty());
-        !self.warnings().is_empty() || !has_claims && !self.unclaimed().is_empty()
+        let has_failed = self.runs.iter().any(RunRecord::is_accepted);
+        has_failed || !self.warnings().is_empty() || !has_claims && !self.unclaimed().is_empty()
     }
 
     /// A line for each kind of trouble that a process has survived.
@@ -94,7 +99,7 @@ impl Summary {
         let mut firsts: Vec<(u64, &AnomalyRecord)> = Vec::new();
         for (seed, anomaly) in self.runs.iter().flat_map(|run| run.anomalies.iter().map(|anomaly| (run.seed, anomaly)))
         {
-            let is_new = firsts.iter().all(|(_, known)| known.breaks != anomaly.breaks);
+            let is_new = !anomaly.claimed && firsts.iter().all(|(_, known)| known.breaks != anomaly.breaks);
             if is_new && !is_warning(anomaly) && !(has_level && level(&anomaly.breaks).is_some()) {
                 has_level |= level(&anomaly.breaks).is_some();
                 firsts.push((seed, anomaly));

@@ -22,6 +22,12 @@ pub(in crate::commands) struct RunArguments {
     /// --defect 200]
     #[arg(long, value_name = "N|A..B")]
     pub(in crate::commands) seeds: Option<String>,
+    /// Add N to every seed, for example to give each night new ones
+    #[arg(long, default_value_t = 0, value_name = "N")]
+    seed_offset: u64,
+    /// Directory of the kept failures, which run first [default: shakedown-regressions]
+    #[arg(long, value_name = "DIR")]
+    pub(in crate::commands) regressions: Option<PathBuf>,
     /// Read the runs from a suite file: see `docs/file-formats.md`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "system_file", "claim", "mode", "workload", "faults", "nodes", "regions", "rtt", "network", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
     pub(in crate::commands) suite: Option<PathBuf>,
@@ -72,6 +78,14 @@ pub(in crate::commands) enum Keep {
 impl RunArguments {
     /// The seeds of a campaign with `runs` runs for each seed.
     pub fn seeds(&self, of_suite: Option<&str>, runs: usize) -> Result<Range<u64>, CliError> {
+        let Range { start, end } = self.seeds_without_offset(of_suite, runs)?;
+        let offset = self.seed_offset;
+        let end =
+            end.checked_add(offset).ok_or_else(|| CliError(format!("--seed-offset {offset}: a seed has 64 bits")))?;
+        Ok(start + offset..end)
+    }
+
+    fn seeds_without_offset(&self, of_suite: Option<&str>, runs: usize) -> Result<Range<u64>, CliError> {
         match (self.seed, self.seeds.as_deref().or(of_suite)) {
             (Some(seed), _) => Ok(seed..seed.saturating_add(1)),
             (None, Some(text)) => seeds::range(text),

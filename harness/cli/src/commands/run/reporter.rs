@@ -44,7 +44,7 @@ impl<'a> Reporter<'a> {
             if let Ok(line) = serde_json::to_string(record) {
                 print(line);
             }
-        } else if record.verdict != VerdictWord::Valid {
+        } else if record.effect() != VerdictWord::Valid {
             let shown = self.shown.entry(cause(record)).or_default();
             *shown += 1;
             if *shown <= SHOWN_PER_CAUSE && self.verbose {

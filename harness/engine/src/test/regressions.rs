@@ -1,0 +1,130 @@
+//! The kept failures of a test: finds them, runs them before its seeds, and adds one.
+
+use std::env;
+use std::io::{self, Write as _};
+use std::ops::Range;
+use std::path::Path;
+use std::process::Command;
+use std::sync::LazyLock;
+use std::time::Instant;
+
+use shakedown_results::journal::JUNIT;
+use shakedown_results::kept::{self, KeptResult, KeptStatus};
+use shakedown_results::{VerdictWord, directory};
+
+use super::execution::{ErasedTest, MAIN, name_of_program, plan_file, test_failure};
+use super::{Summary, TestFailure};
+use crate::campaign::Job;
+use crate::catalogue::JudgedRun;
+use crate::kept::{FOLDER, Keeper, KeptError, KeptFile, TestName};
+use crate::shrink::Effort;
+
+/// With `SHAKEDOWN_KEEP`: the reason why the failure is accepted.
+const ACCEPT: &str = "SHAKEDOWN_ACCEPT";
+
+/// The files that concern one test.
+#[derive(Default)]
+pub struct Regressions {
+    pub files: Vec<KeptFile>,
+    /// Files that no test can run. Every test reports them.
+    unfit: Vec<KeptResult>,
+}
+
+impl Regressions {
+    pub fn read(name: &str, call: u32, system: &str) -> Regressions {
+        let program = name_of_program();
+        let mut found = Regressions::default();
+
+        for file in KeptFile::read_all(Path::new(FOLDER)) {
+            let file = match file {
+                Ok(file) => file,
+                Err(error) => {
+                    found.unfit.push(error.into());
+                    continue;
+                }
+            };
+            let Some(test) = &file.failure.test else { continue };
+
+            // The file of the tests may have been renamed.
+            let is_here = test.program == program || name != MAIN && file.failure.plan.system == system;
+            if is_here && test.name == name && test.call == call {
+                found.files.push(file);
+            } else if test.program == program && name != MAIN && is_gone(&test.name) {
+                let problem = format!("there is no test `{}`. Correct the name in the file, or delete it", test.name);
+                found.unfit.push(KeptError::new(&file.path, problem).into());
+            }
+        }
+        found
+    }
+}
+
+/// True if this program lists its tests, and this one is not among them.
+fn is_gone(test: &str) -> bool {
+    static TESTS: LazyLock<Vec<String>> = LazyLock::new(|| listed_tests().unwrap_or_default());
+    !TESTS.is_empty() && TESTS.iter().all(|known| known != test)
+}
+
+fn listed_tests() -> Option<Vec<String>> {
+    let program =
+        env::current_exe().ok().filter(|program| program.parent().is_some_and(|folder| folder.ends_with("deps")))?;
+    // A program with a harness of its own may ignore the flag, and run its tests.
+    if env::args_os().any(|argument| argument == "--list") {
+        return None;
+    }
+
+    let list =
+        String::from_utf8(Command::new(program).args(["--list", "--format", "terse"]).output().ok()?.stdout).ok()?;
+    Some(list.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
+}
+
+impl ErasedTest<'_> {
+    /// Runs all kept failures, and writes their results as JUnit.
+    #[expect(clippy::print_stdout, reason = "the output of a test is its own")]
+    pub fn run_kept(&self, regressions: &Regressions) -> Result<(), TestFailure> {
+        if regressions.files.is_empty() && regressions.unfit.is_empty() {
+            return Ok(());
+        }
+
+        let _root = directory::prepare(&self.out).map_err(test_failure)?;
+        let mut results = regressions.unfit.clone();
+        results.extend(regressions.files.iter().map(|file| self.run_file(file)));
+
+        let report = if self.call == 1 { JUNIT.to_owned() } else { format!("{}-{JUNIT}", self.call) };
+        directory::write_beside(&self.out, &report, &kept::junit(&self.name, &results)).map_err(test_failure)?;
+
+        let mut failures = Vec::new();
+        for result in &results {
+            match result.status {
+                _ if result.verdict() != VerdictWord::Valid => failures.push(result.text()),
+                KeptStatus::Passed => println!("{}", result.line()),
+                // `cargo test` hides what a passing test prints with the macros.
+                _ => _ = writeln!(io::stderr(), "{}: {}", self.name, result.line()),
+            }
+        }
+        if failures.is_empty() { Ok(()) } else { Err(TestFailure(failures.join("\n"))) }
+    }
+
+    fn run_file(&self, file: &KeptFile) -> KeptResult {
+        // Parallel runs may disturb each other through a `static`, and only the seeds check for that.
+        let effort = Effort { threads: 1, ..self.effort() };
+        file.run(self.pairing, effort, &|mut run: JudgedRun| {
+            let unsaved = self.save(&mut run).err().map(|error| format!("  not saved: {error}\n"));
+            self.block(&run) + &unsaved.unwrap_or_default()
+        })
+    }
+
+    /// Keeps the failure of a stored run instead of running the seeds.
+    pub fn keep(&self, run: &Path, seeds: Range<u64>) -> Result<Summary, TestFailure> {
+        let begun = Instant::now();
+        let job = |seed| Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false };
+        let ordinary: Vec<Job<'_>> = seeds.map(job).collect();
+        let keeper = Keeper { pairing: self.pairing, ordinary: &ordinary, effort: self.effort() };
+
+        let test = TestName { program: name_of_program(), name: self.name.clone(), call: self.call };
+        let reason = env::var(ACCEPT).ok();
+        let file = keeper.keep_for(Some(test), &plan_file(run), Path::new(FOLDER), reason.as_deref());
+
+        _ = writeln!(io::stderr(), "{}", file.map_err(test_failure)?.receipt().join("\n"));
+        Ok(Summary { runs: Vec::new(), took: begun.elapsed() })
+    }
+}
