@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_checkers::history::NEVER;
 use shakedown_checkers::{History, Operation, Outcome};
 
-use crate::explanation::Explanation;
+use crate::explanation::{Explanation, Timings};
 use crate::names::{both_names, common_name_in};
 use crate::page::cycle;
 use crate::page::text::{anomaly_words, seconds, shortened, visible};
@@ -88,7 +88,19 @@ impl Explanation {
     /// The sentences under "Why": facts of the trace, then conclusions from experiments.
     pub fn why(&self, record: &RunRecord) -> Vec<String> {
         let sentences = self.cause.facts.iter().cloned().chain(tested::sentences(record, &self.experiments));
-        sentences.map(|sentence| visible(&sentence)).collect()
+        let mut sentences: Vec<String> = sentences.map(|sentence| visible(&sentence)).collect();
+        sentences.dedup();
+        sentences
+    }
+
+    /// Example: `fails under 7 of 10 other timings`.
+    pub(crate) fn steadiness(&self) -> Option<String> {
+        self.timings.map(|Timings { failed, tried }| format!("fails under {failed} of {tried} other timings"))
+    }
+
+    /// A sentence for each value that the diagram follows.
+    pub(crate) fn trails(&self) -> Vec<String> {
+        self.diagram.iter().flat_map(|diagram| &diagram.trails).map(|trail| shortened(trail, SYMPTOM)).collect()
     }
 
     /// The value of [`RunRecord::cause`].

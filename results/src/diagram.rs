@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   scene ──► past ──► items ──► fold ──► relevance ──► rows ──► Diagram ──► drawing    HTML
-//!                                                                        ──► lines      the terminal
+//!     └──► values ───────┘                                               ──► lines      the terminal
 //! ```
 //!
 //! A [`Diagram`] keeps its rows with their ranks, so each output shows as many of the most relevant ones as fit. It is
@@ -15,9 +15,12 @@ mod lines;
 mod past;
 mod relevance;
 mod rows;
+mod sample;
 mod scene;
 mod statements;
 mod subject;
+mod trails;
+mod values;
 mod view;
 
 use std::collections::BTreeMap;
@@ -28,9 +31,10 @@ use shakedown_checkers::History;
 use crate::cause::Cause;
 use crate::record::RunRecord;
 use crate::trace::TraceLine;
-use crate::traffic::Traffic;
+use crate::traffic::{Message, Traffic};
 use past::Past;
 use scene::Scene;
+use values::Values;
 use view::View;
 
 /// The number of rows on the first screen of a page.
@@ -54,6 +58,9 @@ pub struct Diagram {
     /// The number of cells for which `statements` has no room.
     #[serde(skip_serializing_if = "Option::is_none")]
     statements_left_out: Option<usize>,
+    /// Sentences on where the followed values went.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) trails: Vec<String>,
 }
 
 /// A node or a client.
@@ -121,6 +128,30 @@ struct Row {
     /// True for the wrong result, or for the row of the failure if no operation is to blame.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_wrong: bool,
+    /// True if the repetitions have other texts than the first item.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_mixed: bool,
+    /// True for a message without which the run passes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_needed: bool,
+    /// The followed values that the row's content has.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    values: Vec<String>,
+    /// The response to a statement.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    answer: String,
+    /// The whole message, or all fields of an event.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    whole: String,
+    /// The place in the code: `main.rs:12`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    source: String,
+    /// The times of a message, from sending to arrival.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transit: Option<[u64; 2]>,
+    /// The index of the operation that begins or ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operation: Option<u64>,
 }
 
 /// Rows with equal times are in this order: a node reports an event before it sends the messages that follow from it.
@@ -129,6 +160,7 @@ struct Row {
 enum Kind {
     Fault,
     Sync,
+    File,
     #[default]
     Event,
     Log,
@@ -156,7 +188,13 @@ enum Delivery {
     Lost,
 }
 
+/// Tells for each message whether the failure needs it, if that is known.
+pub type MessageTest<'a> = &'a dyn Fn(&[&Message]) -> Vec<Option<bool>>;
+
 impl Diagram {
+    /// The number of rows that a diagram keeps.
+    pub const MOST_ROWS: usize = LONG;
+
     /// Selects the rows. The diagram of a failure without operations ends at `cause.trigger`. Without a trigger, it
     /// covers the past of all nodes. Returns `None` if the run did not fail.
     pub fn of(
@@ -166,9 +204,28 @@ impl Diagram {
         traffic: &Traffic,
         cause: &Cause,
     ) -> Option<Diagram> {
+        Diagram::tested(record, history, trace, traffic, cause, &|_| Vec::new())
+    }
+
+    /// Like [`Diagram::of`]. If no value can be followed between the nodes, their last messages are tested instead.
+    pub fn tested(
+        record: &RunRecord,
+        history: &History,
+        trace: &[TraceLine],
+        traffic: &Traffic,
+        cause: &Cause,
+        test: MessageTest<'_>,
+    ) -> Option<Diagram> {
         let scene = Scene::of(record, history, trace, traffic, cause)?;
-        let items = fold::fold(&scene, items::collect(&scene, &Past::of(&scene)));
-        Some(rows::diagram(&scene, &relevance::ranked(&scene, items)))
+        let values = Values::of(&scene);
+
+        let mut items = items::collect(&scene, &Past::of(&scene), &values);
+        if !items.iter().any(|item| item.values.is_any() && !item.has_client()) {
+            items::test_messages(&scene, &mut items, test);
+        }
+
+        let ranked = relevance::ranked(&scene, fold::fold(&scene, items));
+        Some(rows::diagram(&scene, &values, &ranked))
     }
 
     /// Draws the most relevant rows, with a legend, and the longer version in a `<details>`.

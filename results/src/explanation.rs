@@ -9,6 +9,7 @@ use crate::cause::{Cause, harm_in, seen_by_clients};
 use crate::diagram::Diagram;
 use crate::record::{RunRecord, VerdictWord};
 use crate::trace::TraceLine;
+use crate::transactions::{ShortNames, transactions};
 
 /// The schema of [`Explanation`].
 pub const EXPLANATION_SCHEMA: &str = "shakedown/explanation/1";
@@ -27,8 +28,23 @@ pub struct Explanation {
     pub experiments: Vec<Experiment>,
     /// The passing run whose plan differs least.
     pub nearest: Option<NearestPass>,
-    /// The messages that led to the failure.
+    /// The messages that led to the failure, or the first ones of a real run that has none.
     pub diagram: Option<Diagram>,
+    /// The runs of the same plan with other latencies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timings: Option<Timings>,
+    /// Measurements of a real run, each with its name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub figures: Vec<(String, String)>,
+}
+
+/// Counts runs with other latencies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Timings {
+    /// The runs with the same failure.
+    pub failed: usize,
+    /// All runs.
+    pub tried: usize,
 }
 
 impl Explanation {
@@ -40,6 +56,19 @@ impl Explanation {
     /// Explains a failure from its files alone, for runs that were stored without an explanation.
     pub fn of_run(record: &RunRecord, history: &History, trace: &[TraceLine]) -> Option<Explanation> {
         Cause::of(record, history, trace, None).map(Explanation::new)
+    }
+
+    /// Gives each transaction the short name that the diagram has for it.
+    pub fn name_transactions(&mut self, trace: &[TraceLine]) {
+        let names = ShortNames::of(&transactions(trace));
+        let differences = self.nearest.iter_mut().flat_map(|nearest| &mut nearest.differences);
+        let actions = differences.flat_map(|difference| difference.failing.iter_mut().chain(&mut difference.passing));
+
+        for text in
+            actions.map(|action| &mut action.words).chain(&mut self.cause.facts).chain([&mut self.cause.symptom])
+        {
+            *text = names.apply(text);
+        }
     }
 
     /// True if clients saw harm in the original run, but not in this reduced one.
@@ -78,6 +107,9 @@ pub struct Experiment {
     pub change: Change,
     /// The result of the changed plan.
     pub result: Trial,
+    /// True if the failure disappeared, but the changed plan has it again with other latencies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fails_retimed: bool,
 }
 
 /// A change of a plan.
@@ -135,21 +167,21 @@ pub struct NearestPass {
     /// The difference between the plans.
     #[serde(flatten)]
     pub change: Change,
-    /// The points at which the runs diverge, earliest first.
+    /// The steps that have other values in the two runs, earliest first.
     pub differences: Vec<Difference>,
     /// The text of the passing plan, which is stored as `passing.json`.
     #[serde(skip)]
     pub plan: Option<String>,
 }
 
-/// The first point at which a node or a client acts differently in the two runs.
+/// A step of a node or a client that has other values in the two runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Difference {
     /// The node, or a client.
     pub node: String,
-    /// Its next actions in the failing run. Empty if it only repeats earlier actions, or does nothing.
+    /// The step in the failing run. Earlier releases stored any number of actions.
     pub failing: Vec<Action>,
-    /// Its next actions in the passing run.
+    /// The step in the passing run.
     pub passing: Vec<Action>,
 }
 

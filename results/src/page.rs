@@ -114,6 +114,8 @@ struct Report {
     /// The messages that led to the failure, as HTML.
     diagram: Option<String>,
     nearest: Option<Nearest>,
+    /// Measurements of a real run, each with its name.
+    figures: Vec<[String; 2]>,
     /// How a checked file was understood.
     reading: Vec<String>,
     proof: AnomalyProof,
@@ -192,6 +194,12 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
     let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
     let RunPage { record, history, trace, .. } = page;
 
+    let diagram = explanation.and_then(|explanation| explanation.diagram.as_ref()).map(Diagram::html);
+    let figures = explanation.iter().flat_map(|explanation| &explanation.figures);
+    let figures = figures.map(|(name, value)| [visible(name), visible(value)]).collect();
+
+    // A run without a failure has no cause.
+    let explanation = explanation.filter(|explanation| !explanation.cause.title.is_empty());
     let derived = if explanation.is_none() { Explanation::of_run(record, history, trace) } else { None };
     let explanation = explanation.or(derived.as_ref());
     let analysis = Analysis::of(page, explanation);
@@ -212,7 +220,8 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         is_real: record.is_real(),
         next: witnesses.main().and_then(|main| NextSteps::of(&analysis, main)),
         explanation: Headline::of(&analysis),
-        diagram: explanation.and_then(|explanation| explanation.diagram.as_ref()).map(Diagram::html),
+        diagram,
+        figures,
         nearest: explanation.and_then(|explanation| Nearest::of(record, explanation)),
         reading: Vec::new(),
         proof: AnomalyProof::of(&analysis, &witnesses, is_untimed),
@@ -228,7 +237,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Optio
         keys_left_out: all_keys - keys.len(),
         keys,
         plan: PlanSection::of(record, page.plan),
-        log: LogSection::of(trace, first),
+        log: LogSection::of(trace, first, &analysis.transactions),
     }
 }
 

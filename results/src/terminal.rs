@@ -60,6 +60,7 @@ pub fn explained_failure(
     if let Some(shrunk) = &record.shrunk {
         lines.push(label("needs", &(record.needs().unwrap_or_default() + shrunk.minimality())));
     }
+    lines.extend(explanation.and_then(Explanation::steadiness).map(|words| label("timing", &words)));
     // `held` would mislead if no operation succeeded, or if reduction removed the harm that clients saw.
     let has_lost_harm = explanation.is_some_and(|explanation| explanation.has_lost_harm(record));
     if !record.fingerprint.is_empty() && record.operations.ok > 0 && !has_lost_harm {
@@ -119,6 +120,7 @@ fn details(
         }
         None => lines.extend(during(record, anomaly, events.map(|(history, _)| history))),
     }
+    lines.extend(explanation.trails().iter().map(|trail| label("value", trail)));
     let why = explanation.why(record);
     lines.extend((!why.is_empty()).then(|| label("why", &why.join(". "))));
     let nearest = finding::nearest(record, explanation).into_iter().enumerate();

@@ -31,6 +31,11 @@ pub struct Traffic {
     /// The `tracing` events that the trace leaves out, such as `info!("sold seat {seat}")`, as events named `log`.
     /// The field `message` holds the text, and `source` the place in the code, such as `main.rs:12`.
     pub logs: Vec<TraceLine>,
+    /// In order of time.
+    pub files: Vec<FileChange>,
+    /// The events of the service in order of time, each with its place in the code. The trace has no places, because it
+    /// would change with every edit.
+    pub sources: Vec<(TraceLine, String)>,
 }
 
 /// A datagram, or a request or response on a stream.
@@ -105,6 +110,15 @@ pub struct Label {
     pub kind: String,
     /// The main fields. May be empty.
     pub detail: String,
+    /// The whole content, up to a few thousand characters. Empty if there is no more than the label.
+    pub whole: String,
+}
+
+impl Label {
+    /// The most that is known of the content.
+    pub fn content(&self) -> &str {
+        if self.whole.is_empty() { &self.detail } else { &self.whole }
+    }
 }
 
 impl fmt::Display for Label {
@@ -126,4 +140,23 @@ pub struct DiskSync {
     pub is_faulty: bool,
     /// The file, if it is known.
     pub file: Option<String>,
+    /// The number of [`Traffic::files`] before the call.
+    pub changes_before: usize,
+}
+
+/// A change of a service's files, or its undoing by a power loss.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FileChange {
+    /// The owner of the disk.
+    pub node: String,
+    /// The time of the call or of the power loss.
+    pub at: u64,
+    /// The verb of `words`.
+    pub action: &'static str,
+    /// Example: `renamed counter.new to counter`.
+    pub words: String,
+    /// The beginning of the data that was written, moved or lost.
+    pub bytes: Vec<u8>,
+    /// True for the effect of a power loss.
+    pub is_loss: bool,
 }

@@ -93,6 +93,34 @@ pub(crate) fn transaction_of<'t, 'a>(line: &TraceLine, all: &'t [Transaction<'a>
     all.iter().find(|transaction| transaction.id == id)
 }
 
+/// Gives transactions their short names in the texts of a system.
+pub(crate) struct ShortNames(HashMap<u64, String>);
+
+impl ShortNames {
+    pub fn of(all: &[Transaction<'_>]) -> ShortNames {
+        ShortNames(all.iter().map(|transaction| (transaction.id, transaction.name())).collect())
+    }
+
+    /// Replaces each identifier that follows the word `transaction`, or is too long to be any other number.
+    pub fn apply(&self, text: &str) -> String {
+        if self.0.is_empty() {
+            return text.to_owned();
+        }
+
+        let mut named = String::with_capacity(text.len());
+        let mut previous = "";
+        for piece in text.split_inclusive(|c: char| !c.is_alphanumeric()) {
+            let word = piece.trim_end_matches(|c: char| !c.is_alphanumeric());
+            let is_certain = |id: &u64| *id > u32::MAX.into() || matches!(previous, "transaction" | "prepared");
+            let name = word.parse().ok().filter(is_certain).and_then(|id| self.0.get(&id));
+
+            named.extend([name.map_or(word, String::as_str), &piece[word.len()..]]);
+            previous = word;
+        }
+        named
+    }
+}
+
 /// A transaction whose participants waited for a stopped coordinator.
 pub(crate) struct Blocked<'t, 'a> {
     pub transaction: &'t Transaction<'a>,

@@ -73,7 +73,7 @@ async function readRun() {
   };
   return {
     count, tick, end: seconds(p.end), index, start, finish, lane, place: places, outcome, rowsOf, rowOf,
-    laneNames: p.lanes.map((processes) => (processes.length > 3 ? `p${processes[0]} … p${processes.at(-1)}` : processes.length > 1 ? processes.map((n) => `p${n}`).join(" ") : `process ${processes[0]}`)),
+    laneNames: p.lanes.map((processes) => `process ${processes.length > 2 ? `${processes[0]}, …` : processes.join(", ")}`),
     laneTitles: p.lanes.map((processes) => `process ${processes.join(", then ")}`),
     faults: p.faults.map((fault) => ({ ...fault, from: seconds(fault.from), to: seconds(fault.to) })),
     nodes: p.nodes.map((node) => ({ name: node.name, logs: (node.logs ?? []).map(([at, text]) => ({ at: seconds(at), text })), bands: node.bands.map(([from, to, paint, state, epoch]) => ({ from: seconds(from), to: seconds(to), paint, state, epoch })) })),

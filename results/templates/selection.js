@@ -71,7 +71,7 @@ function valuesOf(run, key, selected) {
     link.textContent = String(run.index[row]);
     line.insertCell().append(link);
     const completed = Number.isNaN(run.finish[row]) ? "never" : run.finish[row].toFixed(3);
-    for (const text of [completed, `p${run.process(row)}`, run.long(row), values.texts[at]]) {
+    for (const text of [completed, String(run.process(row)), run.long(row), values.texts[at]]) {
       const cell = line.insertCell();
       cell.textContent = text;
       cell.dir = "auto";

@@ -302,6 +302,7 @@ async function startTimeline() {
   addEventListener("hashchange", follow);
   new ResizeObserver(redraw).observe(canvas);
 
+  startDiagram((index) => select(run.rowOf.get(index) ?? -1), selectRange);
   choose(0);
   if (run.opens) toWitness(); else show(whole.from, whole.to);
   follow();

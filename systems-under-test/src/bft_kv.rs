@@ -47,7 +47,7 @@ use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::system::{
     Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes,
+    Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use client::EqualAnswers;
@@ -205,7 +205,11 @@ impl System for BftKv {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

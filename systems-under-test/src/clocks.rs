@@ -35,7 +35,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
     self, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
-    Node, Properties, System, SystemWithModes,
+    Node, Properties, System, SystemWithModes, WholeMessage,
 };
 
 use client::Client;
@@ -161,7 +161,11 @@ impl System for Clocks {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -49,7 +49,7 @@ use crate::parts::summary;
 use crate::raft::DRIFT_BOUND;
 use crate::system::{
     Address, Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
-    Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 pub use layout::LOCK_SERVER;
@@ -248,7 +248,11 @@ impl System for LockService {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -50,7 +50,7 @@ use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
 use crate::system::{
     Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes,
+    Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
@@ -209,7 +209,11 @@ impl System for MultiPrimary {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -39,7 +39,7 @@ use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, P
 use crate::raft_kv::operator;
 use crate::system::{
     Client, Command, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes,
+    Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use invariants::Agreement;
@@ -187,7 +187,11 @@ impl System for PaxosKv {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

@@ -55,7 +55,7 @@ use crate::raft_kv::invariants::{
 };
 use crate::system::{
     Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
-    Node, Properties, Recovery, System, SystemWithModes,
+    Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};
@@ -236,7 +236,11 @@ impl System for PrimaryReplica {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -73,7 +73,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
     Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes,
+    Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -341,7 +341,11 @@ impl System for QuorumCache {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

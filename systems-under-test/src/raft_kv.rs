@@ -43,7 +43,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
     Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, MessageSummary,
-    Mode, Node, Properties, Recovery, System, SystemWithModes,
+    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use crate::parts::packet;
@@ -281,7 +281,11 @@ impl System for RaftKv {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

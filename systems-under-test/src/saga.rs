@@ -33,7 +33,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
     Client, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    SystemWithModes, WholeMessage,
 };
 
 use client::SagaClient;
@@ -159,7 +159,11 @@ impl System for Sagas {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

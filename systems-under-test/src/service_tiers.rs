@@ -54,7 +54,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
     Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes,
+    Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use client::User;
@@ -266,7 +266,11 @@ impl System for ServiceTiers {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -65,7 +65,7 @@ use crate::parts::summary;
 use crate::raft;
 use crate::system::{
     Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes,
+    Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use client::TwoPhaseCommitClient;
@@ -169,7 +169,11 @@ impl System for TwoPhaseCommit {
     }
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES))
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -11,6 +11,7 @@
 mod connection;
 mod cursor;
 mod deliveries;
+mod disks;
 mod hpack;
 mod http;
 mod http2;
@@ -24,13 +25,12 @@ mod tests;
 
 use std::cell::Cell;
 
-use shakedown_results::traffic::{DiskSync, Traffic};
+use shakedown_results::traffic::Traffic;
 
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::plan::{Plan, PlanError};
-use crate::runner::{MILLISECOND, host_name};
 use crate::simulation::host::Exit;
-use crate::simulation::tap::{Cut, Depth, Tap};
+use crate::simulation::tap::Depth;
 
 pub use connection::unanswered_requests;
 pub use json::label_of_json;
@@ -61,9 +61,11 @@ pub fn run(pairing: &dyn Pairing, plan: Plan) -> Result<(JudgedRun, Traffic), Pl
     }
     let nodes = &judged.record.nodes;
     let logs = judged.execution.logs(nodes);
+    let sources = judged.execution.sources(nodes);
     let tap = judged.execution.tap.take().unwrap_or_default();
     let messages = deliveries::messages(&tap, &judged.execution.passages, nodes);
-    let traffic = Traffic { messages, syncs: syncs(&tap, nodes), logs };
+    let traffic =
+        Traffic { messages, syncs: disks::syncs(&tap, nodes), files: disks::changes(&tap, nodes), logs, sources };
     Ok((judged, traffic))
 }
 
@@ -78,20 +80,4 @@ fn record(pairing: &dyn Pairing, plan: Plan, depth: Depth) -> Result<JudgedRun, 
     REQUESTED.set(Some(depth));
     let _guard = ClearOnDrop;
     pairing.run(plan)
-}
-
-fn syncs(tap: &Tap, nodes: &[String]) -> Vec<DiskSync> {
-    let syncs = tap.syncs.iter().map(|(began, node, sync)| {
-        let ended = began + sync.lasts.as_millis() as u64;
-        let mut stops = tap.cuts.iter().filter(|(_, host, cut)| host == node && *cut == Cut::Stop);
-        let is_cut_short = stops.any(|(step, ..)| (began + 1..=ended).contains(step));
-        DiskSync {
-            node: host_name(nodes, *node).to_owned(),
-            began: began * MILLISECOND,
-            ended: (!is_cut_short).then_some(ended * MILLISECOND),
-            is_faulty: sync.is_faulty,
-            file: sync.file.clone(),
-        }
-    });
-    syncs.collect()
 }

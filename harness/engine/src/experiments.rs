@@ -4,24 +4,30 @@
 //!   each fault ──► without it, and with a milder kind ──► the last change that passes ──► where the two runs differ
 //!                  if none passes: shorter faults, other latencies, one operation less ──┘
 //! ```
+//!
+//! A change that ends the failure is also run with other latencies, because it may only have shifted the timing.
 
 mod actions;
 mod changes;
 mod differences;
+mod messages;
 mod operations;
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Outcome, parallel};
-use shakedown_results::explanation::{Change, Experiment, NearestPass, Trial};
+use shakedown_results::explanation::{Change, Experiment, NearestPass, Timings, Trial};
 use shakedown_results::traffic::Traffic;
 use shakedown_results::{FaultRecord, VerdictWord};
 
 use crate::capture;
 use crate::catalogue::{JudgedRun, Pairing, plan_text};
+use crate::plan::Plan;
 use crate::runner::MILLISECOND;
 use crate::shrink::{Failure, invocations, milder};
+use crate::variants::retimed;
 
 pub use changes::{apply, replay};
+pub(crate) use messages::needed_messages;
 
 /// A run with more messages takes a second or longer, so it gets fewer experiments.
 const MESSAGES_OF_A_LONG_RUN: u64 = 100_000;
@@ -32,55 +38,116 @@ const TIMINGS: u64 = 8;
 /// The number of operations to leave out, one at a time.
 const OPERATIONS: usize = 12;
 
+/// The number of other latencies under which the failing plan is counted, and under which each cause must hold.
+const COUNTED_TIMINGS: u64 = 10;
+const TIMINGS_OF_A_CAUSE: usize = 4;
+
+#[derive(Default)]
+pub struct Results {
+    pub experiments: Vec<Experiment>,
+    pub nearest: Option<NearestPass>,
+    pub timings: Option<Timings>,
+}
+
 /// Runs the experiments for a failing run, and compares it with the nearest one that passes. Runs none if the plan has
 /// too many faults.
-pub fn run(
-    pairing: &dyn Pairing,
-    failing: &JudgedRun,
-    traffic: &Traffic,
-    threads: usize,
-) -> (Vec<Experiment>, Option<NearestPass>) {
+pub fn run(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic, threads: usize) -> Results {
     let mut faults: Vec<&FaultRecord> =
         failing.record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
     faults.shared_sort_by_key(|fault| fault.began);
-    let is_long = failing.record.messages.sent > MESSAGES_OF_A_LONG_RUN;
-    let most_faults = match (failing.record.is_reduced(), is_long) {
+
+    let most_faults = match (failing.record.is_reduced(), is_long(failing)) {
         (true, false) => 16,
         (false, false) => 8,
         (_, true) => 2,
     };
     let Some(failure) = Failure::with_harm(failing).filter(|_| faults.len() <= most_faults) else {
-        return (Vec::new(), None);
+        return Results::default();
     };
-    let test = |change: &Change, is_wanted: &(dyn Fn(&JudgedRun) -> bool + Sync)| {
-        let run = replay(pairing, failing, change);
-        let result = run.as_ref().map_or(Trial::Undecided, |run| result(&failure, run));
-        let passing = run.filter(|run| result == Trial::Passed && is_wanted(run));
-        (Experiment { change: change.clone(), result }, passing.map(|run| run.plan))
-    };
+
+    let mut bench = Bench { pairing, failing, failure, threads, timings: vec![1] };
+    let timings = is_small(failing).then(|| bench.count_timings());
+
     let changes: Vec<Change> = faults.iter().flat_map(|fault| changes_of_fault(pairing, failing, fault.id)).collect();
-    let tested = parallel::map_until(threads, &changes, |change| test(change, &|_| true), |_| false);
+    let tested = parallel::map_until(threads, &changes, |change| bench.test(change), |_| false);
     let experiments = tested.iter().map(|(experiment, _)| experiment.clone()).collect();
+
     // The last change that passes concerns the latest fault, and is its milder kind if that passes.
-    let passed = tested.into_iter().rfind(|(_, passing)| passing.is_some()).or_else(|| {
-        let changes = if is_long { Vec::new() } else { other_changes(failing, &failure, &faults) };
-        // A run that passes because the wrong operation timed out has no correct result to show.
-        let wrong = operations::proof(&failure, failing).pop().filter(|wrong| wrong.outcome() != Outcome::Info);
-        let is_answered = |run: &JudgedRun| {
-            let counterpart = wrong.and_then(|wrong| operations::counterpart(wrong, failing, run));
-            counterpart.is_none_or(|counterpart| counterpart.outcome() != Outcome::Info)
+    let passed = tested.into_iter().rev().find_map(|(experiment, passing)| Some((experiment.change, passing?)));
+    let passed = passed.or_else(|| bench.other_pass(&faults));
+    Results { experiments, timings, nearest: passed.and_then(|(change, plan)| bench.compare(change, plan, traffic)) }
+}
+
+fn is_long(run: &JudgedRun) -> bool {
+    run.record.messages.sent > MESSAGES_OF_A_LONG_RUN
+}
+
+/// True if dozens of further runs are affordable.
+fn is_small(run: &JudgedRun) -> bool {
+    !is_long(run) && run.plan.operations() <= OPERATIONS_OF_A_LARGE_PLAN
+}
+
+struct Bench<'a> {
+    pairing: &'a dyn Pairing,
+    failing: &'a JudgedRun,
+    failure: Failure,
+    threads: usize,
+    /// The other latencies under which a cause is tested.
+    timings: Vec<u64>,
+}
+
+impl Bench<'_> {
+    fn fails(&self, plan: &Plan, timing: u64) -> bool {
+        self.pairing.run(retimed(plan, timing)).is_ok_and(|run| self.failure.is_in(&run))
+    }
+
+    /// Also prefers the failing timings for the causes, since a pass says most under those.
+    fn count_timings(&mut self) -> Timings {
+        let all = Vec::from_iter(1..=COUNTED_TIMINGS);
+        let mut runs =
+            parallel::map_until(self.threads, &all, |nth| (*nth, self.fails(&self.failing.plan, *nth)), |_| false);
+        runs.shared_sort_by_key(|(_, fails)| !fails);
+
+        self.timings = runs.iter().take(TIMINGS_OF_A_CAUSE).map(|(nth, _)| *nth).collect();
+        Timings { failed: runs.iter().filter(|(_, fails)| *fails).count(), tried: runs.len() }
+    }
+
+    /// Also returns the changed plan if it passes under all timings.
+    fn test(&self, change: &Change) -> (Experiment, Option<Plan>) {
+        let mut experiment = Experiment { change: change.clone(), result: Trial::Undecided, fails_retimed: false };
+        let Some(run) = replay(self.pairing, self.failing, change) else { return (experiment, None) };
+
+        experiment.result = result(&self.failure, &run);
+        experiment.fails_retimed =
+            experiment.result != Trial::Failed && self.timings.iter().any(|nth| self.fails(&run.plan, *nth));
+        let passes = experiment.result == Trial::Passed && !experiment.fails_retimed;
+        (experiment, passes.then_some(run.plan))
+    }
+
+    /// The first of [`other_changes`] that passes.
+    fn other_pass(&self, faults: &[&FaultRecord]) -> Option<(Change, Plan)> {
+        let Bench { pairing, failing, failure, .. } = self;
+        let changes = if is_long(failing) { Vec::new() } else { other_changes(failing, failure, faults) };
+        let wrong = operations::proof(failure, failing).pop().filter(|wrong| wrong.outcome() != Outcome::Info);
+
+        let passing = |change: &Change| {
+            let run = replay(*pairing, failing, change).filter(|run| result(failure, run) == Trial::Passed)?;
+            // A run that passes because the wrong operation timed out has no correct result to show.
+            let counterpart = wrong.and_then(|wrong| operations::counterpart(wrong, failing, &run));
+            let is_answered = counterpart.is_none_or(|counterpart| counterpart.outcome() != Outcome::Info);
+            is_answered.then(|| (change.clone(), run.plan))
         };
-        parallel::map_until(threads, &changes, |change| test(change, &is_answered), |(_, passing)| passing.is_some())
-            .pop()
-    });
-    let nearest = passed.and_then(|(Experiment { change, .. }, plan)| {
-        let (passing, passing_traffic) = capture::run(pairing, plan?).ok()?;
-        let differences = differences::between(&failure, (failing, traffic), (&passing, &passing_traffic));
+        parallel::map_until(self.threads, &changes, passing, Option::is_some).pop()?
+    }
+
+    fn compare(&self, change: Change, plan: Plan, traffic: &Traffic) -> Option<NearestPass> {
+        let (passing, passing_traffic) = capture::run(self.pairing, plan).ok()?;
+        let differences = differences::between(&self.failure, (self.failing, traffic), (&passing, &passing_traffic));
         let plan = Some(plan_text(&passing.plan));
+
         // A system that is not deterministic may fail this time.
-        (result(&failure, &passing) == Trial::Passed).then_some(NearestPass { change, differences, plan })
-    });
-    (experiments, nearest)
+        (result(&self.failure, &passing) == Trial::Passed).then_some(NearestPass { change, differences, plan })
+    }
 }
 
 fn result(failure: &Failure, run: &JudgedRun) -> Trial {

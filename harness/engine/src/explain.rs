@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use shakedown_results::cause::Cause;
 use shakedown_results::diagram::Diagram;
 use shakedown_results::explanation::{Explanation, Original};
-use shakedown_results::traffic::Traffic;
+use shakedown_results::traffic::{Message, Traffic};
 use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
 use shakedown_system::{FailedRun, Observation};
 
@@ -28,10 +28,16 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     // If the system is not deterministic, a second run says nothing about the first.
     let is_same_run = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
     let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(is_same_run) else { return };
-    let (experiments, nearest) = experiments::run(pairing, failing, &traffic, threads);
-    let (history, trace) = (&failing.execution.history, &failing.described_trace());
-    let diagram = Diagram::of(&failing.record, history, trace, &traffic, &explanation.cause);
-    failing.set_explanation(Explanation { experiments, nearest, diagram, ..explanation.clone() });
+    let experiments::Results { experiments, nearest, timings } = experiments::run(pairing, failing, &traffic, threads);
+
+    let trace = &failing.described_trace();
+    let test = |messages: &[&Message]| experiments::needed_messages(pairing, failing, messages, threads);
+    let diagram =
+        Diagram::tested(&failing.record, &failing.execution.history, trace, &traffic, &explanation.cause, &test);
+
+    let mut explanation = Explanation { experiments, nearest, timings, diagram, ..explanation.clone() };
+    explanation.name_transactions(trace);
+    failing.set_explanation(explanation);
 
     if failing.plan.harsh().is_some() {
         failing.add_facts(choices::facts(pairing, failing));
@@ -59,6 +65,17 @@ impl JudgedRun {
         trace.retain(|line| line.event != "log" || line.time > 0 && !knows_messages);
         let diagram = Diagram::of(&self.record, &self.execution.history, &trace, traffic, &cause);
         self.set_explanation(Explanation { diagram, ..Explanation::new(cause) });
+    }
+
+    /// Adds measurements to the page of a real run. Without a failure, the page shows the first `messages`.
+    #[doc(hidden)]
+    pub fn add_figures(&mut self, figures: Vec<(String, String)>, messages: &[Message]) {
+        let of_pass = || Explanation {
+            diagram: Some(Diagram::of_messages(&self.execution.history, messages)),
+            ..Explanation::new(Cause::default())
+        };
+        let explanation = self.explanation().cloned().unwrap_or_else(of_pass);
+        self.execution.explanation = Some(Box::new(Explanation { figures, ..explanation }));
     }
 
     /// Adds sentences that other runs have proven to the explanation.

@@ -6,9 +6,7 @@ mod servers;
 
 use std::sync::Arc;
 
-use shakedown_system::{
-    Client, Command, Failure, Glossary, Invariant, Local, MessageSummary, Node, Properties, System,
-};
+use shakedown_system::{Client, Command, Failure, Glossary, Invariant, Local, Node, Properties, System, WholeMessage};
 
 #[doc(hidden)]
 pub use listener::{Listener, Stream};
@@ -110,8 +108,8 @@ impl<S: System> System for Surrounded<S> {
         self.system.message_kind(datagram)
     }
 
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        self.versions.iter().chain([&self.system]).find_map(|version| version.describe_message(datagram))
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        self.versions.iter().chain([&self.system]).find_map(|version| version.whole_message(datagram, nodes))
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

@@ -5,7 +5,7 @@ use std::any::Any;
 use std::rc::Rc;
 
 use shakedown_checkers::Value;
-use shakedown_system::{Client, Command, Failure, Invariant, Local, MessageSummary, Node, Recovery, System};
+use shakedown_system::{Client, Command, Failure, Invariant, Local, Node, Recovery, System, WholeMessage};
 use shakedown_workloads::{FinalRead, Invocation, Invoke, Outcome, Reader, Workload};
 
 use crate::simulation::current::current_operation;
@@ -32,7 +32,7 @@ pub trait Cluster {
     /// See [`System::message_kind`].
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str>;
     /// See [`System::describe_message`].
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary>;
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage>;
     /// See [`System::invariants`].
     fn invariants(&self) -> Vec<Box<dyn Invariant>>;
 }
@@ -70,8 +70,8 @@ impl<S: System> Cluster for S {
         System::message_kind(self, datagram)
     }
 
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        System::describe_message(self, datagram)
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        System::whole_message(self, datagram, nodes)
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -34,6 +34,7 @@ use shakedown_engine::plan::{PLAN_SCHEMA, Plan, PlanError};
 use shakedown_engine::reproduce::{Repetitions, Reproducer};
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::spec::RunSpec;
+use shakedown_results::diagram::Diagram;
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
@@ -169,13 +170,20 @@ impl Maelstrom {
         }
 
         let messages_svg = lamport::svg(&journal, &plan.nodes);
+        let messages = journal.into_iter().map(|envelope| envelope.into_message(&plan.nodes));
+        let mut first_messages = Vec::new();
         if record.verdict == VerdictWord::Invalid {
-            ran.traffic.messages = journal.into_iter().map(|envelope| envelope.into_message(&plan.nodes)).collect();
+            ran.traffic.messages = messages.collect();
+        } else {
+            first_messages.extend(messages.skip_while(|message| message.operation.is_none()).take(Diagram::MOST_ROWS));
         }
 
         let run = conclude(plan, record, ran);
         warnings.extend(self.warnings(&run, &workload));
-        Ok(Tested { run, workload: kind, logs, culprit, warnings, figures, messages_svg })
+
+        let mut tested = Tested { run, workload: kind, logs, culprit, warnings, figures, messages_svg };
+        tested.run.add_figures(figures::for_page(&tested.results()), &first_messages);
+        Ok(tested)
     }
 
     /// The names of the nodes are those of the plan, because earlier releases always counted from n0.

@@ -126,6 +126,13 @@ pub trait System: 'static {
         None
     }
 
+    /// Like [`System::describe_message`], for a system whose messages name the `nodes` by their positions.
+    #[doc(hidden)]
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<crate::WholeMessage> {
+        let _ = nodes;
+        Some(crate::WholeMessage { summary: self.describe_message(datagram)?, content: String::new() })
+    }
+
     /// Executes an administrative command. If a command that ends a fault fails, such as `add` after `remove`, it is
     /// retried a few times after all nodes are healed. The failed attempt may have taken effect.
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
@@ -280,6 +287,10 @@ impl<S: System> System for Arc<S> {
 
     fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
         S::describe_message(self, datagram)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<crate::WholeMessage> {
+        S::whole_message(self, datagram, nodes)
     }
 
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {

@@ -45,6 +45,8 @@ pub use glossary::{Glossary, Meaning};
 pub use invariant::{Invariant, Observation, Violation};
 pub use limits::{LimitsGuard, limit};
 pub use mode::{Mode, ModeInfo, SystemInfo, SystemWithModes};
+#[doc(hidden)]
+pub use network::WholeMessage;
 pub use network::{Address, Datagrams, MessageSummary, Socket};
 pub use node::{Backend, Node};
 pub use operator::Command;

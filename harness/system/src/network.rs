@@ -83,3 +83,11 @@ impl MessageSummary {
         MessageSummary { kind: kind.into(), detail: detail.into() }
     }
 }
+
+/// A summary with the whole content of its datagram.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct WholeMessage {
+    pub summary: MessageSummary,
+    pub content: String,
+}

@@ -1,4 +1,5 @@
-//! The results of experiments in words. A fault is named only if the failure went away without it.
+//! The results of experiments in words. A fault is named only if the failure went away without it, under every
+//! timing that was tried.
 
 use crate::explanation::{Change, Experiment, Trial};
 use crate::page::text::{clipped, counted, seconds};
@@ -11,7 +12,7 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> 
         return vec!["No fault is needed".to_owned()];
     }
     let without = |result: Trial| -> Vec<&FaultRecord> {
-        let alike = experiments.iter().filter(|experiment| experiment.result == result);
+        let alike = experiments.iter().filter(|experiment| experiment.result == result && !experiment.fails_retimed);
         let left_out = alike.filter_map(|experiment| match experiment.change {
             Change::Without { fault } => fault_of(record, fault),
             _ => None,
@@ -22,16 +23,19 @@ pub fn sentences(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> 
     let mut sentences = Vec::new();
     sentences.extend(without_each(&passed).map(|without| format!("The run passes {without}")));
     sentences.extend(without_each(&changed).map(|without| format!("The run fails in another way {without}")));
-    for experiment in experiments {
+    for experiment in experiments.iter().filter(|experiment| !experiment.fails_retimed) {
         let Change::Milder { fault, kind } = &experiment.change else { continue };
         let Some(fault) = passed.iter().chain(&changed).find(|needed| needed.id == *fault) else { continue };
         sentences.extend(milder(fault, kind, experiment.result, passed.len() + changed.len() == 1));
     }
-    let unneeded = without(Trial::Failed).len() as u64;
-    if unneeded > 0 {
-        let other = if sentences.is_empty() { "fault" } else { "other fault" };
-        let any = if unneeded > 1 { "any one of " } else { "" };
-        sentences.push(format!("It still fails without {any}{}", counted(unneeded, other)));
+
+    let other = if sentences.is_empty() { "fault" } else { "other fault" };
+    let of_timing = experiments.iter().filter(|one| one.fails_retimed && matches!(one.change, Change::Without { .. }));
+    for (count, fails) in
+        [(without(Trial::Failed).len(), "It still fails"), (of_timing.count(), "With other latencies, it fails")]
+    {
+        let any = if count > 1 { "any one of " } else { "" };
+        sentences.extend((count > 0).then(|| format!("{fails} without {any}{}", counted(count as u64, other))));
     }
     sentences
 }

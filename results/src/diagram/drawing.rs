@@ -11,7 +11,7 @@ use shakedown_checkers::sorting::SharedSort;
 use super::statements::{self, Table};
 use super::view::View;
 use super::{Arrow, Condition, Delivery, Kind, Row};
-use crate::page::text::seconds;
+use crate::page::text::{seconds, visible};
 use columns::{Columns, Heading};
 use label::Label;
 
@@ -52,6 +52,10 @@ struct Shape {
 
 struct DrawnRow {
     sentence: String,
+    whole: String,
+    /// The fragment that selects the row in the timeline and the trace: `op=3`, or `t=1.20..1.35`.
+    selects: String,
+    top: i32,
     /// Empty if the previous row has the same time.
     time: String,
     shapes: Vec<Shape>,
@@ -75,6 +79,8 @@ fn legend(view: &View<'_>) -> Vec<&'static str> {
         has(&|row| lanes.iter().any(|lane| lane.state_at(row.at).is_some_and(|state| state.condition == condition)))
     };
     let signs = [
+        (has(&|row| !row.values.is_empty()), "highlighted: has a value of the proof"),
+        (has(&|row| row.is_needed), "needed: the run passes if it is lost"),
         (has(&|row| row.has(Delivery::Lost)), "✕ lost"),
         (has(&|row| row.has(Delivery::Late) || row.has(Delivery::Pending)), "dashed arrow: late"),
         (has(&|row| row.kind == Kind::Log), "“log line”"),
@@ -101,6 +107,9 @@ fn picture(view: &View<'_>) -> Picture {
         let is_new_time = position == 0 || seconds(view.rows[position - 1].at) != seconds(row.at);
         DrawnRow {
             sentence: row.sentence(),
+            whole: row.whole.lines().map(visible).collect::<Vec<_>>().join("\n"),
+            selects: selection(row),
+            top: top(position),
             time: if is_new_time { seconds(row.at) } else { String::new() },
             shapes: shapes(row, &columns, top(position)),
             label: Label::of(row, &columns, top(position)),
@@ -114,6 +123,14 @@ fn picture(view: &View<'_>) -> Picture {
         background,
         rows: rows.collect(),
         left_out: view.left_out(),
+    }
+}
+
+fn selection(row: &Row) -> String {
+    let [from, to] = row.transit.unwrap_or([row.since.unwrap_or(row.at), row.at]);
+    match row.operation {
+        Some(index) => format!("op={index}"),
+        None => format!("t={}..{}", seconds(from), seconds(to.max(row.until.unwrap_or(0)))),
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use super::items::{Item, Place, Source};
 use super::scene::Scene;
+use super::values::Carried;
 use super::{Delivery, Kind};
 
 /// The number of messages from which a series can count as periodic.
@@ -11,8 +12,8 @@ const PERIODIC: usize = 6;
 /// The shortest period, in nanoseconds. Messages that follow each other sooner are steps of one exchange.
 const PERIOD: u64 = 10_000_000;
 
-/// The key of items that may be folded: their kind, name, place, operation and connection.
-type Series<'a> = (Kind, &'a str, Place<'a>, Option<u64>, Option<u32>);
+/// The key of items that may be folded: their kind, name, place, operation, connection and values.
+type Series<'a> = (Kind, &'a str, Place<'a>, Option<u64>, Option<u32>, Carried);
 
 /// `items` are in order of time, and so is the result. A folded item keeps the time and the text of its first part.
 pub fn fold<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
@@ -21,7 +22,11 @@ pub fn fold<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
 
 fn series<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Option<Series<'a>> {
     let operation = match item.source {
-        Source::Message(message) if message.is_duplicate => return None,
+        Source::Message(message) if message.is_duplicate || item.is_needed == Some(true) => return None,
+        // Each statement may take effect.
+        Source::Message(message) if message.session.is_some() && item.values.is_any() => return None,
+        // A sync belongs to the changes before it.
+        Source::Sync(_) if !scene.traffic.files.is_empty() => return None,
         Source::Message(_) => item.operation,
         Source::Sync(sync) if sync.ended.is_none() || sync.is_faulty => return None,
         Source::Sync(_) | Source::Log(_) => item.operation.filter(|_| scene.proof(item.operation).is_some()),
@@ -30,7 +35,7 @@ fn series<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Option<Series<'a>> {
         Source::Event(_) => item.operation.filter(|_| scene.proof(item.operation).is_some()),
         _ => return None,
     };
-    Some((item.kind(), item.name(), *item.places.first()?, operation, connection(item)))
+    Some((item.kind(), item.name(), *item.places.first()?, operation, connection(item), item.values))
 }
 
 fn connection(item: &Item<'_>) -> Option<u32> {
@@ -39,9 +44,16 @@ fn connection(item: &Item<'_>) -> Option<u32> {
 }
 
 fn has_same_text(one: &Item<'_>, other: &Item<'_>) -> bool {
+    let [ours, theirs] =
+        [one, other].map(|item| (item.values, item.is_needed == Some(true), item.answer.map(|answer| &answer.label)));
+    if ours != theirs {
+        return false;
+    }
+
     match (one.source, other.source) {
         (Source::Message(one), Source::Message(other)) => {
-            one.label == other.label && one.is_duplicate == other.is_duplicate
+            (&one.label.kind, &one.label.detail) == (&other.label.kind, &other.label.detail)
+                && one.is_duplicate == other.is_duplicate
         }
         (Source::Sync(one), Source::Sync(other)) => {
             one.node == other.node && one.file == other.file && !one.is_faulty && !other.is_faulty
@@ -90,6 +102,7 @@ fn repetitions<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
                 && (is_similar || item.has(Delivery::Lost) || has_same_text(&folded[position], &item))
         };
         if let Some(position) = open.get(&series).copied().filter(continues) {
+            folded[position].is_mixed |= !has_same_text(&folded[position], &item);
             folded[position].count += 1;
             folded[position].until = item.at;
         } else {
@@ -114,6 +127,7 @@ fn simultaneous(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
         let key = (item.at, item.kind(), item.name(), sending);
         match open.get(&key).map(|&position| &mut joined[position]) {
             Some(first) if has_same_text(first, &item) && !first.places.contains(&item.places[0]) => {
+                first.is_mixed |= item.is_mixed;
                 first.count += item.count;
                 first.until = first.until.max(item.until);
                 first.places.extend(item.places);

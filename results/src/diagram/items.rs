@@ -7,15 +7,19 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::past::Past;
 use super::scene::{Actor, CLIENTS, Scene};
-use super::{Delivery, Kind};
+use super::values::{Carried, Values};
+use super::{Delivery, Kind, MessageTest};
 use crate::page::roles;
 use crate::page::witness::Proof;
 use crate::record::FaultRecord;
 use crate::trace::TraceLine;
-use crate::traffic::{COMMITTED, DiskSync, Message};
+use crate::traffic::{COMMITTED, DiskSync, FileChange, Message, Part};
 
 /// A request shares the row of its invocation if it is sent at most this many nanoseconds later.
 const REQUEST_DELAY: u64 = 20_000_000;
+
+/// The number of messages without which the plan is run.
+const TESTED_MESSAGES: usize = 24;
 
 /// Events that get no row. The completion names the node that answered, a response shows a commit, and a planted
 /// defect must not give itself away.
@@ -25,6 +29,8 @@ const HIDDEN: [&str; 3] = ["answered", COMMITTED, "defect-bit"];
 pub enum Source<'a> {
     Message(&'a Message),
     Sync(&'a DiskSync),
+    /// With its position among all changes.
+    File(&'a FileChange, usize),
     Event(&'a TraceLine),
     Log(&'a TraceLine),
     Fault(&'a FaultRecord),
@@ -52,17 +58,36 @@ pub struct Item<'a> {
     pub places: Vec<Place<'a>>,
     /// The operation that the item served. An event or a sync inherits it from a simultaneous message of its node.
     pub operation: Option<u64>,
+    pub values: Carried,
+    /// The response to a statement, unless it has a row of its own.
+    pub answer: Option<&'a Message>,
+    /// `None` unless the plan was run without this message.
+    pub is_needed: Option<bool>,
+    /// True if the repetitions have other texts.
+    pub is_mixed: bool,
 }
 
 impl<'a> Item<'a> {
     fn new(source: Source<'a>, at: u64, places: Vec<Place<'a>>, operation: Option<u64>) -> Item<'a> {
-        Item { source, at, until: at, count: 1, places, operation }
+        Item {
+            source,
+            at,
+            until: at,
+            count: 1,
+            places,
+            operation,
+            values: Carried::default(),
+            answer: None,
+            is_needed: None,
+            is_mixed: false,
+        }
     }
 
     pub fn kind(&self) -> Kind {
         match self.source {
             Source::Message(_) => Kind::Message,
             Source::Sync(_) => Kind::Sync,
+            Source::File(..) => Kind::File,
             Source::Event(_) => Kind::Event,
             Source::Log(_) => Kind::Log,
             Source::Fault(_) => Kind::Fault,
@@ -78,8 +103,30 @@ impl<'a> Item<'a> {
             Source::Message(message) => &message.label.kind,
             Source::Event(line) => &line.event,
             Source::Log(line) => line.text("source").unwrap_or_default(),
+            Source::File(change, _) => change.action,
             Source::Fault(fault) => &fault.kind,
             _ => "",
+        }
+    }
+
+    /// The order of items with equal times. Syncs and changes of files keep the order of their calls.
+    fn order(&self) -> (Kind, usize) {
+        match self.source {
+            Source::Sync(sync) => (Kind::Sync, 2 * sync.changes_before),
+            Source::File(_, position) => (Kind::Sync, 2 * position + 1),
+            Source::Completion(proof, _) if proof.from == self.at => (Kind::Invocation, 1),
+            _ => (self.kind(), 0),
+        }
+    }
+
+    fn carried(&self, values: &Values) -> Carried {
+        match self.source {
+            Source::Message(message) => {
+                self.answer.iter().fold(values.in_message(message), |own, answer| own.and(values.in_message(answer)))
+            }
+            Source::Event(line) | Source::Log(line) => values.in_line(line),
+            Source::File(change, _) => values.in_bytes(&change.bytes),
+            _ => Carried::default(),
         }
     }
 
@@ -92,12 +139,15 @@ impl<'a> Item<'a> {
     }
 }
 
-/// Returns the items of the past, in order of time.
-pub fn collect<'a>(scene: &'a Scene<'a>, past: &Past<'a>) -> Vec<Item<'a>> {
+/// Returns the items of the past and those with a followed value, in order of time.
+pub fn collect<'a>(scene: &'a Scene<'a>, past: &Past<'a>, values: &Values) -> Vec<Item<'a>> {
+    let is_followed = |message: &Message| message.sent <= scene.end && values.in_message(message).is_any();
     let messages: Vec<&Message> =
-        scene.traffic.messages.iter().filter(|message| past.includes(scene, message)).collect();
-    let mut items = local(scene, past, &served(scene, &messages));
-    items.extend(exchanges(scene, &messages));
+        scene.traffic.messages.iter().filter(|message| past.includes(scene, message) || is_followed(message)).collect();
+    let mut items = local(scene, past, values, &served(scene, &messages));
+    items.extend(with_answers(exchanges(scene, &messages)));
+    items.iter_mut().for_each(|item| item.values = item.carried(values));
+
     for fault in &scene.record.applied_faults {
         let Some(began) = fault.began.filter(|began| *began <= scene.end) else { continue };
         let nodes = fault.targets.iter().filter(|target| scene.record.nodes.contains(target));
@@ -107,8 +157,45 @@ pub fn collect<'a>(scene: &'a Scene<'a>, past: &Past<'a>) -> Vec<Item<'a>> {
         let places = scene.detected_on.map(|node| on(Actor::Machine(node)));
         items.push(Item::new(Source::Failure, scene.end, places.into_iter().collect(), None));
     }
-    items.shared_sort_by_key(|item| (item.at, item.kind()));
+    items.shared_sort_by_key(|item| (item.at, item.order()));
     items
+}
+
+/// Tests the last messages that nodes received from each other during the faults.
+pub fn test_messages(scene: &Scene<'_>, items: &mut [Item<'_>], test: MessageTest<'_>) {
+    let candidates = items.iter_mut().rev().filter_map(|item| {
+        let Source::Message(message) = item.source else { return None };
+        let has_arrived = item.has(Delivery::Arrived) || item.has(Delivery::Late);
+        let can_be_lost = !message.is_duplicate && message.sent < scene.record.phases.healed;
+        (has_arrived && can_be_lost && !item.has_client()).then_some((message, item))
+    });
+
+    let (messages, items): (Vec<_>, Vec<_>) = candidates.take(TESTED_MESSAGES).unzip();
+    items.into_iter().zip(test(&messages)).for_each(|(item, is_needed)| item.is_needed = is_needed);
+}
+
+/// Moves a response into the row of its statement, if the server gave it at once and it arrived in time.
+fn with_answers(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
+    let mut joined: Vec<Item<'_>> = Vec::new();
+    let mut requests = HashMap::new();
+
+    for item in items {
+        if let Source::Message(message) = item.source
+            && let Some(step) = message.session
+        {
+            if step.part == Part::Request {
+                requests.insert((&message.to, step.connection, Some(step.statement), message.arrived), joined.len());
+            } else if item.has(Delivery::Arrived)
+                && let Some(request) =
+                    requests.remove(&(&message.from, step.connection, step.answers(), Some(message.sent)))
+            {
+                joined[request].answer = Some(message);
+                continue;
+            }
+        }
+        joined.push(item);
+    }
+    joined
 }
 
 fn on(actor: Actor<'_>) -> Place<'_> {
@@ -137,8 +224,13 @@ fn served<'a>(scene: &Scene<'a>, messages: &[&'a Message]) -> HashMap<(&'a str, 
     served
 }
 
-/// Returns the events, log lines and syncs.
-fn local<'a>(scene: &Scene<'a>, past: &Past<'a>, served: &HashMap<(&'a str, u64), u64>) -> Vec<Item<'a>> {
+/// Returns the events, log lines, syncs and changes of files.
+fn local<'a>(
+    scene: &Scene<'a>,
+    past: &Past<'a>,
+    values: &Values,
+    served: &HashMap<(&'a str, u64), u64>,
+) -> Vec<Item<'a>> {
     let served = |node: &'a str, time: u64| served.get(&(node, time)).copied();
     let events = scene.trace.iter().filter(|line| !HIDDEN.contains(&line.event.as_str()));
     let events = events.map(|line| (line, Source::Event(line)));
@@ -151,6 +243,7 @@ fn local<'a>(scene: &Scene<'a>, past: &Past<'a>, served: &HashMap<(&'a str, u64)
         let is_compared = scene.wrong.is_none() && scene.subject.is_named_by(line);
         let always_matters = is_compared
             || scene.evidence.contains(line)
+            || values.in_line(line).is_any()
             || is_takeover(scene, line)
             || scene.proof(operation).is_some();
         if past.contains(actor, line.time) || (always_matters && line.time <= scene.end && !actor.is_client()) {
@@ -161,6 +254,17 @@ fn local<'a>(scene: &Scene<'a>, past: &Past<'a>, served: &HashMap<(&'a str, u64)
         let at = sync.ended.filter(|ended| *ended <= scene.end).unwrap_or(sync.began);
         let operation = served(&sync.node, sync.began).or_else(|| served(&sync.node, at));
         items.push(Item::new(Source::Sync(sync), at, vec![on(Actor::Machine(&sync.node))], operation));
+    }
+    for (position, change) in scene.traffic.files.iter().enumerate() {
+        let actor = Actor::Machine(&change.node);
+        if past.contains(actor, change.at) {
+            items.push(Item::new(
+                Source::File(change, position),
+                change.at,
+                vec![on(actor)],
+                served(&change.node, change.at),
+            ));
+        }
     }
     items
 }

@@ -1,9 +1,9 @@
 //! The diagram as text for the terminal.
 //!
 //! ```text
-//!   0.300 s  fault        partition n2 | the others (until 0.677)
-//!   0.310 s  n2 -x n1 n3  Append term=1 (lost, ×34 until 0.670)
-//!   0.676 s  n2 -> p3     B WRONG ok: read 1=nil (leader, term 1)
+//!   0.300 s  fault            partition n2 | the others (until 0.677)
+//!   0.310 s  n2 -x n1 n3      Append term=1 (lost, ×34 until 0.670)
+//!   0.676 s  n2 -> process 3  B WRONG ok: read 1=nil (leader, term 1)
 //! ```
 
 use super::view::{View, columns, fitted};
@@ -42,10 +42,10 @@ fn label(diagram: &Diagram, row: &Row, width: usize) -> String {
     };
     let words = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
     let remark = answering_role(diagram, row).filter(|role| columns(&words) + columns(role) + 3 <= width);
-    match remark.unwrap_or_else(|| row.remark()) {
-        remark if remark.is_empty() => fitted(&words, width),
-        remark => format!("{} ({remark})", fitted(&words, width.saturating_sub(columns(&remark) + 3))),
-    }
+    let remark = remark.unwrap_or_else(|| row.remark());
+    let ending = [row.result(width / 3), if remark.is_empty() { remark } else { format!("({remark})") }];
+    let ending: String = ending.iter().filter(|part| !part.is_empty()).flat_map(|part| [" ", part]).collect();
+    fitted(&words, width.saturating_sub(columns(&ending))) + &ending
 }
 
 /// Returns the role of the node that answered an operation. The page shows it on the lane.

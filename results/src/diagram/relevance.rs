@@ -1,6 +1,6 @@
 //! Ranks the items of a diagram, by rules that know no protocol.
 //!
-//! An item earns points for its kind, for the operation that it served, for being rare in the run, and for being close
+//! An item earns points for a followed value, for being needed, for its kind, for the operation that it served, for being rare in the run, and for being close
 //! to the failure. Each further item of the same name earns less, so that a short diagram shows many different steps.
 
 use std::cmp::Reverse;
@@ -29,7 +29,8 @@ pub fn ranked<'a>(scene: &'a Scene<'a>, items: Vec<Item<'a>>) -> Vec<(usize, Ite
     for position in best_first(&points) {
         let item = &items[position];
         let operation = scene.proof(item.operation).map(|proof| proof.index).filter(|_| item.kind() == Kind::Message);
-        let earlier = repeats.entry((item.kind(), item.name(), item.has(Delivery::Lost), operation)).or_default();
+        let earlier =
+            repeats.entry((item.kind(), item.name(), item.has(Delivery::Lost), operation, item.values)).or_default();
         let step = if matches!(item.kind(), Kind::Fault | Kind::Completion | Kind::Log) { 6 } else { 12 };
         points[position] -= step * (*earlier).min(8) + (*earlier).min(40);
         *earlier += 1;
@@ -139,8 +140,16 @@ impl<'a> Scorer<'a> {
             Source::Message(_) if self.scene.proof(item.operation).is_none() && item.has_client() => 15,
             Source::Message(_) if item.has(Delivery::Lost) || item.has(Delivery::Late) => 45,
             Source::Message(message) if message.is_late || message.is_duplicate => 45,
+            Source::Message(message) if message.session.is_some() => 40,
             Source::Message(_) => 20,
             Source::Sync(sync) => self.sync(sync),
+            Source::File(change, _) => {
+                if change.is_loss {
+                    110
+                } else {
+                    35
+                }
+            }
             Source::Event(line) => self.event(line),
             Source::Log(line) => 40 + self.shared_subject(line),
         };
@@ -148,7 +157,30 @@ impl<'a> Scorer<'a> {
             self.suspects.contains(&place.actor) || place.receiver.is_some_and(|(to, _)| self.suspects.contains(&to))
         });
         let early = if item.until < self.onset { 15 } else { 0 };
-        own + self.involvement(item) + self.rarity(item) + self.closeness(item) + 8 * i64::from(is_at_suspect) - early
+        own + self.evidence(item)
+            + self.involvement(item)
+            + self.rarity(item)
+            + self.closeness(item)
+            + 8 * i64::from(is_at_suspect)
+            - early
+    }
+
+    /// The points for what a value or an experiment says about an item.
+    fn evidence(&self, item: &Item<'a>) -> i64 {
+        let operation = item.operation.and_then(|index| self.scene.operations.get(&index));
+        // Every later read returns the value again.
+        let is_bystander = operation.is_some_and(|operation| {
+            self.scene.proof(item.operation).is_none()
+                && !(self.scene.record.is_reduced() && self.scene.is_planned(*operation))
+        });
+
+        match item.is_needed {
+            Some(true) => 55,
+            Some(false) => -15,
+            None if !item.values.is_any() || is_bystander => 0,
+            None if item.has_client() => 30,
+            None => 65,
+        }
     }
 
     fn is_last_takeover(&self, item: &Item<'a>) -> bool {
@@ -192,10 +224,14 @@ impl<'a> Scorer<'a> {
 
     /// Rewards a sync that failed or never ended, and one during which its node already sent a message of the proof.
     fn sync(&self, sync: &DiskSync) -> i64 {
-        let Some(ended) = sync.ended.filter(|_| !sync.is_faulty) else { return 75 };
+        let Some(ended) = sync.ended.filter(|_| !sync.is_faulty) else {
+            return if self.scene.traffic.files.is_empty() { 75 } else { 120 };
+        };
         let sends = self.sends.get(sync.node.as_str()).map_or(&[][..], Vec::as_slice);
         let next = sends.get(sends.partition_point(|&sent| sent < sync.began));
-        if next.is_some_and(|&sent| sent < ended) { 15 } else { 0 }
+        // Beside a write, a missing row would look like a missing sync.
+        let beside_writes = if self.scene.traffic.files.is_empty() { 0 } else { 90 };
+        beside_writes + if next.is_some_and(|&sent| sent < ended) { 15 } else { 0 }
     }
 
     fn event(&self, line: &TraceLine) -> i64 {

@@ -26,12 +26,9 @@ pub enum Actor<'a> {
 }
 
 impl Actor<'_> {
-    pub fn name(self, record: &RunRecord) -> String {
+    pub fn name(self) -> String {
         match self {
-            Actor::Client(process) => match record.client_id(process) {
-                Some(id) => format!("p{process}={id}"),
-                None => format!("p{process}"),
-            },
+            Actor::Client(process) => format!("process {process}"),
             Actor::Machine(name) => name.to_owned(),
         }
     }
@@ -52,6 +49,9 @@ pub struct Scene<'a> {
     pub wrong: Option<u64>,
     /// The node whose event broke an invariant, or whose process ended.
     pub detected_on: Option<&'a str>,
+    /// The place of a panic.
+    pub place: Option<&'a str>,
+    pub trigger: Option<&'a TraceLine>,
     /// The events that prove violations of invariants.
     pub evidence: &'a [TraceLine],
     pub subject: Subject<'a>,
@@ -88,6 +88,8 @@ impl<'a> Scene<'a> {
             anomaly,
             wrong: wrong.map(|wrong| wrong.index()),
             detected_on: trigger.map(|trigger| &*trigger.node),
+            place: cause.place.as_deref(),
+            trigger,
             evidence: &cause.evidence,
             subject,
             end,
@@ -100,6 +102,23 @@ impl<'a> Scene<'a> {
     /// Returns an operation if it belongs to the anomaly.
     pub fn proof(&self, operation: Option<u64>) -> Option<&Proof> {
         self.proofs.get(*self.positions.get(&operation?)?)
+    }
+
+    /// False for the setup, the probes and the final reads.
+    pub fn is_planned(&self, operation: Operation<'_>) -> bool {
+        operation.invoked_at().is_some_and(|at| (self.record.phases.begun..self.record.phases.healed).contains(&at))
+    }
+
+    /// The place in the code that emitted an event.
+    pub fn source_of(&self, line: &TraceLine) -> Option<&'a str> {
+        let sources =
+            &self.traffic.sources[self.traffic.sources.partition_point(|(other, _)| other.time < line.time)..];
+        let is_same = |other: &TraceLine| {
+            (&other.node, &other.event) == (&line.node, &line.event)
+                && other.fields.iter().all(|(name, value)| line.fields.get(name) == Some(value))
+        };
+        let mut simultaneous = sources.iter().take_while(|(other, _)| other.time == line.time);
+        simultaneous.find(|(other, _)| is_same(other)).map(|(_, source)| &**source)
     }
 
     /// Returns the client of `operation` for the machine of the clients, and any other machine unchanged.

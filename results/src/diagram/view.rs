@@ -2,6 +2,7 @@
 
 use shakedown_checkers::sorting::SharedSort;
 
+use super::values::shows;
 use super::{Condition, Delivery, Diagram, Kind, Lane, LaneState, Row};
 use crate::page::text::{counted, grouped, seconds, visible};
 
@@ -29,6 +30,7 @@ impl<'a> View<'a> {
             (Kind::Fault, "fault"),
             (Kind::Message, "message"),
             (Kind::Sync, "sync"),
+            (Kind::File, "file change"),
             (Kind::Event, "event"),
             (Kind::Log, "log line"),
         ];
@@ -90,20 +92,43 @@ impl Row {
             None if all(Delivery::Pending) => parts.push("still under way".to_owned()),
             None => {}
         }
-        let is_repeated = self.count > (self.lanes.len() + self.arrows.len()).max(1) as u64;
-        let count = is_repeated.then(|| format!("×{}", grouped(self.count)));
+
+        let shown = (self.lanes.len() + self.arrows.len()).max(1) as u64;
+        let count = (self.count > shown).then(|| match self.is_mixed {
+            true => format!("{} more of its kind", grouped(self.count - shown)),
+            false => format!("×{}", grouped(self.count)),
+        });
         let until = self.until.filter(|until| *until > self.at).map(|until| format!("until {}", seconds(until)));
         parts.extend(match (count, until) {
             (Some(count), Some(until)) => Some(format!("{count} {until}")),
             (count, until) => count.or(until),
         });
+
+        let hidden = self.values.iter().filter(|value| !shows(&self.text, value) && !shows(&self.answer, value));
+        parts.extend(hidden.map(|value| format!("has {}", fitted(value, 24))));
+        parts.extend(self.is_needed.then(|| "needed".to_owned()));
+        parts.extend((!self.source.is_empty()).then(|| fitted(&self.source, 32)));
         parts.join(", ")
+    }
+
+    /// The response to a statement, in at most `limit` columns. Example: `→ OK`.
+    pub fn result(&self, limit: usize) -> String {
+        if self.answer.is_empty() { String::new() } else { fitted(&format!("→ {}", self.answer), limit) }
     }
 
     /// Returns the whole row as text.
     pub fn sentence(&self) -> String {
         let wrong = if self.is_wrong { "WRONG" } else { "" };
-        let parts = [&seconds(self.at), &self.route(), &self.letter, wrong, &self.title, &self.text, &self.remark()];
+        let parts = [
+            &seconds(self.at),
+            &self.route(),
+            &self.letter,
+            wrong,
+            &self.title,
+            &self.text,
+            &self.result(usize::MAX),
+            &self.remark(),
+        ];
         visible(&parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" "))
     }
 }

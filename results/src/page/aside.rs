@@ -32,10 +32,11 @@ impl Aside {
         let named = analysis.failing.filter(|anomaly| common_name_in(anomaly, history).is_some());
         let name = named.map(|anomaly| Fact::new("anomaly", both_names(anomaly, history)));
         let facts = name.into_iter().chain(facts(record, history, trace.len(), analysis.end));
+        let timing = analysis.explanation.and_then(Explanation::steadiness).map(|words| Fact::new("plan", words));
         Aside {
             replay: visible(&record.replay),
             replays_test: ReplayCommand::of(record).is_test(),
-            facts: facts.chain(regions(record, plan)).collect(),
+            facts: timing.into_iter().chain(facts).chain(regions(record, plan)).collect(),
             claims: claims(record, analysis.explanation),
             claims_note: claims_note(record, analysis.explanation),
             fingerprint: record.fingerprint.iter().map(|level| visible(level)).collect(),

@@ -25,6 +25,8 @@ pub struct Headline {
     pub cause: Option<String>,
     /// The sentences after `Why:`.
     pub why: Vec<String>,
+    /// Where the values of the wrong operation went.
+    pub trails: Vec<String>,
     /// The harm that clients saw, if the failure itself was found inside the system, with its operations in this run.
     pub harm: Option<(String, Vec<u64>)>,
     /// The possible harm, if clients saw none.
@@ -62,6 +64,7 @@ impl Headline {
                 .map(|bug| (visible(&bug.wrong), visible(&bug.source))),
             cause: cause.map(|cause| cause.headline()),
             why: explanation.map(|explanation| explanation.why(record)).unwrap_or_default(),
+            trails: explanation.map(|explanation| explanation.trails()).unwrap_or_default(),
             risk: cause.and_then(|cause| cause.risk.as_deref()).filter(|_| harm.is_none()).map(visible),
             harm: harm.map(|harm| (harm, seen)),
             exact: is_shortened.then(|| sentence.clone()),

@@ -9,7 +9,7 @@ use super::packed::packed;
 use super::text;
 use super::witness::Witness;
 use crate::trace::TraceLine;
-use crate::transactions::Transaction;
+use crate::transactions::{ShortNames, Transaction};
 
 /// The maximum number of trace lines on a page.
 pub const LINES: usize = 500;
@@ -26,13 +26,17 @@ pub struct LogSection {
 }
 
 impl LogSection {
-    pub fn of(trace: &[TraceLine], witness: Option<&Witness>) -> LogSection {
-        let (first, rows) = around(trace, witness);
+    pub fn of(trace: &[TraceLine], witness: Option<&Witness>, transactions: &[Transaction<'_>]) -> LogSection {
+        let (first, mut rows) = around(trace, witness);
+        name_transactions(&mut rows, transactions);
+
         let [from, to] = [first + 1, first + rows.len()].map(|line| text::grouped(line as u64));
         LogSection {
             total: text::counted(trace.len() as u64, "line"),
             left_out: (rows.len() < trace.len()).then(|| format!("lines {from} to {to}")),
-            packed: all(trace).filter(|_| !trace.is_empty()).map(|text| packed(&text)),
+            packed: all(trace)
+                .filter(|_| !trace.is_empty())
+                .map(|text| packed(&ShortNames::of(transactions).apply(&text))),
             rows,
         }
     }
@@ -66,16 +70,8 @@ impl LogRow {
 
 /// Replaces the identifiers of transactions by their short names, which the headline uses.
 pub fn name_transactions(rows: &mut [LogRow], transactions: &[Transaction<'_>]) {
-    for row in rows {
-        let named = |field: &str| {
-            let (name, value) = field.split_once('=')?;
-            let id: u64 = value.parse().ok()?;
-            let transaction = transactions.iter().find(|transaction| transaction.id == id)?;
-            matches!(name, "transaction" | "prepared").then(|| format!("{name}={}", transaction.name()))
-        };
-        let fields = row.fields.split(' ').map(|field| named(field).unwrap_or_else(|| field.to_owned()));
-        row.fields = fields.collect::<Vec<String>>().join(" ");
-    }
+    let names = ShortNames::of(transactions);
+    rows.iter_mut().for_each(|row| row.fields = names.apply(&row.fields));
 }
 
 /// Returns up to [`LINES`] lines around the witness, or the first ones without a witness. The number is the index of

@@ -1,4 +1,4 @@
-//! The nearest run that passes: its change of the plan, and where nodes first act differently.
+//! The nearest run that passes: its change of the plan, and the steps that have other values in it.
 
 use super::text::{clipped, seconds, shortened};
 use crate::cause::{capitalised, tested};
@@ -33,7 +33,7 @@ pub struct Row {
 
 impl Nearest {
     pub fn of(record: &RunRecord, explanation: &Explanation) -> Option<Nearest> {
-        let nearest = explanation.nearest.as_ref()?;
+        let nearest = explanation.nearest.as_ref().filter(|nearest| !nearest.differences.is_empty())?;
         let row = |action: &Action| Row { time: seconds(action.at), words: shortened(&action.words, 120) };
         let differences = nearest.differences.iter().map(|difference| Divergence {
             node: clipped(&difference.node, 40),

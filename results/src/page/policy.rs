@@ -17,6 +17,7 @@ pub const REPORT_SCRIPT: &str = concat!(
     include_str!("../../templates/payload.js"),
     include_str!("../../templates/drawing.js"),
     include_str!("../../templates/selection.js"),
+    include_str!("../../templates/diagram.js"),
     include_str!("../../templates/timeline.js"),
 );
 

@@ -58,6 +58,7 @@ pub fn explained_finding(
         lines.extend(record.mixed_versions.iter().flat_map(|mixed| labelled("Version", &mixed.describe(), 1)));
     }
     lines.extend(record.needs().iter().flat_map(|needs| labelled("Needs", needs, 2)));
+    lines.extend(explanation.and_then(Explanation::steadiness).iter().flat_map(|words| labelled("Timing", words, 1)));
     lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&ReplayCommand::of(record).line(program))));
     lines.extend(record.keep_command(program).map(|keep| format!("{DIM}Keep{DIM:#}    {}", visible(&keep))));
     lines.join("\n")
@@ -82,6 +83,7 @@ fn reasons(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
         (None, Some(risk)) => labelled("Risk", risk, 2),
         (None, None) => Vec::new(),
     };
+    lines.extend(explanation.trails().iter().flat_map(|trail| labelled("Value", trail, 3)));
     let why = explanation.why(record);
     if !why.is_empty() {
         lines.extend(labelled("Why", &format!("{}.", why.join(". ")), usize::MAX));

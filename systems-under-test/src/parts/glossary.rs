@@ -20,11 +20,11 @@ pub const LOG: &[(&str, &str)] = &[
     ("snapshot-sent", "sent a snapshot to {to}"),
     ("read-begun", "received a read"),
     ("read-confirmed", "answered a read from the state after entry {index}"),
-    ("read-locally", "answered a read of key {key} from its own copy: {value}"),
-    ("read-locally", "answered a read of key {key} from its own copy: nothing"),
+    // The field `value` is only a checksum for lists, and some systems have none.
+    ("read-locally", "answered a read of key {key} from its own copy[, after entry {index}]"),
     ("retry-answered-from-session", "answered a repeated request without applying it again"),
     ("request-refused", "refused a request, because too many were waiting"),
-    ("applied", "applied entry {index}[: key {key} = {value}]"),
+    ("applied", "applied entry {index}[ to key {key}]"),
 ];
 
 /// Events of elections.

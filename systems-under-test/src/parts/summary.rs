@@ -3,13 +3,15 @@
 //! The kind is the outermost variant that is more than an envelope. The detail has the inner variants first, then the
 //! numbers, and as much of the last element of a list as fits.
 
+mod texts;
 mod tree;
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::system::MessageSummary;
+use crate::system::{MessageSummary, WholeMessage};
 
 use super::packet;
+use texts::{Texts, are_numbers, is_data};
 use tree::{Compound, Shape, Tree};
 
 /// For a struct or variant, the names of its first fields, separated by spaces. `_` leaves a field out, and `.` shows
@@ -49,22 +51,31 @@ const BOOKKEEPING: &[&str] = &[
     "digest",
 ];
 /// The length of a detail, in characters. Only its first word can make it longer.
-const LENGTH: usize = 60;
+const LENGTH: usize = 72;
 /// The number of elements that are shown of a list of numbers.
 const ELEMENTS: usize = 4;
 
-/// Summarises a datagram that holds a packet of type `P`.
-pub fn of_datagram<P: Serialize + DeserializeOwned>(datagram: &[u8], names: FieldNames) -> MessageSummary {
+/// Summarises a datagram that holds a packet of type `P`. A reduction may leave gaps in the names of the `nodes`.
+pub fn of_datagram<P: Serialize + DeserializeOwned>(
+    datagram: &[u8],
+    names: FieldNames,
+    nodes: &[String],
+) -> WholeMessage {
     match packet::decode::<P>(datagram) {
-        Some(packet) => summarise(&Tree::of(&packet), names),
-        None => MessageSummary::new("malformed", format!("{} bytes", datagram.len())),
+        Some(packet) => summarise(&Tree::of(&packet), names, nodes),
+        None => WholeMessage {
+            summary: MessageSummary::new("malformed", format!("{} bytes", datagram.len())),
+            content: String::new(),
+        },
     }
 }
 
-fn summarise(packet: &Tree, names: FieldNames) -> MessageSummary {
-    let mut summary = Summary { names, kind: None, words: Vec::new() };
+fn summarise(packet: &Tree, names: FieldNames, nodes: &[String]) -> WholeMessage {
+    let texts = Texts { nodes };
+    let mut summary = Summary { names, texts, kind: None, words: Vec::new() };
     summary.add("", packet, Rank::Field);
     summary.words.sort_by_key(|(rank, _)| *rank);
+
     let mut detail = String::new();
     for (_, word) in &summary.words {
         if !detail.is_empty() && detail.chars().count() + word.chars().count() >= LENGTH {
@@ -72,7 +83,10 @@ fn summarise(packet: &Tree, names: FieldNames) -> MessageSummary {
         }
         detail.extend([if detail.is_empty() { "" } else { " " }, word]);
     }
-    MessageSummary::new(summary.kind.unwrap_or("packet"), detail)
+    WholeMessage {
+        summary: MessageSummary::new(summary.kind.unwrap_or("packet"), detail),
+        content: texts.whole("", packet),
+    }
 }
 
 /// The order of the words of a detail.
@@ -87,19 +101,22 @@ enum Rank {
     Unset,
 }
 
-struct Summary {
+struct Summary<'a> {
     names: FieldNames,
+    texts: Texts<'a>,
     kind: Option<&'static str>,
     words: Vec<(Rank, String)>,
 }
 
-impl Summary {
+impl Summary<'_> {
     fn add(&mut self, name: &str, value: &Tree, rank: Rank) {
         match value {
             Tree::Flag(true) if !name.is_empty() => self.words.push((rank, name.to_owned())),
-            Tree::Flag(false) | Tree::None if rank == Rank::Field => self.push(Rank::Unset, name, &scalar(name, value)),
+            Tree::Flag(false) | Tree::None if rank == Rank::Field => {
+                self.push(Rank::Unset, name, &self.texts.whole(name, value))
+            }
             Tree::Compound(compound) => self.add_compound(name, compound, rank),
-            _ => self.push(rank, name, &scalar(name, value)),
+            _ => self.push(rank, name, &self.texts.whole(name, value)),
         }
     }
 
@@ -120,13 +137,7 @@ impl Summary {
                 self.words.push((Rank::Variant, kebab_case(compound.name)));
                 self.add_fields(compound, Rank::Variant);
             }
-            (Shape::Struct, [("secs", Tree::Number(seconds)), ("nanos", Tree::Number(nanos))]) => {
-                self.push(rank, name, &format!("{}ms", seconds * 1_000 + nanos / 1_000_000));
-            }
-            // A named group of numbers is an identifier or a position, such as a ballot.
-            (Shape::Struct, fields) if !name.is_empty() && fields.len() <= 3 && are_numbers(fields) => {
-                self.push(rank, name, &joined(fields, "."));
-            }
+            (Shape::Struct, _) if let Some(word) = self.texts.word(name, compound) => self.push(rank, name, &word),
             (Shape::Struct, _) => self.add_fields(compound, rank),
         }
     }
@@ -150,21 +161,20 @@ impl Summary {
 
     fn add_list(&mut self, name: &str, list: &Compound, rank: Rank) {
         let elements = &list.fields[..];
-        let is_data = elements.len() > 2 * ELEMENTS && matches!(elements[0].1, Tree::Byte(_));
         match elements {
             [] if name.is_empty() || name == "value" => self.push(rank, name, "[]"),
             [] => self.push(rank, name, "0"),
-            _ if is_data => self.push(rank, name, &format!("{}B", elements.len())),
+            _ if is_data(list) => self.push(rank, name, &format!("{}B", elements.len())),
             _ if are_numbers(elements) => {
                 let skipped = elements.len().saturating_sub(ELEMENTS);
                 let gap = if skipped > 0 { "…," } else { "" };
-                self.push(rank, name, &format!("[{gap}{}]", joined(&elements[skipped..], ",")));
+                self.push(rank, name, &format!("[{gap}{}]", self.texts.joined(&elements[skipped..], ",")));
             }
             [earlier @ .., (_, last)] => {
                 if !name.is_empty() || !earlier.is_empty() {
                     self.push(rank, if name.is_empty() { "count" } else { name }, &elements.len().to_string());
                 }
-                let mut element = Summary { names: self.names, kind: Some(""), words: Vec::new() };
+                let mut element = Summary { kind: Some(""), words: Vec::new(), ..*self };
                 element.add("", last, Rank::Variant);
                 let words: Vec<&str> = element.words.iter().take(ELEMENTS).map(|(_, word)| &**word).collect();
                 let gap = if earlier.is_empty() { "" } else { "…, " };
@@ -172,26 +182,6 @@ impl Summary {
                 self.words.push((rank, format!("[{gap}{}]", words.join(" "))));
             }
         }
-    }
-}
-
-fn are_numbers(fields: &[(&str, Tree)]) -> bool {
-    fields.iter().all(|(_, value)| matches!(value, Tree::Byte(_) | Tree::Number(_)))
-}
-
-fn joined(fields: &[(&str, Tree)], separator: &str) -> String {
-    fields.iter().map(|(name, value)| scalar(name, value)).collect::<Vec<_>>().join(separator)
-}
-
-fn scalar(name: &str, value: &Tree) -> String {
-    match value {
-        Tree::None | Tree::Compound(_) => "nil".to_owned(),
-        Tree::Flag(flag) => flag.to_string(),
-        Tree::Byte(depth) if name == "depth" => depth.to_string(),
-        // Apart from bookkeeping and raw data, the other bytes in packets are of type `NodeId`.
-        Tree::Byte(node) => format!("n{}", u32::from(*node) + 1),
-        Tree::Number(number) => number.to_string(),
-        Tree::Text(text) => text.clone(),
     }
 }
 

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use shakedown_built_in::explore::explorers;
 use shakedown_checkers::parallel;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::campaign::{self, Campaign, Job, cause};
@@ -355,10 +356,17 @@ fn advice(arguments: &RunArguments, first: u64, records: &[RunRecord]) -> Option
     let seeds = records.iter().map(|record| record.seed + 1 - first).max()?;
     let is_defect = arguments.what.defect.is_some();
     (is_default && arguments.at_most.is_none()).then(|| match is_defect {
-        true => format!("More: --seeds {seeds}..{}", 10 * seeds),
+        true => format!("More: --seeds {seeds}..{}{}", 10 * seeds, exploration(&records[0]).unwrap_or_default()),
         false if seeds == 1 => "1 seed per mode is a smoke test. More: --seeds 0..100".to_owned(),
         false => format!("{seeds} seeds per mode are a smoke test. More: --seeds 0..100"),
     })
+}
+
+/// Suggests `explore` for a planted defect, which may need an order of events that few seeds have.
+fn exploration(RunRecord { system, mode, defect, .. }: &RunRecord) -> Option<String> {
+    let explorer = explorers().into_iter().find(|explorer| explorer.system().name == *system)?;
+    let command = format!("{} explore {system}/{mode} --defect {}", program(), defect.as_ref()?);
+    explorer.explores(explorer.system().mode(mode)?).then(|| format!(", or every order of a few events: {command}"))
 }
 
 /// Stops the campaign at the first interrupt, and the process at the second.

@@ -20,7 +20,7 @@ pub fn messages(tap: &Tap, passages: &[Passage], nodes: &[String]) -> Vec<Messag
     for (number, tapped) in tap.messages.iter().enumerate() {
         let (label, is_overhead) = match &tapped.content {
             Content::Datagram(bytes) => (plain::label(bytes), false),
-            Content::Described(summary) => (label::new(&summary.kind, &summary.detail), false),
+            Content::Described(message) => (label::described(message), false),
             Content::Omitted(size) => (label::size(*size), false),
             Content::Close => (label::new("close", ""), true),
             Content::Reset => (label::new("reset", ""), true),

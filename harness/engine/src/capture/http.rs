@@ -28,8 +28,11 @@ fn request(cursor: &mut Cursor<'_>) -> Option<Frame> {
     let head = Head::read(cursor)?;
     let (method, target) = head.line.strip_suffix(['0', '1'])?.strip_suffix(" HTTP/1.")?.split_once(' ')?;
     let target = label::without_credentials(target);
-    let detail = format!("{target} {}", head.detail(&head.body(cursor).unwrap_or_default()));
-    Some(Frame::new(start..cursor.offset, label::with_detail_length(method, &detail, DETAIL_LENGTH)))
+    let body = head.body(cursor).unwrap_or_default();
+
+    let [detail, whole] = head.details(&body).map(|text| format!("{target} {text}"));
+    let label = label::with_whole(label::with_detail_length(method, &detail, DETAIL_LENGTH), &whole);
+    Some(Frame::new(start..cursor.offset, label))
 }
 
 fn response(cursor: &mut Cursor<'_>, answers_head: bool) -> Option<Frame> {
@@ -42,9 +45,11 @@ fn response(cursor: &mut Cursor<'_>, answers_head: bool) -> Option<Frame> {
         // A body without a length ends with the connection.
         false => head.body(cursor).unwrap_or_else(|| cursor.take_at_most(usize::MAX).to_vec()),
     };
+
+    let [detail, whole] = head.details(&body);
     Some(Frame {
         range: start..cursor.offset,
-        label: label::new(status, &head.detail(&body)),
+        label: label::with_whole(label::new(status, &detail), &whole),
         is_overhead: is_interim,
         session: None,
     })
@@ -84,11 +89,13 @@ impl<'a> Head<'a> {
         Some(body)
     }
 
-    fn detail(&self, body: &[u8]) -> String {
+    /// The main headers with an excerpt of the body, and with all of it.
+    fn details(&self, body: &[u8]) -> [String; 2] {
         let header = |name: &&str| {
             let value = label::shortened(self.header(name)?.trim_matches('"'), HEADER_LENGTH);
             Some(format!("{name}={value} "))
         };
-        SHOWN_HEADERS.iter().filter_map(header).chain([plain::excerpt(body)]).collect()
+        [plain::excerpt(body), plain::whole(body)]
+            .map(|body| SHOWN_HEADERS.iter().filter_map(header).chain([body]).collect())
     }
 }

@@ -15,14 +15,34 @@ const VALUE_LENGTH: usize = 24;
 /// `None` unless the bytes are a JSON object, array or string.
 pub fn label(bytes: &[u8]) -> Option<Label> {
     let (kind, detail) = summary(bytes)?;
-    Some(label::new(kind.as_deref().unwrap_or("JSON"), &detail))
+    Some(label::with_whole(label::new(kind.as_deref().unwrap_or("JSON"), &detail), &whole(bytes)?))
 }
 
 /// The label of a message that is parsed already.
 pub fn label_of_json(message: &Value) -> Label {
     let mut summary = Summary::default();
     summary.add("", message);
-    label::new(summary.kind.as_deref().unwrap_or("JSON"), &summary.words.join(" "))
+    let label = label::new(summary.kind.as_deref().unwrap_or("JSON"), &summary.words.join(" "));
+    label::with_whole(label, &without_credentials(message.clone()).to_string())
+}
+
+/// The text of a JSON value without its credentials.
+pub fn whole(bytes: &[u8]) -> Option<String> {
+    Some(without_credentials(serde_json::from_slice(bytes).ok()?).to_string())
+}
+
+fn without_credentials(value: Value) -> Value {
+    match value {
+        Value::Array(elements) => elements.into_iter().map(without_credentials).collect(),
+        Value::Object(mut fields) => {
+            for (name, value) in &mut fields {
+                *value =
+                    if label::is_credential(name) { label::HIDDEN.into() } else { without_credentials(value.take()) };
+            }
+            Value::Object(fields)
+        }
+        scalar => scalar,
+    }
 }
 
 /// Like [`label()`], as one text.

@@ -2,11 +2,14 @@
 
 use shakedown_history::internal::printable;
 use shakedown_results::traffic::Label;
+use shakedown_system::WholeMessage;
 
 /// The maximum number of characters of a kind.
 const KIND_LENGTH: usize = 40;
 /// The maximum number of characters of a detail.
 const DETAIL_LENGTH: usize = 64;
+/// The maximum number of characters of a whole message.
+const WHOLE_LENGTH: usize = 4_000;
 
 /// Parts of the names of credentials. A bare `token` is missing, because it often is a fencing token.
 const CREDENTIALS: [&str; 10] = [
@@ -47,12 +50,23 @@ pub fn new(kind: &str, detail: &str) -> Label {
 
 /// Like [`new`], for a detail that may have `length` characters.
 pub fn with_detail_length(kind: &str, detail: &str, length: usize) -> Label {
-    Label { kind: shortened(kind, KIND_LENGTH), detail: shortened(detail, length) }
+    let label = Label { kind: shortened(kind, KIND_LENGTH), detail: shortened(detail, length), whole: String::new() };
+    if detail.len() > length { with_whole(label, detail) } else { label }
+}
+
+pub fn with_whole(label: Label, whole: &str) -> Label {
+    Label { whole: shortened(whole, WHOLE_LENGTH), ..label }
+}
+
+/// The detail may be longer than usual, because reports shorten the identifiers of transactions in it.
+pub fn described(WholeMessage { summary, content }: &WholeMessage) -> Label {
+    let label = with_detail_length(&summary.kind, &summary.detail, 2 * DETAIL_LENGTH);
+    if content.is_empty() { label } else { with_whole(label, content) }
 }
 
 /// The label of a message whose content is unknown.
 pub fn size(bytes: usize) -> Label {
-    Label { kind: "data".to_owned(), detail: format!("{bytes} byte{}", if bytes == 1 { "" } else { "s" }) }
+    new("data", &format!("{bytes} byte{}", if bytes == 1 { "" } else { "s" }))
 }
 
 /// The text on one line, with at most `length` characters.
@@ -74,5 +88,5 @@ pub fn text(bytes: &[u8]) -> Option<&str> {
 
 /// The bytes as text, or else their size: `<12 bytes>`.
 pub fn value(bytes: &[u8]) -> String {
-    text(bytes).map_or_else(|| format!("<{}>", size(bytes.len()).detail), |text| shortened(text, DETAIL_LENGTH))
+    text(bytes).map_or_else(|| format!("<{}>", size(bytes.len()).detail), |text| shortened(text, WHOLE_LENGTH))
 }

@@ -36,6 +36,11 @@ pub fn excerpt(bytes: &[u8]) -> String {
     json::excerpt(bytes).unwrap_or_else(|| label::without_credentials(&label::value(bytes)))
 }
 
+/// Like [`excerpt`], with all fields of JSON.
+pub fn whole(bytes: &[u8]) -> String {
+    json::whole(bytes).unwrap_or_else(|| excerpt(bytes))
+}
+
 /// The size, with the first words or else the first bytes.
 fn binary(bytes: &[u8]) -> Label {
     let words =

@@ -212,13 +212,20 @@ impl<'a> Session<'a> {
             ["INSERT", _, rows] => format!("INSERT {rows}"),
             ref words => words.join(" "),
         };
+
+        let rows = response.messages.iter().filter(|message| message.0 == b'D');
+        let rows: Vec<String> = rows.map(|row| self.row(row.1)).collect();
+        label::new(&kind, &rows.join("| "))
+    }
+
+    fn row(&self, mut row: Cursor<'a>) -> String {
         let type_of = |at: usize| self.columns.get(at).map(|column| column.1);
-        let row = response.first(b'D').and_then(|mut row| values(&mut row, &self.formats, type_of)).unwrap_or_default();
+        let row = values(&mut row, &self.formats, type_of).unwrap_or_default();
         let named = row.iter().enumerate().map(|(at, value)| match self.columns.get(at) {
             Some((name, _)) => format!("{name}={value} "),
             None => format!("{value} "),
         });
-        label::new(&kind, &named.collect::<String>())
+        named.collect()
     }
 }
 

@@ -8,8 +8,8 @@ use super::label;
 
 /// The commands with which drivers set up a connection. Their arguments are not shown, as they may hold a password.
 const HANDSHAKE: [&str; 4] = ["HELLO", "AUTH", "CLIENT", "SELECT"];
-/// The number of scalars that are shown of a value.
-const SCALARS: usize = 12;
+/// The number of scalars that are kept of a value: more than a whole label has room for.
+const SCALARS: usize = 2_001;
 /// The number of characters that are shown of an argument, so that a script leaves room for its keys.
 const ARGUMENT_LENGTH: usize = 28;
 
@@ -53,10 +53,10 @@ fn command(cursor: &mut Cursor<'_>) -> Option<Frame> {
     let name = words.first()?.to_ascii_uppercase();
     let is_overhead = HANDSHAKE.contains(&&*name);
     let arguments: Vec<String> = words[1..].iter().map(|word| label::shortened(word, ARGUMENT_LENGTH)).collect();
-    let detail = if is_overhead { String::new() } else { arguments.join(" ") };
+    let [detail, whole] = if is_overhead { Default::default() } else { [arguments.join(" "), words[1..].join(" ")] };
     Some(Frame {
         range: start..cursor.offset,
-        label: label::with_detail_length(&name, &detail, 4 * ARGUMENT_LENGTH),
+        label: label::with_whole(label::with_detail_length(&name, &detail, 4 * ARGUMENT_LENGTH), &whole),
         is_overhead,
         session: None,
     })

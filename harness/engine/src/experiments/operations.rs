@@ -74,7 +74,7 @@ pub fn words(operation: Operation<'_>) -> String {
 }
 
 /// Examples: `read key 1`, `write key 1 = 5`, `add 7`.
-pub fn request_words(operation: Operation<'_>) -> String {
+fn request_words(operation: Operation<'_>) -> String {
     let function = operation.function();
     match (operation.key(), operation.argument()) {
         (None, Value::Nil) => function.to_owned(),

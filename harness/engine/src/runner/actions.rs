@@ -117,6 +117,7 @@ impl Run {
         };
         self.nemesis.count_effect(fault, "bytes lost", lost);
         self.emit(node, event, vec![("bytes", FieldValue::Number(lost))]);
+        self.collect_syncs();
     }
 
     pub(super) fn stop(&mut self, node: Host, sudden: bool) {

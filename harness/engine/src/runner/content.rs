@@ -1,9 +1,13 @@
 //! Fills the tap of a run that records content. In other runs, these methods do nothing.
 
 use super::Run;
+use crate::simulation::file_system::FileSystem;
 use crate::simulation::host::Host;
 use crate::simulation::tap::{Content, Cut, Depth, Tap};
 use crate::untyped::Cluster;
+
+/// The number of changes of files that a run keeps.
+const MOST_CHANGES: usize = 50_000;
 
 impl Run {
     /// Starts the recording.
@@ -15,11 +19,17 @@ impl Run {
         }
     }
 
-    /// Records the syncs of this step. They are taken from the disks, because a node's other threads sync too.
+    /// Records the syncs and changes of files in this step. They are taken from the disks, because a node's other threads sync too.
     pub(super) fn collect_syncs(&mut self) {
         let Some(tap) = &mut self.fabric.tap else { return };
         for (node, machine) in self.machines.iter().enumerate() {
-            tap.syncs.extend(machine.disk.take_syncs().into_iter().map(|sync| (self.step, node, sync)));
+            for mut sync in machine.disk.take_syncs() {
+                sync.changes_before += tap.files.len();
+                tap.syncs.push((self.step, node, sync));
+            }
+
+            let changes = machine.disk.with_files(FileSystem::take_log).into_iter();
+            tap.files.extend(changes.take(MOST_CHANGES - tap.files.len()).map(|change| (self.step, node, change)));
         }
     }
 
@@ -33,10 +43,13 @@ impl Run {
     /// Ends the recording, and lets the system describe its datagrams.
     pub(super) fn take_content(&mut self, cluster: &dyn Cluster) -> Option<Box<Tap>> {
         let mut tap = self.fabric.tap.take()?;
-        (tap.logs, tap.ended) = (self.recording.take_logs(), self.step);
+        tap.logs = self.recording.take_logs();
+        tap.sources = self.recording.take_sources();
+        tap.ended = self.step;
+
         for message in &mut tap.messages {
             if let Content::Datagram(bytes) = &message.content
-                && let Some(summary) = cluster.describe_message(bytes)
+                && let Some(summary) = cluster.whole_message(bytes, &self.nodes)
             {
                 message.content = Content::Described(Box::new(summary));
             }

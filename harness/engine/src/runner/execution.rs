@@ -161,6 +161,12 @@ impl Execution {
         self.tap.iter().flat_map(|tap| &tap.logs).map(|event| TraceLine::from(Line { event, nodes })).collect()
     }
 
+    /// The events of the service with their places in the code, if they were recorded.
+    pub(crate) fn sources(&self, nodes: &[String]) -> Vec<(TraceLine, String)> {
+        let sources = self.tap.iter().flat_map(|tap| &tap.sources);
+        sources.map(|(event, source)| (Line { event, nodes }.into(), source.clone())).collect()
+    }
+
     /// See [`landmarks`].
     pub(crate) fn landmarks(&self) -> impl Iterator<Item = &TraceEvent> {
         landmarks(self.trace_file.as_deref(), &self.trace)

@@ -287,6 +287,7 @@ impl SimulatedDisk {
     /// If the disk fails.
     pub async fn sync_file(&self, inode: &Inode, path: &Path) -> io::Result<()> {
         let until = inode.content().changes();
+        let path = &self.with_files(|files| files.present_name(inode, path));
         let persisted = self.synchronise(Some(path)).await;
         end_sync(inode, until, persisted)
     }
@@ -297,6 +298,7 @@ impl SimulatedDisk {
     /// If the disk fails.
     pub fn sync_file_blocking(&self, inode: &Inode, path: &Path) -> io::Result<()> {
         let until = inode.content().changes();
+        let path = &self.with_files(|files| files.present_name(inode, path));
         let persisted = self.synchronise_blocking(path);
         self.check_process()?;
         end_sync(inode, until, persisted)
@@ -351,7 +353,7 @@ impl SimulatedDisk {
             let mut state = self.state();
             state.is_used = true;
             state.cross("sync");
-            let State { faults, effects, syncs, .. } = &mut *state;
+            let State { faults, effects, syncs, file_system, .. } = &mut *state;
             for ActiveFault { id: fault, what, chance } in faults {
                 match *what {
                     DiskFault::SlowSync(more) => {
@@ -371,7 +373,12 @@ impl SimulatedDisk {
             }
             if let Some(syncs) = syncs {
                 let file = path.map(shown);
-                syncs.push(BegunSync { lasts: latency, is_faulty: fails || lies, file });
+                syncs.push(BegunSync {
+                    lasts: latency,
+                    is_faulty: fails || lies,
+                    file,
+                    changes_before: file_system.logged(),
+                });
             }
         }
         spans::record_sync(latency);

@@ -5,6 +5,7 @@
 //! sync the parent of their data directory.
 
 mod inode;
+pub(crate) mod log;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -15,6 +16,7 @@ use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 pub use inode::Inode;
+use log::{Action, LoggedChange};
 
 /// The file or directory at a path.
 #[derive(Clone, Debug)]
@@ -47,6 +49,8 @@ pub struct FileSystem {
     imported: BTreeSet<PathBuf>,
     /// The number of files so far.
     created: u64,
+    /// `None` unless the run records its content.
+    log: Option<Vec<LoggedChange>>,
 }
 
 impl Default for FileSystem {
@@ -55,7 +59,7 @@ impl Default for FileSystem {
         let leaves = [absolute("."), absolute(std::env::temp_dir())];
         let directories = leaves.iter().flat_map(|leaf| leaf.ancestors()).map(Path::to_owned).collect();
         let (files, durable, unsynced, imported) = Default::default();
-        FileSystem { directories, files, durable, unsynced, imported, created: 0 }
+        FileSystem { directories, files, durable, unsynced, imported, created: 0, log: None }
     }
 }
 
@@ -92,6 +96,7 @@ impl FileSystem {
             Ok(entry) => {
                 if let (Entry::File(inode), true) = (&entry, truncate) {
                     inode.content().set_length(0, now);
+                    self.log_content(Action::Resize, inode, path, &[]);
                 }
                 Ok(entry)
             }
@@ -263,14 +268,22 @@ impl FileSystem {
     /// Simulates a power loss. Returns the number of lost bytes.
     pub fn lose_power(&mut self, chance: &mut Xoshiro256PlusPlus) -> u64 {
         let kept = if self.unsynced.is_empty() { 0 } else { chance.random_range(0..=self.unsynced.len()) };
-        for change in self.unsynced.drain(..).take(kept) {
+        for change in self.unsynced.drain(..kept) {
             set_names(&mut self.durable, change);
         }
+        for change in std::mem::take(&mut self.unsynced) {
+            self.log_names(&change, true);
+        }
+
         let gone = self.files.iter().filter(|(path, _)| !self.durable.contains_key(*path));
         let mut lost = gone.map(|(_, inode)| inode.content().bytes.len() as u64).sum();
         self.files.clone_from(&self.durable);
         for (path, inode) in in_order(&self.files) {
+            let before = self.log.is_some().then(|| inode.content().bytes.clone());
             lost += inode.content().lose_power(chance);
+            if let (Some(log), Some(before)) = (&mut self.log, before) {
+                log.extend(log::lost_part(path, &before, &inode.content().bytes));
+            }
             self.directories.extend(path.ancestors().skip(1).map(Path::to_owned));
         }
         lost
@@ -293,6 +306,7 @@ impl FileSystem {
 
     fn rename_all(&mut self, names: Vec<(PathBuf, Option<Inode>)>) {
         if !names.is_empty() {
+            self.log_names(&names, false);
             set_names(&mut self.files, names.clone());
             self.unsynced.push(names);
         }

@@ -37,6 +37,8 @@ struct Recorder {
     events: Vec<TraceEvent>,
     /// The events that the trace leaves out, if [`Recording::keep_logs`] was called.
     logs: Vec<TraceEvent>,
+    /// Under the same condition, the events of the service with their places in the code.
+    sources: Vec<(TraceEvent, String)>,
     exits: Vec<ProcessExit>,
     /// The number of events at the time when a spawned task panicked.
     panicked_at: Option<usize>,
@@ -91,6 +93,11 @@ impl Recording {
     /// Also records the log lines that the trace leaves out.
     pub fn keep_logs(&self) {
         KEEPS_LOGS.set(true);
+    }
+
+    /// Returns the service's events since [`Recording::keep_logs`], each with its file and line.
+    pub fn take_sources(&self) -> Vec<(TraceEvent, String)> {
+        record(|recorder| std::mem::take(&mut recorder.sources)).unwrap_or_default()
     }
 
     /// Returns the log lines that were recorded since [`Recording::keep_logs`].

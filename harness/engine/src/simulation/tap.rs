@@ -6,10 +6,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use shakedown_system::MessageSummary;
+use shakedown_system::WholeMessage;
 
 use super::event::TraceEvent;
 use super::fabric::Due;
+use super::file_system::log::LoggedChange;
 use super::host::{Extra, Host};
 
 /// The number of bytes of content that a run keeps. Later messages are known by their size only.
@@ -30,7 +31,7 @@ pub type Ends = (SocketAddr, SocketAddr);
 pub enum Content {
     Datagram(Vec<u8>),
     /// A datagram that its system has described.
-    Described(Box<MessageSummary>),
+    Described(Box<WholeMessage>),
     Connect(Ends),
     Data(Ends, Vec<u8>),
     Close,
@@ -68,6 +69,8 @@ pub struct BegunSync {
     /// True if the sync fails, or succeeds without persisting.
     pub is_faulty: bool,
     pub file: Option<String>,
+    /// The number of earlier changes of files: those of its disk in this step, or in a [`Tap`] all.
+    pub changes_before: usize,
 }
 
 /// An event that ends the connections of a host.
@@ -88,6 +91,9 @@ pub struct Tap {
     /// Each cut with the step from which it takes effect.
     pub cuts: Vec<(u64, Host, Cut)>,
     pub logs: Vec<TraceEvent>,
+    pub(crate) files: Vec<(u64, Host, LoggedChange)>,
+    /// The events of the service, each with its place in the code.
+    pub sources: Vec<(TraceEvent, String)>,
     /// The step in which the run ended.
     pub ended: u64,
     /// The total size of all content, including that which was omitted.

@@ -26,6 +26,22 @@ pub fn of(workload: WorkloadKind, history: &History) -> Json {
     }
 }
 
+/// The figures of `results.edn` by which the challenges are judged, each with its name.
+pub fn for_page(results: &Json) -> Vec<(String, String)> {
+    // The name, the place, the decimals and the unit.
+    let figures = [
+        ("messages between servers", "/net/servers/msg-count", 0, ""),
+        ("of these, per operation", "/net/servers/msgs-per-op", 2, ""),
+        ("median stable latency", "/workload/stable-latencies/0.5", 0, " ms"),
+        ("maximum stable latency", "/workload/stable-latencies/1", 0, " ms"),
+        ("share of operations ok", "/availability/ok-fraction", 3, ""),
+    ];
+    let figures = figures.into_iter().filter_map(|(name, place, decimals, unit)| {
+        Some((name.to_owned(), format!("{:.decimals$}{unit}", results.pointer(place)?.as_f64()?)))
+    });
+    figures.collect()
+}
+
 fn of_set(history: &History) -> Json {
     let missing = final_reads(history).into_iter().flat_map(|read| missing_in(history, read));
     let missing: BTreeSet<&Value> = missing.map(|add| add.argument()).collect();

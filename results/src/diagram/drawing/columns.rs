@@ -11,7 +11,7 @@ use crate::page::text::visible;
 /// Beyond this number of columns, clients without an operation of the proof share one.
 const UNSHARED: usize = 7;
 /// The picture grows beyond its usual width to keep this distance between lanes.
-const NARROWEST: i32 = 56;
+const NARROWEST: i32 = 72;
 
 pub struct Columns<'a> {
     /// `None` is the column that clients share.

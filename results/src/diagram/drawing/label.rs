@@ -44,6 +44,7 @@ impl Label {
         let plate = match row.kind {
             _ if row.is_wrong => "wrong-row",
             Kind::Fault => "fault-row",
+            _ if !row.values.is_empty() => "value-row",
             _ => "plate",
         };
         let y = top + if row.arrows.is_empty() { ROW / 2 + 4 } else { 11 };
@@ -70,11 +71,12 @@ fn spans(row: &Row, room: usize) -> Vec<(&'static str, String)> {
         ("mark", if row.is_wrong { verdict.to_owned() } else { String::new() }),
         ("strong", row.title.clone()),
         (text_class, text),
+        ("strong", row.result(room / 3)),
         ("remark", row.remark()),
     ];
     let mut room = room;
-    // Room goes to the verdict first, then to the remark, the letter, the title and the details.
-    for part in [1, 4, 0, 2, 3] {
+    // Room goes to the verdict first, then to the remark, the result, the letter, the title and the details.
+    for part in [1, 5, 4, 0, 2, 3] {
         let text = &mut spans[part].1;
         // A single column stays free for the ellipsis of the details.
         *text = fitted(text, room.saturating_sub(if part == 3 { 1 } else { 3 }));

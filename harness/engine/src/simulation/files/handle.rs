@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use super::mount;
 use crate::simulation::disk::SimulatedDisk;
+use crate::simulation::file_system::log::Action;
 use crate::simulation::file_system::{Access, Entry, Inode, absolute};
 use crate::simulation::time;
 
@@ -75,12 +76,14 @@ impl Handle {
     }
 
     pub fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<usize> {
-        let mut content = self.writable()?.content();
+        let inode = self.writable()?;
+        let mut content = inode.content();
         let at = if self.access.append { content.bytes.len() } else { offset(at)? };
         let end = at.checked_add(bytes.len()).ok_or(ErrorKind::FileTooLarge)?;
         self.disk.check_room(end.saturating_sub(content.bytes.len()))?;
         if !bytes.is_empty() {
             content.write(at, bytes, now());
+            self.disk.with_files(|files| files.log_content(Action::Write, inode, &self.path, bytes));
         }
         Ok(bytes.len())
     }
@@ -111,11 +114,13 @@ impl Handle {
     }
 
     pub fn set_length(&self, length: u64) -> io::Result<()> {
-        let mut content = self.writable()?.content();
+        let inode = self.writable()?;
+        let mut content = inode.content();
         let length = offset(length)?;
         self.disk.cross("truncate");
         self.disk.check_room(length.saturating_sub(content.bytes.len()))?;
         content.set_length(length, now());
+        self.disk.with_files(|files| files.log_content(Action::Resize, inode, &self.path, &content.bytes));
         Ok(())
     }
 

@@ -53,6 +53,15 @@ fn is_log(metadata: &Metadata<'_>) -> bool {
     metadata.is_event() && *metadata.level() <= most_verbose && !metadata.target().starts_with("turmoil")
 }
 
+/// Example: `main.rs:12`. Built-in systems emit all their events from one function, so those have no useful place.
+fn source_of(metadata: &Metadata<'_>) -> Option<String> {
+    let package = metadata.module_path()?.split("::").next()?;
+    if matches!(package, "shakedown_systems" | "shakedown_stand_ins" | "shakedown_engine") {
+        return None;
+    }
+    Some(format!("{}:{}", file_name(metadata.file()?), metadata.line()?))
+}
+
 /// Records a log line. Unlike an event of the trace, it does not count as activity, which could change the run.
 fn keep_log(event: &Event<'_>, host: Host, operation: Option<u64>) {
     let mut fields = Fields::default();
@@ -69,9 +78,9 @@ fn keep_log(event: &Event<'_>, host: Host, operation: Option<u64>) {
         }
     }
     fields.extend(operation.map(|operation| ("operation", FieldValue::Number(operation))));
-    if let (Some(file), Some(line)) = (event.metadata().file(), event.metadata().line()) {
+    if let Some(source) = source_of(event.metadata()) {
         fields.iter_mut().filter(|(field, _)| *field == "source").for_each(|(field, _)| *field = "source_");
-        fields.push(("source", FieldValue::Text(format!("{}:{line}", file_name(file)))));
+        fields.push(("source", FieldValue::Text(source)));
     }
     record(|recorder| {
         if host != NOBODY && recorder.logs.len() < MAX_LOGS {
@@ -115,8 +124,12 @@ impl Subscriber for Listener {
             if let Some(operation) = operation {
                 fields.fields.push(("operation", FieldValue::Number(operation)));
             }
-            let event = fields.event.unwrap_or("log");
-            recorder.events.push(TraceEvent { time: now(), host, event, fields: fields.fields });
+
+            let traced = TraceEvent { time: now(), host, event: fields.event.unwrap_or("log"), fields: fields.fields };
+            if KEEPS_LOGS.get() && recorder.sources.len() < MAX_LOGS {
+                recorder.sources.extend(source_of(event.metadata()).map(|source| (traced.clone(), source)));
+            }
+            recorder.events.push(traced);
         });
         count_activity();
     }
