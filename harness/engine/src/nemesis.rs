@@ -43,6 +43,8 @@ pub struct Nemesis {
     down: Vec<u32>,
     /// Number of faults that keep each node suspended.
     suspended: Vec<u32>,
+    /// The end of the last pause of each node.
+    resumed: Vec<u64>,
     /// For each node, the number of faults that stop its clock, and the time of the first one.
     frozen: Vec<(u32, u64)>,
     /// The nodes with a second process.
@@ -158,6 +160,7 @@ impl Nemesis {
             rules: Vec::new(),
             down: vec![0; nodes.len()],
             suspended: vec![0; nodes.len()],
+            resumed: vec![0; nodes.len()],
             frozen: vec![(0, 0); nodes.len()],
             twins: BTreeMap::new(),
             installed: nodes.iter().map(|_| Installed::FIRST).collect(),
@@ -375,9 +378,11 @@ impl Nemesis {
             return true;
         }
         let now = self.now;
+        // A paused process sees the error only when it continues.
+        let resumed = if is_disk_error { self.resumed[node] } else { 0 };
         let explains = |fault: &&mut ActiveFault| {
             let Impact::Disk { fault: what, .. } = fault.spec.fault.begin(&self.cluster) else { return false };
-            let until = fault.ended.map(|ended| ended + AFTERMATH_MS * self.timeout_factor);
+            let until = fault.ended.map(|ended| ended.max(resumed) + AFTERMATH_MS * self.timeout_factor);
             fault.disk_effects_on.contains(&node)
                 && match what {
                     DiskFault::SlowSync(_) => false,

@@ -258,6 +258,7 @@ impl Nemesis {
     fn resume(&mut self, node: Host, actions: &mut Vec<Action>) {
         if self.suspended[node] == 1 {
             actions.push(Action::Pause { node, suspended: false });
+            self.resumed[node] = self.now;
         }
         self.suspended[node] = self.suspended[node].saturating_sub(1);
     }
