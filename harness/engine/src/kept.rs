@@ -7,6 +7,7 @@
 //! ```
 
 mod acceptance;
+mod budget;
 mod file;
 mod keeping;
 mod packed;
@@ -38,16 +39,21 @@ pub struct KeptFailure {
     needs: Needs,
     /// The number of runs of `plan`. All but the first are variants.
     runs: u16,
+    /// True if the failure shows without the final reads, so that the variants skip those.
+    #[serde(default)]
+    ends_early: bool,
+    #[serde(with = "packed")]
     pub plan: Plan,
-    /// Plans from before the end of the reduction, which depend less on their timing.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    larger: Vec<LargerPlan>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    original: Option<Original>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TestName {
     pub program: String,
+    /// True for a program in the folder `tests`.
+    pub is_integration: bool,
     pub name: String,
     /// The position among the tests that one function runs, from 1.
     pub call: u32,
@@ -65,9 +71,10 @@ struct Needs {
     operations: Vec<String>,
 }
 
+/// The plan before its reduction. Among its many operations, a fault meets one under most timings.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct LargerPlan {
+struct Original {
     runs: u16,
     #[serde(with = "packed")]
     plan: Plan,
@@ -80,12 +87,12 @@ impl KeptFailure {
     }
 
     pub fn plans(&self) -> impl Iterator<Item = &Plan> {
-        self.larger.iter().map(|larger| &larger.plan).chain([&self.plan])
+        self.original.iter().map(|original| &original.plan).chain([&self.plan])
     }
 
     /// A planted defect stands for the code under test, so it is that of the present campaign.
     pub fn plant(&mut self, defect: Option<&str>) {
-        for plan in self.larger.iter_mut().map(|larger| &mut larger.plan).chain([&mut self.plan]) {
+        for plan in self.original.iter_mut().map(|original| &mut original.plan).chain([&mut self.plan]) {
             plan.defect = defect.map(str::to_owned);
         }
     }

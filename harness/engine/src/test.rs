@@ -260,6 +260,7 @@ where
     pub fn run(self) {
         let checked = match seeds::asked_for(self.seeds.clone()) {
             Ok(seeds) if seeds.is_empty() && !self.seeds.is_empty() => {
+                CALLS.set(CALLS.get() + 1);
                 return println!("no seeds in this part");
             }
             Ok(seeds) => {
@@ -329,7 +330,7 @@ where
         let name = name_of_the_test();
         let out = self.out.unwrap_or_else(|| target().join("shakedown").join(folder_of(&name)));
         let call = CALLS.replace(CALLS.get() + 1) + 1;
-        let regressions = Regressions::read(&name, call, &pairing.system().name);
+        let regressions = Regressions::read(&name, call);
         let test = ErasedTest {
             pairing: &Accepting::new(&pairing, &regressions.files),
             plans: &pairing,

@@ -6,10 +6,11 @@ use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use crate::chance::Seed;
-use crate::faults::{FaultKind, Group};
-use crate::plan::{Branch, Fault, Harsh, LASTING_MS, Moment, Plan};
+use crate::faults::{Group, Need};
+use crate::plan::{Branch, Harsh, LASTING_MS, Moment, Plan};
 use crate::shrink::lasting_until;
 use crate::simulation::choices::{Chance, Choice};
+use crate::spec::FaultSpec;
 
 /// The largest shifts of a variant. Some failures need a certain millisecond, and others a later timeout.
 const REACH_MS: [i64; 8] = [1, 2, 2, 4, 4, 10, 25, 60];
@@ -43,8 +44,11 @@ pub fn shifted(plan: &Plan, nth: u64) -> Plan {
     extend(&mut plan, 2 * reach_ms.unsigned_abs());
 
     // The steps of a rollout have an order.
-    if plan.faults.iter().all(|fault| FaultKind::group(fault.fault.name()) != Some(Group::Rollout)) {
-        plan.faults.iter_mut().for_each(|fault| shifts.move_fault(fault, from_ms, late_ms));
+    if let Ok(mut faults) = plan.fault_specs()
+        && faults.iter().all(|fault| fault.kind().group() != Group::Rollout)
+    {
+        faults.iter_mut().for_each(|fault| shifts.move_fault(fault, from_ms, late_ms));
+        plan = plan.with_faults(&faults);
     }
     shifts.move_operations(&mut plan, from_ms, late_ms);
     plan
@@ -100,14 +104,15 @@ impl Shifts {
         if self.chance.random_bool(probability) { self.chance.random_range(-self.reach_ms..=self.reach_ms) } else { 0 }
     }
 
-    fn move_fault(&mut self, fault: &mut Fault, from_ms: u64, late_ms: i64) {
+    fn move_fault(&mut self, fault: &mut FaultSpec, from_ms: u64, late_ms: i64) {
         let (begins_ms, late_ms) = match &mut fault.begins {
             Moment::At { at_ms } if *at_ms >= from_ms => (at_ms, late_ms),
             Moment::At { at_ms: time } | Moment::On { plus_ms: time, .. } => (time, 0),
         };
         *begins_ms = begins_ms.saturating_add_signed(late_ms + self.draw(0.3));
 
-        if (1..LASTING_MS).contains(&fault.lasts_ms) {
+        // The time after a signal is the grace period that the test has promised.
+        if (1..LASTING_MS).contains(&fault.lasts_ms) && !fault.kind().needs(Need::Signals) {
             // A reduction has made the fault as short as it could.
             let factor = if self.chance.random_bool(0.15) { 2 } else { 1 };
             fault.lasts_ms = (factor * fault.lasts_ms).saturating_add_signed(self.draw(0.3)).clamp(1, LASTING_MS - 1);

@@ -19,6 +19,7 @@ mod options;
 mod program;
 mod run;
 mod schema;
+mod service_facts;
 mod services;
 mod store;
 mod topology;
@@ -34,6 +35,7 @@ use shakedown_engine::plan::{PLAN_SCHEMA, Plan, PlanError};
 use shakedown_engine::reproduce::{Repetitions, Reproducer};
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::spec::RunSpec;
+use shakedown_results::cause::wrong_operation;
 use shakedown_results::diagram::Diagram;
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::{RunRecord, VerdictWord};
@@ -169,6 +171,14 @@ impl Maelstrom {
             *history = std::mem::take(history).renamed(&[("add".to_owned(), "broadcast".to_owned())]);
         }
 
+        let wrong = record
+            .anomalies
+            .iter()
+            .find(|anomaly| anomaly.claimed)
+            .and_then(|anomaly| wrong_operation(anomaly, history));
+        let times = wrong.and_then(|wrong| Some(wrong.invoked_at()?..=wrong.completed_at()?));
+        let facts = times.map(|times| service_facts::facts(&journal, &plan.nodes, times)).unwrap_or_default();
+
         let messages_svg = lamport::svg(&journal, &plan.nodes);
         let messages = journal.into_iter().map(|envelope| envelope.into_message(&plan.nodes));
         let mut first_messages = Vec::new();
@@ -178,7 +188,8 @@ impl Maelstrom {
             first_messages.extend(messages.skip_while(|message| message.operation.is_none()).take(Diagram::MOST_ROWS));
         }
 
-        let run = conclude(plan, record, ran);
+        let mut run = conclude(plan, record, ran);
+        run.add_facts(facts);
         warnings.extend(self.warnings(&run, &workload));
 
         let mut tested = Tested { run, workload: kind, logs, culprit, warnings, figures, messages_svg };

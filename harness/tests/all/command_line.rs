@@ -8,6 +8,7 @@ use std::process::{Command, Output};
 mod checked_pages;
 mod checks;
 mod compare;
+mod kept;
 mod own_files;
 mod runs;
 mod stored;

@@ -37,11 +37,17 @@ fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<(), String> {
     }
     let (failing, explanation) = investigated(pairing, plan, 1);
     let failure = Failure::with_harm(&failing).ok_or("the plan does not fail")?;
-    let nearest = explanation.nearest.as_ref().map(|nearest| &nearest.change);
-    if (&explanation.experiments, nearest) != (&kept.experiments, kept.nearest.as_ref()) {
-        return Err(format!("the experiments are now {:?}, and the nearest is {nearest:?}", explanation.experiments));
+    let exact = |one: &Experiment| Experiment { fails_retimed: false, ..one.clone() };
+    if !explanation.experiments.iter().map(exact).eq(kept.experiments.iter().map(exact)) {
+        return Err(format!("the experiments are now {:?}", explanation.experiments));
     }
-    for Experiment { change, result } in &explanation.experiments {
+
+    // A fault that is needed only for the timing gives no nearest run.
+    let nearest = explanation.nearest.as_ref().map(|nearest| &nearest.change);
+    if nearest != kept.nearest.as_ref() && explanation.experiments.iter().all(|one| !one.fails_retimed) {
+        return Err(format!("the nearest run is now {nearest:?}"));
+    }
+    for Experiment { change, result, .. } in &explanation.experiments {
         let run = experiments::replay(pairing, &failing, change);
         let found = match run.map(|run| (run.record.verdict, failure.is_in(&run))) {
             Some((VerdictWord::Valid, _)) => Trial::Passed,
@@ -79,7 +85,7 @@ fn the_explanation_does_not_depend_on_the_number_of_threads() {
     for defect in ["ack-before-sync", "cas-as-read-then-write"] {
         let (pairing, plan) = plan_of(defect);
         let [one, three] = [1, 3].map(|threads| investigated(&*pairing, plan.clone(), threads).1);
-        assert!(one.nearest.as_ref().is_some_and(|nearest| !nearest.differences.is_empty()), "{defect}");
+        assert!(one.nearest.is_some() && one.timings.is_some(), "{defect}");
         assert_eq!(one, three);
     }
 }

@@ -11,6 +11,8 @@ mod database_clauses;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod harsh;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+mod kept;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod network;
 #[cfg(all(feature = "object-store", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod object_store;

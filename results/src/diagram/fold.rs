@@ -12,6 +12,9 @@ const PERIODIC: usize = 6;
 /// The shortest period, in nanoseconds. Messages that follow each other sooner are steps of one exchange.
 const PERIOD: u64 = 10_000_000;
 
+/// Up to this many attempts to send a followed value have a row each.
+const ATTEMPTS: usize = 3;
+
 /// The key of items that may be folded: their kind, name, place, operation, connection and values.
 type Series<'a> = (Kind, &'a str, Place<'a>, Option<u64>, Option<u32>, Carried);
 
@@ -24,7 +27,11 @@ fn series<'a>(scene: &Scene<'a>, item: &Item<'a>) -> Option<Series<'a>> {
     let operation = match item.source {
         Source::Message(message) if message.is_duplicate || item.is_needed == Some(true) => return None,
         // Each statement may take effect.
-        Source::Message(message) if message.session.is_some() && item.values.is_any() => return None,
+        Source::Message(message)
+            if message.session.is_some() && item.values.is_any() && item.at < scene.record.phases.healed =>
+        {
+            return None;
+        }
         // A sync belongs to the changes before it.
         Source::Sync(_) if !scene.traffic.files.is_empty() => return None,
         Source::Message(_) => item.operation,
@@ -81,12 +88,18 @@ fn periodic<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> HashMap<Series<'a>, bo
 
 fn repetitions<'a>(scene: &Scene<'a>, items: Vec<Item<'a>>) -> Vec<Item<'a>> {
     let periodic = periodic(scene, &items);
+    let mut attempts: HashMap<Series<'a>, usize> = HashMap::new();
+    for series in items.iter().filter(|item| item.values.is_any()).filter_map(|item| series(scene, item)) {
+        *attempts.entry(series).or_default() += 1;
+    }
+
     let mut folded: Vec<Item<'a>> = Vec::new();
     let mut open: HashMap<Series<'a>, usize> = HashMap::new();
     // Positions in `folded`. A fault ends every series. An operation of the proof ends those whose text changes.
     let (mut last_fault, mut last_operation) = (0, 0);
     for item in items {
-        let Some(series) = series(scene, &item) else {
+        let Some(series) = series(scene, &item).filter(|series| attempts.get(series).is_none_or(|all| *all > ATTEMPTS))
+        else {
             match item.kind() {
                 Kind::Fault => last_fault = folded.len(),
                 Kind::Invocation | Kind::Completion => last_operation = folded.len(),

@@ -185,7 +185,8 @@ fn with_answers(items: Vec<Item<'_>>) -> Vec<Item<'_>> {
         {
             if step.part == Part::Request {
                 requests.insert((&message.to, step.connection, Some(step.statement), message.arrived), joined.len());
-            } else if item.has(Delivery::Arrived)
+            } else if !item.has(Delivery::Pending)
+                && message.arrived.is_some_and(|at| at <= message.sent + REQUEST_DELAY)
                 && let Some(request) =
                     requests.remove(&(&message.from, step.connection, step.answers(), Some(message.sent)))
             {

@@ -9,11 +9,11 @@ use std::collections::{HashMap, HashSet};
 use shakedown_checkers::sorting::SharedSort;
 
 use super::items::{Item, Source, is_takeover};
-use super::scene::{Actor, Scene};
+use super::scene::{Actor, CLIENTS, Scene};
 use super::{Delivery, Kind};
 use crate::page::witness::Proof;
 use crate::trace::TraceLine;
-use crate::traffic::{DiskSync, LOCK_WAIT, TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
+use crate::traffic::{DiskSync, LOCK_WAIT, Message, TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
 
 /// The points of the failure itself, which no other item reaches.
 const FAILURE: i64 = 1_000;
@@ -55,6 +55,31 @@ fn best_first(points: &[i64]) -> Vec<usize> {
     positions
 }
 
+/// The last message that the failing node received, the last one that its sender had received, and so on.
+fn last_chain<'a>(scene: &Scene<'a>) -> Vec<&'a Message> {
+    let last_before = |node: &str, time: u64| {
+        let received = scene.traffic.messages.iter().filter(|message| message.to == node && !message.is_overhead);
+        received.filter(|message| message.arrived.is_some_and(|at| at <= time)).max_by_key(|message| message.arrived)
+    };
+
+    let last = scene.detected_on.and_then(|node| last_before(node, scene.end));
+    std::iter::successors(last, |message| last_before(&message.from, message.sent)).take(LEADING).collect()
+}
+
+fn needed_requests<'a>(scene: &Scene<'a>) -> Vec<&'a Message> {
+    let mut requests = HashMap::new();
+    for message in scene.traffic.messages.iter().filter(|message| message.from == CLIENTS && !message.is_overhead) {
+        let Some(operation) = message.operation.and_then(|index| scene.operations.get(&index)) else { continue };
+        let has_arrived = message.arrived.is_some_and(|at| at <= scene.end);
+        if has_arrived && scene.is_planned(*operation) && scene.proof(message.operation).is_none() {
+            requests.insert(operation.index(), message);
+        }
+    }
+
+    let are_needed = scene.record.is_reduced() && scene.wrong.is_some() && requests.len() <= LEADING;
+    if are_needed { requests.into_values().collect() } else { Vec::new() }
+}
+
 struct Scorer<'a> {
     scene: &'a Scene<'a>,
     /// The number of messages, events and log lines of each name in the whole run.
@@ -75,6 +100,10 @@ struct Scorer<'a> {
     suspects: HashSet<Actor<'a>>,
     /// The operations of the proof that ended last.
     leading: Vec<u64>,
+    /// The last messages that led to a failure inside the system.
+    chain: Vec<&'a Message>,
+    /// The last request that arrived for each planned operation outside the proof, if a reduction has left only a few.
+    requests: Vec<&'a Message>,
 }
 
 impl<'a> Scorer<'a> {
@@ -113,6 +142,8 @@ impl<'a> Scorer<'a> {
             onset,
             faults: items.iter().filter(|item| item.kind() == Kind::Fault).map(|item| item.at).collect(),
             sends,
+            chain: last_chain(scene),
+            requests: needed_requests(scene),
             suspects,
         }
     }
@@ -127,15 +158,18 @@ impl<'a> Scorer<'a> {
             Source::Completion(proof, _) | Source::Invocation(proof, _) if !self.leading.contains(&proof.index) => {
                 return 60;
             }
-            Source::Completion(..) => return if is_source { 125 } else { 170 },
+            Source::Completion(..) => return if is_source { 150 } else { 200 },
             Source::Invocation(proof, _) if proof.to.is_none() => return 150,
             Source::Invocation(..) => return if is_source { 70 } else { 115 },
+            Source::Fault(_) if self.scene.record.is_reduced() && self.faults.len() <= LEADING => return 200,
             Source::Fault(_) => return 130 + self.closeness(item) / 4,
-            Source::Event(line) if self.scene.evidence.contains(line) => return 175,
+            Source::Event(line) if self.scene.evidence.contains(line) => return 200,
             Source::Event(_) if self.is_last_takeover(item) => return 135,
             Source::Message(message) if message.is_overhead => {
                 return self.closeness(item) + 40 * i64::from(item.has(Delivery::Lost));
             }
+            Source::Message(message) if self.requests.contains(&message) => return 145,
+            Source::Message(message) if self.chain.contains(&message) => 75,
             // Clients outside the proof retry and get redirected during most faults.
             Source::Message(_) if self.scene.proof(item.operation).is_none() && item.has_client() => 15,
             Source::Message(_) if item.has(Delivery::Lost) || item.has(Delivery::Late) => 45,
@@ -175,7 +209,7 @@ impl<'a> Scorer<'a> {
         });
 
         match item.is_needed {
-            Some(true) => 55,
+            Some(true) => 45,
             Some(false) => -15,
             None if !item.values.is_any() || is_bystander => 0,
             None if item.has_client() => 30,

@@ -114,7 +114,10 @@ fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>])
             request,
         ),
         Source::Completion(proof, response) => Row {
-            is_wrong: scene.wrong == Some(proof.index) && proof.outcome != Outcome::Info,
+            // Of two replicas that disagree, either may be the wrong one.
+            is_wrong: scene.wrong == Some(proof.index)
+                && proof.outcome != Outcome::Info
+                && scene.anomaly.name != "divergence",
             ..of_operation(proof, completion_words(proof), response)
         },
         Source::Failure => {

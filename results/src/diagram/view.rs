@@ -105,7 +105,8 @@ impl Row {
         });
 
         let hidden = self.values.iter().filter(|value| !shows(&self.text, value) && !shows(&self.answer, value));
-        parts.extend(hidden.map(|value| format!("has {}", fitted(value, 24))));
+        let hidden: Vec<&str> = hidden.map(String::as_str).collect();
+        parts.extend((!hidden.is_empty()).then(|| format!("has {}", fitted(&hidden.join(" "), 24))));
         parts.extend(self.is_needed.then(|| "needed".to_owned()));
         parts.extend((!self.source.is_empty()).then(|| fitted(&self.source, 32)));
         parts.join(", ")

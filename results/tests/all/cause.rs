@@ -49,7 +49,8 @@ fn power_loss() -> FaultRecord {
 }
 
 fn why(faults: Vec<FaultRecord>, results: &[(Change, Trial)]) -> String {
-    let experiments = results.iter().cloned().map(|(change, result)| Experiment { change, result }).collect();
+    let experiments =
+        results.iter().cloned().map(|(change, result)| Experiment { change, result, fails_retimed: false }).collect();
     Explanation { experiments, ..Explanation::default() }.why(&stale_read(faults).0).join(". ")
 }
 

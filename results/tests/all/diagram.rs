@@ -16,7 +16,7 @@ fn message(sent: u64, from: &str, to: &str, kind: &str, detail: &str) -> Message
         to: to.to_owned(),
         sent: sent * MS,
         arrived: Some((sent + 2) * MS),
-        label: Label { kind: kind.to_owned(), detail: detail.to_owned() },
+        label: Label { kind: kind.to_owned(), detail: detail.to_owned(), whole: String::new() },
         ..Message::default()
     }
 }
@@ -95,16 +95,35 @@ fn the_wrong_read_is_shown_with_the_write_that_it_missed() {
     ]);
     let expected = [
         "0.196 s n1 became leader of term 2",
-        "0.594 s p101 A write 7=4",
-        "0.622 s p101 A ok: write 7=4",
+        "0.594 s process 101 A write 7=4",
+        "0.622 s process 101 A ok: write 7=4",
         "0.640 s fault partition n1 | n2 n3 (until 1.400)",
-        "0.871 s p102 -> n2 B write 7=5",
+        "0.871 s process 102 -> n2 B write 7=5",
         "0.873 s n2 -> n3, -x n1 [B] Copy 7=5",
-        "0.902 s n2 -> p102 B ok: write 7=5",
-        "1.201 s p103 -> n1 C read 7",
-        "1.204 s n1 -> p103 C WRONG ok: read 7=4 (leader, term 2)",
+        "0.902 s n2 -> process 102 B ok: write 7=5",
+        "1.201 s process 103 -> n1 C read 7",
+        "1.204 s n1 -> process 103 C WRONG ok: read 7=4 (leader, term 2)",
     ];
     assert_eq!(lines(&diagram(&fixture, &traffic)), expected);
+}
+
+#[test]
+fn the_attempts_to_send_a_value_are_not_folded_with_other_values() {
+    let others = (0..40).map(|nth| lost(message(880 + 5 * nth, "n2", "n1", "Copy", "value=0")));
+    let attempts = [873, 973, 1_073].map(|at| lost(message(at, "n2", "n1", "Copy", "value=5")));
+    let arrived = message(872, "n2", "n3", "Copy", "value=5");
+    // This field also holds numbers that no client has written.
+    let terms = ["term=5", "term=987654"].map(|term| message(990, "n2", "n1", "Ping", term));
+
+    let diagram =
+        diagram(&fixtures::invalid(), &traffic(others.chain(attempts).chain([arrived]).chain(terms).collect()));
+    let rows = json!(diagram)["rows"].take();
+    let followed = rows.as_array().unwrap().iter().filter(|row| row["values"] == json!(["5"]));
+    assert_eq!(followed.map(|row| &row["count"]).collect::<Vec<_>>(), [1, 1, 1, 1]);
+    assert_eq!(
+        json!(diagram)["trails"][0],
+        "5 reached n3. On its way to n1, it appears only in 3 lost messages, up to 1.073 s"
+    );
 }
 
 #[test]
@@ -129,7 +148,7 @@ fn late_messages_unfinished_syncs_and_log_lines_are_shown() {
     let late = Message { arrived: Some(900 * MS), is_late: true, ..message(100, "n1", "n2", "Vote", "") };
     let sync = DiskSync { node: "n2".to_owned(), began: 950 * MS, file: Some("wal".to_owned()), ..DiskSync::default() };
     let log = line(500, "n2", "log", json!({"message": "sold seat 7", "level": "INFO"}));
-    let traffic = Traffic { messages: vec![late], syncs: vec![sync], logs: vec![log] };
+    let traffic = Traffic { messages: vec![late], syncs: vec![sync], logs: vec![log], ..Traffic::default() };
     let expected = [
         "0.500 s n2 log: sold seat 7",
         "0.900 s n1 ~> n2 Vote (late, sent 0.100)",

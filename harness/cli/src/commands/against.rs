@@ -60,7 +60,9 @@ impl EarlierCampaign {
         let missing = self.causes.keys().filter(|cause| !causes.contains_key(*cause));
         let missing = missing.map(|cause| match self.try_again(cause, runs) {
             Ok(Trial { finding: Finding::Passes, .. }) => format!("gone: {cause}"),
-            Ok(Trial { finding: Finding::Fails(_), .. }) => format!("its plan still fails: {cause}"),
+            Ok(Trial { finding: Finding::Fails(_) | Finding::Accepted, .. }) => {
+                format!("its plan still fails: {cause}")
+            }
             Ok(Trial { finding: Finding::Unfit(reason), .. }) | Err(CliError(reason)) => {
                 format!("not tried: {cause} ({reason})")
             }
@@ -101,10 +103,10 @@ fn failures_in(folder: &Path) -> BTreeMap<String, KeptFailure> {
     let mut failures = BTreeMap::new();
     for run in found(runs, &campaign, folder) {
         let Some(original) = plan_of(&run) else { continue };
-        let reduced = directory::reduction_of(&run).as_ref().and_then(plan_of);
+        let reduced = directory::reduction_of(&run).and_then(|record| Some((plan_of(&record)?, record)));
         failures.entry(cause(&run)).or_insert_with(|| match reduced {
-            Some(reduced) => KeptFailure::around(reduced, Some(original)),
-            None => KeptFailure::around(original, None),
+            Some((plan, record)) => KeptFailure::around(&record, plan, Some(original)),
+            None => KeptFailure::around(&run, original, None),
         });
     }
     failures

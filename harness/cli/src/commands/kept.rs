@@ -1,15 +1,14 @@
 //! Runs the kept failures that belong to a campaign.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
-use serde::Deserialize;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::kept::{Accepting, FOLDER, KeptError, KeptFile};
 use shakedown_engine::plan::Plan;
 use shakedown_engine::shrink::Effort;
 use shakedown_engine::spec::RunSpec;
-use shakedown_results::journal::SUMMARY;
 use shakedown_results::kept::KeptResult;
 use shakedown_results::{directory, plural};
 
@@ -17,6 +16,8 @@ use super::replay::pairing_of;
 use super::selection::Selected;
 use super::{CliError, limits, program, warn};
 
+/// The file in the directory of a campaign.
+const RESULTS: &str = "kept-results.json";
 /// The number of smaller plans to try for a failure.
 const SMALLER_PLANS: usize = 1_500;
 
@@ -58,7 +59,14 @@ impl Regressions {
 
         for file in &self.files {
             let Some((pairing, scenario)) = selection_of(&file.failure.plan, wanted) else {
-                others += 1;
+                let Plan { system, mode, .. } = &file.failure.plan;
+                let lacks_mode = |(pairing, scenario): &Selected<'_>| {
+                    pairing.is_real() && scenario.system == *system && pairing.system().mode(mode).is_none()
+                };
+                match wanted.iter().any(lacks_mode) {
+                    true => results.push(KeptError::new(&file.path, format!("there is no mode {mode:?}")).into()),
+                    false => others += 1,
+                }
                 continue;
             };
 
@@ -109,13 +117,19 @@ pub(super) fn report(mut run: JudgedRun, out: Option<&Path>) -> String {
     format!("{}{place}", anstream::adapter::strip_str(&run.finding(program())))
 }
 
-/// The results in the summary of a finished campaign.
-pub(super) fn results_in(folder: &Path) -> Vec<KeptResult> {
-    #[derive(Deserialize)]
-    struct Summary {
-        kept: Vec<KeptResult>,
+/// Stores the results for `merge` before the seeds run, because a killed shard has no summary.
+pub(super) fn store(results: &[KeptResult], out: &Path) -> Result<(), CliError> {
+    if !results.is_empty() || out.join(RESULTS).exists() {
+        directory::write_file(out, RESULTS, &serde_json::to_string(results)?)?;
     }
+    Ok(())
+}
 
-    let summary = std::fs::read(folder.join(SUMMARY)).unwrap_or_default();
-    serde_json::from_slice(&summary).map(|Summary { kept }| kept).unwrap_or_default()
+pub(super) fn results_in(folder: &Path) -> Vec<KeptResult> {
+    let path = folder.join(RESULTS);
+    match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
+        Ok(results) => results,
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        Err(error) => vec![KeptError::new(&path, error).into()],
+    }
 }

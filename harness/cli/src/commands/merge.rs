@@ -51,6 +51,7 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
     take_over(&lock, is_repeated || parts.iter().any(is_out))?;
     let smaller = copy_runs(&parts, &runs, &arguments.out)?;
     write_whole(&arguments.out, &campaign, &runs)?;
+    kept::store(&kept, &arguments.out)?;
     let planned = (campaign.seeds[1] - campaign.seeds[0]) as usize * campaign.subjects.len();
     let runs = Tally::from_iter(found(runs, &campaign, &arguments.out)).with_kept(kept);
     let ending = Ending {

@@ -76,11 +76,19 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     // After a change of a system file, `--resume` and `merge` must not mix old and new runs.
     let files = origins.iter().flat_map(|origin| std::fs::read(&origin.system));
     of.build.extend(files.map(|file| format!("-{:016x}", xxh3_64(&file))));
+    // The same holds for accepted failures, because each record says whether it has only those.
+    for accepted in request.regressions.files.iter().flat_map(|file| &file.failure.accepted) {
+        of.build += &format!("-{:016x}", xxh3_64(&serde_json::to_vec(accepted)?));
+    }
+
     let mut destination = Destination::open(arguments, &of)?;
     let kept = match request.shard {
         (0, _) => request.regressions.run(&request.wanted, kept::effort(threads(arguments)), destination.out),
         _ => Vec::new(),
     };
+    if let Some(out) = destination.out.filter(|_| !destination.is_closer_look) {
+        kept::store(&kept, out)?;
+    }
 
     let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
         run_missing(arguments, json, begun, &request, &of, &mut destination)?;

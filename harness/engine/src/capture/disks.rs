@@ -50,7 +50,7 @@ fn words(LoggedChange { action, subject, length, bytes, is_loss }: &LoggedChange
         (Action::Rename, false) => ("renamed", subject.clone()),
         (Action::Remove, false) => ("removed", subject.clone()),
         (Action::Resize, false) => ("resized", format!("{subject} to {size}")),
-        (Action::Write, false) => ("wrote", format!("{size} to {subject}{}", excerpt(bytes))),
+        (Action::Write, false) => ("wrote", format!("{size} to {subject}{}", excerpt(subject, bytes))),
         (Action::Create, true) => ("lost the creation", undone),
         (Action::Rename, true) => ("lost the rename", undone),
         (Action::Remove, true) => ("lost the removal", undone),
@@ -59,9 +59,11 @@ fn words(LoggedChange { action, subject, length, bytes, is_loss }: &LoggedChange
 }
 
 /// A file may be written in pieces that no parser understands, so any hint of a credential hides the whole piece.
-fn excerpt(bytes: &[u8]) -> String {
+fn excerpt(file: &str, bytes: &[u8]) -> String {
     match label::text(bytes) {
-        Some(text) if !text.trim().is_empty() && !label::is_credential(text) => format!(": {}", plain::whole(bytes)),
+        Some(text) if !text.trim().is_empty() && ![file, text].into_iter().any(label::may_have_credential) => {
+            format!(": {}", plain::whole(bytes))
+        }
         _ => String::new(),
     }
 }

@@ -54,8 +54,20 @@ pub fn with_detail_length(kind: &str, detail: &str, length: usize) -> Label {
     if detail.len() > length { with_whole(label, detail) } else { label }
 }
 
+/// Keeps only the label if the content may have a credential that is not hidden.
 pub fn with_whole(label: Label, whole: &str) -> Label {
-    Label { whole: shortened(whole, WHOLE_LENGTH), ..label }
+    let whole = shortened(whole, WHOLE_LENGTH);
+    Label { whole: if may_have_credential(&whole) { String::new() } else { whole }, ..label }
+}
+
+/// True for the name of a credential without [`HIDDEN`] after it, a bearer token, or a URL with a user.
+pub fn may_have_credential(text: &str) -> bool {
+    let letters = text.to_ascii_lowercase().replace(['_', '-'], "");
+    let names: usize =
+        CREDENTIALS.iter().chain(&["bearer ", "private key"]).map(|name| letters.matches(name).count()).sum();
+
+    // A JSON web token begins with these letters.
+    names > text.matches(HIDDEN).count() || text.contains("eyJ") || text.contains("://") && text.contains('@')
 }
 
 /// The detail may be longer than usual, because reports shorten the identifiers of transactions in it.

@@ -198,7 +198,7 @@ impl<'a> Session<'a> {
         Some(text)
     }
 
-    /// The last command tag, with the first row.
+    /// The last command tag, with the rows.
     fn result(&mut self, response: &Exchange<'a>) -> Label {
         if let Some(columns) = response.first(b'T').and_then(columns) {
             self.columns = columns;

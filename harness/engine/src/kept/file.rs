@@ -104,8 +104,8 @@ impl KeptFile {
 
     /// Tells the user what has been kept.
     pub fn receipt(&self) -> Vec<String> {
-        let KeptFailure { runs, larger, accepted, .. } = &self.failure;
-        let runs = larger.iter().fold(usize::from(*runs), |all, larger| all + usize::from(larger.runs));
+        let KeptFailure { runs, original, accepted, .. } = &self.failure;
+        let runs = original.iter().fold(usize::from(*runs), |all, original| all + usize::from(original.runs));
         let mut lines =
             vec![format!("kept in {}, as a search of {}. Commit the file", self.path.display(), plural(runs, "run"))];
 

@@ -1,4 +1,5 @@
-//! Stores a plan of thousands of operations in one line: its JSON, compressed with gzip, in Base64.
+//! Stores a plan of thousands of operations in one line: its JSON, compressed with gzip, in Base64. A small plan stays
+//! readable.
 
 use std::io::Read;
 
@@ -6,13 +7,20 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::read::{GzDecoder, GzEncoder};
-use serde::{Deserialize, Deserializer, Serializer, de, ser};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde_json::Value as Json;
 
 use crate::plan::Plan;
 
 const MOST_BYTES: u64 = 64 << 20;
+/// A plan with more operations and faults is packed.
+const MOST_READABLE: usize = 60;
 
 pub fn serialize<S: Serializer>(plan: &Plan, serializer: S) -> Result<S::Ok, S::Error> {
+    if plan.operations() + plan.faults.len() <= MOST_READABLE {
+        return plan.serialize(serializer);
+    }
+
     let text = serde_json::to_string(plan).map_err(ser::Error::custom)?;
 
     let mut packed = Vec::new();
@@ -21,12 +29,14 @@ pub fn serialize<S: Serializer>(plan: &Plan, serializer: S) -> Result<S::Ok, S::
 }
 
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Plan, D::Error> {
-    unpack(&String::deserialize(deserializer)?)
-        .ok_or_else(|| de::Error::custom("a packed plan is damaged, or above 64 MiB"))
+    let text = match Json::deserialize(deserializer)? {
+        Json::String(line) => unpack(&line).ok_or_else(|| de::Error::custom("a packed plan is damaged"))?,
+        plan => plan.to_string(),
+    };
+    serde_json::from_str(&text).map_err(de::Error::custom)
 }
 
-fn unpack(line: &str) -> Option<Plan> {
+fn unpack(line: &str) -> Option<String> {
     let packed = STANDARD.decode(line).ok()?;
-    let text = std::io::read_to_string(GzDecoder::new(&*packed).take(MOST_BYTES)).ok()?;
-    serde_json::from_str(&text).ok()
+    std::io::read_to_string(GzDecoder::new(&*packed).take(MOST_BYTES)).ok()
 }

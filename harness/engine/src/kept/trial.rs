@@ -5,7 +5,7 @@ use std::path::Path;
 
 use shakedown_checkers::{Outcome, parallel};
 use shakedown_results::kept::{KeptResult, KeptStatus};
-use shakedown_results::{VerdictWord, plural};
+use shakedown_results::{RunRecord, VerdictWord, plural};
 
 use super::{KeptError, KeptFailure, KeptFile, Needs};
 use crate::campaign;
@@ -22,6 +22,8 @@ pub struct Trial {
 
 pub enum Finding {
     Passes,
+    /// Runs fail, but only in accepted ways.
+    Accepted,
     Fails(Box<JudgedRun>),
     /// The reason why the runs say nothing about the failure.
     Unfit(String),
@@ -40,21 +42,34 @@ pub(super) fn variant(pairing: &dyn Pairing, plan: &Plan, nth: u64) -> Plan {
 }
 
 impl KeptFailure {
+    /// The plans of all runs, each with its number among the variants of its plan.
+    pub(super) fn variants(&self, pairing: &dyn Pairing) -> impl Iterator<Item = (u64, Plan)> + Send {
+        let of_reduced = (0..self.runs.into()).map(|nth| {
+            let quiet_ms = if self.ends_early && nth > 0 { 0 } else { self.plan.quiet_ms };
+            (nth, Plan { quiet_ms, ..variant(pairing, &self.plan, nth) })
+        });
+        let of_original = self.original.iter().flat_map(move |original| {
+            (0..original.runs.into()).map(move |nth| (nth, variant(pairing, &original.plan, nth)))
+        });
+        of_reduced.chain(of_original)
+    }
+
     /// The result does not depend on the number of threads.
     pub fn try_again(&self, pairing: &dyn Pairing, threads: usize) -> Trial {
-        let plans = [(&self.plan, self.runs)].into_iter().chain(self.larger.iter().map(|one| (&one.plan, one.runs)));
-        let variants = plans.flat_map(|(plan, runs)| (0..u64::from(runs)).map(move |nth| (plan, nth)));
-
         let mut trial = Trial { runs: 0, finding: Finding::Passes };
         let mut missing = self.needs.clone();
         let mut has_passed = false;
         parallel::for_each(
             if pairing.is_real() { 1 } else { threads },
-            variants,
-            |(plan, nth)| (nth, pairing.run_unkept(variant(pairing, plan, nth).sealed(), None)),
+            self.variants(pairing),
+            |(nth, plan)| (nth, pairing.run(plan.sealed())),
             |(nth, run)| {
                 trial.runs += usize::from(run.is_ok());
                 trial.finding = match run {
+                    Ok(run) if run.record.is_accepted() => {
+                        trial.finding = Finding::Accepted;
+                        return ControlFlow::Continue(());
+                    }
                     Ok(run) if run.record.verdict == VerdictWord::Invalid => Finding::Fails(Box::new(run)),
                     Ok(ref run) if let Some(reason) = run.record.abort_reason() => Finding::Unfit(reason.to_owned()),
                     Ok(run) => {
@@ -80,24 +95,24 @@ impl KeptFailure {
 
 impl Needs {
     pub(super) fn of(run: &JudgedRun) -> Needs {
-        let claims = run.record.claims.iter().filter(|claim| claim.verdict == run.record.verdict);
-        let faults = run.record.applied_faults.iter().filter(|fault| fault.began.is_some());
         let operations = run.execution.history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
+        Needs { operations: distinct(operations.map(|one| one.function()).collect()), ..Needs::of_record(&run.record) }
+    }
 
+    pub(super) fn of_record(record: &RunRecord) -> Needs {
+        let claims = record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Invalid);
+        let faults = record.applied_faults.iter().filter(|fault| fault.began.is_some());
         Needs {
             claims: distinct(claims.map(|claim| &*claim.claim).collect()),
             faults: distinct(faults.map(|fault| &*fault.kind).collect()),
-            operations: distinct(operations.map(|operation| operation.function()).collect()),
+            operations: Vec::new(),
         }
     }
 
     fn remove_all_of(&mut self, run: &JudgedRun) {
-        if run.record.verdict != VerdictWord::Valid {
-            return;
-        }
-
         let met = Needs::of(run);
-        self.claims.retain(|name| !met.claims.contains(name));
+        let held = || run.record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Valid);
+        self.claims.retain(|name| held().all(|held| held.claim != *name));
         self.faults.retain(|name| !met.faults.contains(name));
         self.operations.retain(|name| !met.operations.contains(name));
     }
@@ -128,8 +143,9 @@ impl KeptFile {
                 let advice = "If it is fixed, delete the line `accepted`";
                 result(&self.path, KeptStatus::NoLongerFails, format!("no longer fails in {all}. {advice}"))
             }
-            (Finding::Fails(run), Some(accepted)) if run.record.is_accepted() => {
-                result(&self.path, KeptStatus::Accepted, format!("fails, which is accepted: {}", accepted.reason))
+            (Finding::Accepted, accepted) => {
+                let reason = accepted.as_ref().map_or("another file lists its anomalies", |accepted| &accepted.reason);
+                result(&self.path, KeptStatus::Accepted, format!("fails, which is accepted: {reason}"))
             }
             (Finding::Fails(run), _) => KeptResult {
                 finding: Some(report(self.reduced(pairing, *run, effort))),

@@ -20,7 +20,7 @@ const SHIFTS_WITHOUT_FAULT: u64 = 6;
 impl Search<'_> {
     /// Takes about a third as many runs as the cuts before it.
     pub fn steady(&mut self) {
-        if self.pairing.has_open_load() || self.is_spent() || Size::of(&self.best.plan).is_large() {
+        if self.pairing.has_open_load() || self.effort.is_interrupted() || Size::of(&self.best.plan).is_large() {
             return;
         }
 
@@ -41,7 +41,7 @@ impl Search<'_> {
         let plan = self.best.plan.clone();
         let mut failures = self.failures(&plan, FIRST_TIMINGS) + self.failures(&plan, FURTHER_TIMINGS);
 
-        while failures < ENOUGH && self.spent < most_spent && !self.is_spent() {
+        while failures < ENOUGH && self.spent < most_spent && !self.effort.is_interrupted() {
             self.spent += 1;
             let Some(run) = self.failing(shifted(&self.best.plan, self.spent as u64)) else { continue };
 

@@ -58,11 +58,22 @@ struct State {
     is_used: bool,
     /// The syncs since the last call of `take_syncs`. `None` before the first call.
     syncs: Option<Vec<BegunSync>>,
+    /// The number of syncs that `take_syncs` has returned.
+    taken_syncs: usize,
     /// The boundaries since the last call of `take_boundaries`. `None` before the first call.
     boundaries: Option<Vec<&'static str>>,
 }
 
 impl State {
+    fn recorded_syncs(&self) -> usize {
+        self.taken_syncs + self.syncs.as_ref().map_or(0, Vec::len)
+    }
+
+    /// The record of a sync, if it began in the present step.
+    fn sync_of_this_step(&mut self, number: usize) -> Option<&mut BegunSync> {
+        self.syncs.as_mut()?.get_mut(number.checked_sub(self.taken_syncs)?)
+    }
+
     fn cross(&mut self, boundary: &'static str) {
         if let Some(boundaries) = &mut self.boundaries {
             boundaries.push(boundary);
@@ -94,6 +105,7 @@ impl SimulatedDisk {
             is_stopped: false,
             is_used: false,
             syncs: None,
+            taken_syncs: 0,
             boundaries: None,
         };
         SimulatedDisk { state: Mutex::new(state), sync_ms, is_of_clients: false }
@@ -117,6 +129,7 @@ impl SimulatedDisk {
             is_stopped: false,
             is_used: false,
             syncs: None,
+            taken_syncs: 0,
             boundaries: None,
         };
         SimulatedDisk { state: Mutex::new(copy), sync_ms: self.sync_ms, is_of_clients: false }
@@ -246,7 +259,10 @@ impl SimulatedDisk {
 
     /// Returns the syncs that began since the last call. The first call starts their recording.
     pub fn take_syncs(&self) -> Vec<BegunSync> {
-        self.state().syncs.replace(Vec::new()).unwrap_or_default()
+        let mut state = self.state();
+        let syncs = state.syncs.replace(Vec::new()).unwrap_or_default();
+        state.taken_syncs += syncs.len();
+        syncs
     }
 
     /// Returns the kinds of the boundaries since the last call. The first call starts their recording.
@@ -337,10 +353,16 @@ impl SimulatedDisk {
     }
 
     fn synchronise_blocking(&self, path: &Path) -> io::Result<bool> {
+        let number = self.state().recorded_syncs();
         let (latency, persisted) = self.begin_sync(Some(path));
         // Where the sleep is not simulated, the sync takes no time.
         if shakedown_machine::IS_SUPPORTED {
             std::thread::sleep(latency);
+        }
+
+        // A sleep on the thread of the runtime ends in the step in which it began.
+        if let Some(sync) = self.state().sync_of_this_step(number) {
+            sync.lasts = Duration::ZERO;
         }
         self.cross("synced");
         persisted

@@ -282,7 +282,7 @@ impl FileSystem {
             let before = self.log.is_some().then(|| inode.content().bytes.clone());
             lost += inode.content().lose_power(chance);
             if let (Some(log), Some(before)) = (&mut self.log, before) {
-                log.extend(log::lost_part(path, &before, &inode.content().bytes));
+                log.extend(log::lost_parts(path, &before, &inode.content().bytes));
             }
             self.directories.extend(path.ancestors().skip(1).map(Path::to_owned));
         }

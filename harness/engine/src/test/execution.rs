@@ -15,7 +15,7 @@ use crate::campaign::{Campaign, Job};
 use crate::catalogue::{JudgedRun, Pairing};
 use crate::determinism::{self, Recorded};
 use crate::explain::investigate;
-use crate::kept::fails_nearby;
+use crate::kept::{KeptFile, fails_nearby};
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 use crate::shell::quoted;
@@ -233,6 +233,10 @@ impl ErasedTest<'_> {
     pub fn replay(&self, path: &Path) -> Result<Summary, TestFailure> {
         let begun = Instant::now();
         let file = plan_file(path);
+        if KeptFile::is_at(&file) {
+            return self.replay_kept(&file);
+        }
+
         let plan = Plan::read(&file).map_err(test_failure)?;
         let spec = RunSpec::decode(&plan).map_err(test_failure)?;
         self.plans.servers.check_faults(&spec).map_err(test_failure)?;
@@ -274,7 +278,9 @@ impl ErasedTest<'_> {
             }
             let note = "every claim holds now, in a run that differs from the recorded one";
             _ = writeln!(io::stderr(), "replayed: {note}. Without {REPLAY}, the test tries all seeds");
-            if judged.record.is_reduced() && fails_nearby(self.pairing, &judged.plan, 1).is_some() {
+            if judged.record.is_reduced()
+                && fails_nearby(self.pairing, &judged.plan, 1).is_some_and(|run| !run.record.is_accepted())
+            {
                 _ = writeln!(io::stderr(), "warning: the plan STILL FAILS with another timing. {KEEP} makes it a test");
             }
         }
@@ -400,7 +406,7 @@ pub fn name_of_program() -> String {
 }
 
 /// The argument of `cargo test` that selects the program, if it is an integration test.
-fn target_of(name: &str) -> String {
+pub fn target_of(name: &str) -> String {
     let tests = Path::new("tests");
     match tests.join(name).with_extension("rs").is_file() || tests.join(name).join("main.rs").is_file() {
         true => format!("--test {name} "),

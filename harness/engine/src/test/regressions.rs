@@ -12,7 +12,7 @@ use shakedown_results::journal::JUNIT;
 use shakedown_results::kept::{self, KeptResult, KeptStatus};
 use shakedown_results::{VerdictWord, directory};
 
-use super::execution::{ErasedTest, MAIN, name_of_program, plan_file, test_failure};
+use super::execution::{ErasedTest, MAIN, name_of_program, plan_file, target_of, test_failure};
 use super::{Summary, TestFailure};
 use crate::campaign::Job;
 use crate::catalogue::JudgedRun;
@@ -31,7 +31,7 @@ pub struct Regressions {
 }
 
 impl Regressions {
-    pub fn read(name: &str, call: u32, system: &str) -> Regressions {
+    pub fn read(name: &str, call: u32) -> Regressions {
         let program = name_of_program();
         let mut found = Regressions::default();
 
@@ -45,12 +45,12 @@ impl Regressions {
             };
             let Some(test) = &file.failure.test else { continue };
 
-            // The file of the tests may have been renamed.
-            let is_here = test.program == program || name != MAIN && file.failure.plan.system == system;
-            if is_here && test.name == name && test.call == call {
+            let has_moved = test.is_integration && target_of(&test.program).is_empty();
+            if (test.program == program || has_moved) && test.name == name && test.call == call {
                 found.files.push(file);
-            } else if test.program == program && name != MAIN && is_gone(&test.name) {
-                let problem = format!("there is no test `{}`. Correct the name in the file, or delete it", test.name);
+            } else if (test.program == program || has_moved) && name != MAIN && is_gone(&test.name) {
+                let problem =
+                    format!("`{}` has no test `{}`. Correct these names in the file", test.program, test.name);
                 found.unfit.push(KeptError::new(&file.path, problem).into());
             }
         }
@@ -104,6 +104,13 @@ impl ErasedTest<'_> {
         if failures.is_empty() { Ok(()) } else { Err(TestFailure(failures.join("\n"))) }
     }
 
+    /// Runs one kept failure instead of the seeds.
+    pub fn replay_kept(&self, file: &Path) -> Result<Summary, TestFailure> {
+        let begun = Instant::now();
+        self.run_kept(&Regressions { files: vec![KeptFile::read(file).map_err(test_failure)?], unfit: Vec::new() })?;
+        Ok(Summary { runs: Vec::new(), took: begun.elapsed() })
+    }
+
     fn run_file(&self, file: &KeptFile) -> KeptResult {
         // Parallel runs may disturb each other through a `static`, and only the seeds check for that.
         let effort = Effort { threads: 1, ..self.effort() };
@@ -120,7 +127,13 @@ impl ErasedTest<'_> {
         let ordinary: Vec<Job<'_>> = seeds.map(job).collect();
         let keeper = Keeper { pairing: self.pairing, ordinary: &ordinary, effort: self.effort() };
 
-        let test = TestName { program: name_of_program(), name: self.name.clone(), call: self.call };
+        let program = name_of_program();
+        let test = TestName {
+            is_integration: !target_of(&program).is_empty(),
+            program,
+            name: self.name.clone(),
+            call: self.call,
+        };
         let reason = env::var(ACCEPT).ok();
         let file = keeper.keep_for(Some(test), &plan_file(run), Path::new(FOLDER), reason.as_deref());
 

@@ -84,13 +84,17 @@ impl FileSystem {
     }
 }
 
-/// The part of a file that a power loss has changed, if any.
-pub(super) fn lost_part(path: &Path, before: &[u8], after: &[u8]) -> Option<LoggedChange> {
-    let differs = |at: &usize| before.get(*at) != after.get(*at);
-    let first = (0..before.len()).find(differs)?;
-    let last = (0..before.len()).rfind(differs)?;
+/// The parts of a file that a power loss has changed. Binary data is compared eight bytes at a time, because the zeros of
+/// a lost number equal those of a hole.
+pub(super) fn lost_parts(path: &Path, before: &[u8], after: &[u8]) -> Vec<LoggedChange> {
+    let width = if before.contains(&0) { 8 } else { 1 };
+    let mut survivors = after.chunks(width);
+    let words: Vec<(&[u8], bool)> = before
+        .chunks(width)
+        .map(|word| (word, survivors.next().is_some_and(|other| other.starts_with(word))))
+        .collect();
 
-    // The zeros of a lost number equal those of a hole.
-    let part = first - first % 8..before.len().min((last + 1).next_multiple_of(8));
-    Some(LoggedChange::new(Action::Write, shown(path), &before[part], true))
+    let lost = words.split(|(_, has_survived)| *has_survived).filter(|part| !part.is_empty());
+    let bytes = lost.map(|part| part.iter().flat_map(|(word, _)| *word).copied().collect::<Vec<u8>>());
+    bytes.map(|bytes| LoggedChange::new(Action::Write, shown(path), &bytes, true)).collect()
 }
