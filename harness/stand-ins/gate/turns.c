@@ -64,11 +64,17 @@ int64_t ask(enum request request, int64_t value) {
     return now.value;
 }
 
+// Only such a signal interrupts a call. Whether an ignored one is still pending depends on the other threads.
+static bool has_handler(int number) {
+    struct sigaction action;
+    return sigaction(number, NULL, &action) == 0 && action.sa_handler != SIG_DFL && action.sa_handler != SIG_IGN;
+}
+
 static bool has_signal_outside(const sigset_t *blocked) {
     sigset_t pending;
     sigpending(&pending);
     for (int number = 1; number <= SIGSYS; number++) {
-        if (sigismember(&pending, number) && !sigismember(blocked, number)) {
+        if (sigismember(&pending, number) && !sigismember(blocked, number) && has_handler(number)) {
             return true;
         }
     }
