@@ -302,7 +302,9 @@ fn difference(one: &CampaignRecord, other: &CampaignRecord) -> Option<String> {
         return Some(format!("version {} and version {}", one.version, other.version));
     }
     if one.build != other.build {
-        return Some("they were run by different builds of shakedown".to_owned());
+        return Some(
+            "they were run by different builds of shakedown, or with other system files or kept failures".to_owned(),
+        );
     }
     if let (Some([_, one]), Some([_, other])) = (one.part, other.part)
         && one != other

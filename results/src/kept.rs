@@ -24,6 +24,12 @@ pub struct KeptResult {
     /// The terminal's text for the failing run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<String>,
+    /// The cause of the failing run, as a summary names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// The directory in which the failing run was saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<String>,
 }
 
 /// The result of a kept failure in one word.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
 
-use crate::kept::KeptResult;
+use crate::kept::{KeptResult, KeptStatus};
 use crate::plural;
 use crate::record::{RunRecord, VerdictWord};
 use crate::saturation::{Saturation, States};
@@ -159,6 +159,12 @@ impl Tally {
             VerdictWord::Unknown => Some((worst, format!("{files} could not be tested"))),
             VerdictWord::Invalid => Some((worst, format!("{files} failed"))),
         }
+    }
+
+    /// True if a kept failure has failed, in an accepted way.
+    #[doc(hidden)]
+    pub fn has_accepted_kept(&self) -> bool {
+        self.kept.iter().any(|kept| kept.status == KeptStatus::Accepted)
     }
 
     /// True if a run with the same setup and seed may be among those that are not listed.

@@ -111,6 +111,7 @@ impl Overview<'_> {
         parts.extend((failing > 0).then(|| format!("{failing} failing")));
         parts.extend((undecided > 0).then(|| format!("{undecided} undecided")));
         parts.extend((accepted > 0).then(|| format!("{accepted} with accepted failures")));
+        parts.extend((accepted == 0 && self.runs.has_accepted_kept()).then(|| "a kept failure is accepted".to_owned()));
         parts.extend(self.runs.kept_trouble().map(|(_, words)| words));
 
         match &parts[..] {

@@ -115,8 +115,11 @@ fn the_attempts_to_send_a_value_are_not_folded_with_other_values() {
     // This field also holds numbers that no client has written.
     let terms = ["term=5", "term=987654"].map(|term| message(990, "n2", "n1", "Ping", term));
 
-    let diagram =
-        diagram(&fixtures::invalid(), &traffic(others.chain(attempts).chain([arrived]).chain(terms).collect()));
+    let mut fixture = fixtures::invalid();
+    // The other clients of this run write the same values.
+    let proof = &fixture.record.anomalies[0].operations;
+    fixture.history = fixture.history.restricted_to(|id| proof.contains(&fixture.history.operation(id).index()));
+    let diagram = diagram(&fixture, &traffic(others.chain(attempts).chain([arrived]).chain(terms).collect()));
     let rows = json!(diagram)["rows"].take();
     let followed = rows.as_array().unwrap().iter().filter(|row| row["values"] == json!(["5"]));
     assert_eq!(followed.map(|row| &row["count"]).collect::<Vec<_>>(), [1, 1, 1, 1]);
@@ -136,7 +139,7 @@ fn repeated_and_periodic_messages_are_folded() {
     let expected = [
         "0.100 s n1 -> n2 Ping term=1 (×34 until 0.430)",
         "0.500 s n1 -> n2 Ping term=2 (×3 until 0.520)",
-        "0.600 s n3 -> n2 Tick round=0 (×20 until 0.790)",
+        "0.600 s n3 -> n2 Tick round=0 (19 more of its kind until 0.790)",
         "0.900 s n1 -x n2 Ping term=2 (lost, ×5 until 0.940)",
         "2.107 s n2 FAILED: panic",
     ];

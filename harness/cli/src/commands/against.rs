@@ -11,11 +11,12 @@ use shakedown_engine::campaign::cause;
 use shakedown_engine::kept::{Finding, KeptFailure, Trial};
 use shakedown_engine::plan::Plan;
 use shakedown_results::journal::{EARLIER_SUMMARY, Journal, SUMMARY};
+use shakedown_results::kept::KeptResult;
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory, plural, visible};
 
 use super::replay::pairing_of;
 use super::run::found;
-use super::{CliError, limits, warn};
+use super::{CliError, kept, limits, warn};
 
 /// The part of an earlier campaign that is compared.
 #[derive(Deserialize)]
@@ -24,6 +25,8 @@ pub(super) struct EarlierCampaign {
     pub path: PathBuf,
     causes: BTreeMap<String, usize>,
     reach: BTreeMap<String, u64>,
+    #[serde(default)]
+    kept: Vec<KeptResult>,
     /// By cause. They are read at once, because the new campaign may replace their files.
     #[serde(skip)]
     failures: BTreeMap<String, KeptFailure>,
@@ -41,8 +44,9 @@ impl EarlierCampaign {
         match std::fs::read(&file) {
             Ok(bytes) => {
                 let earlier: EarlierCampaign = serde_json::from_slice(&bytes).map_err(|error| trouble(&error))?;
-                let failures = file.parent().map(failures_in).unwrap_or_default();
-                Ok(Some(EarlierCampaign { path: path.to_owned(), failures, ..earlier }))
+                let failures = file.parent().map(|folder| failures_in(folder, &earlier.kept)).unwrap_or_default();
+                let causes = with_kept(&earlier.causes, &earlier.kept);
+                Ok(Some(EarlierCampaign { path: path.to_owned(), causes, failures, ..earlier }))
             }
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 warn(format_args!("{} does not exist yet: there is nothing to compare with", file.display()));
@@ -54,6 +58,7 @@ impl EarlierCampaign {
 
     /// Lists new causes, earlier causes that no run had, and states that are no longer reached.
     pub fn differences(&self, runs: &Tally, causes: &BTreeMap<String, usize>) -> Vec<String> {
+        let causes = with_kept(causes, runs.kept());
         let new = causes.iter().filter(|(cause, _)| !self.causes.contains_key(*cause));
         let new = new.map(|(cause, runs)| format!("new: {cause} ({})", plural(*runs, "run")));
 
@@ -95,13 +100,26 @@ impl EarlierCampaign {
     }
 }
 
+fn with_kept(causes: &BTreeMap<String, usize>, kept: &[KeptResult]) -> BTreeMap<String, usize> {
+    let mut causes = causes.clone();
+    for cause in kept.iter().filter_map(|result| result.cause.clone()) {
+        *causes.entry(cause).or_default() += 1;
+    }
+    causes
+}
+
 /// A search around the first stored run of each cause.
-fn failures_in(folder: &Path) -> BTreeMap<String, KeptFailure> {
+fn failures_in(folder: &Path, kept: &[KeptResult]) -> BTreeMap<String, KeptFailure> {
     let Ok(Some(Journal { mut runs, campaign, .. })) = Journal::read(folder) else { return BTreeMap::new() };
     runs.retain(|run| run.verdict == VerdictWord::Invalid && !run.is_real());
 
+    let of_kept = kept.iter().filter_map(|result| {
+        let run = kept::run_in(folder, result)?;
+        Some(RunRecord { directory: Some(run.display().to_string()), ..directory::read_record(&run).ok()? })
+    });
+
     let mut failures = BTreeMap::new();
-    for run in found(runs, &campaign, folder) {
+    for run in found(runs, &campaign, folder).into_iter().chain(of_kept) {
         let Some(original) = plan_of(&run) else { continue };
         let reduced = directory::reduction_of(&run).and_then(|record| Some((plan_of(&record)?, record)));
         failures.entry(cause(&run)).or_insert_with(|| match reduced {

@@ -10,7 +10,7 @@ use shakedown_engine::kept::{FOLDER, Keeper};
 use shakedown_engine::scenario::Scenario;
 
 use super::replay::{Found, find};
-use super::{CliError, Status, kept, print, print_line, real};
+use super::{CliError, Status, kept, print, print_line, real, warn};
 
 /// The seeds that show with which other anomalies an accepted one occurs.
 const SEEDS: u64 = 40;
@@ -39,6 +39,10 @@ pub(super) fn keep(arguments: &KeepArguments, json: bool) -> Result<Status, CliE
     let mut ordinary = Vec::new();
     for pairing in &workloads {
         ordinary.extend((0..SEEDS).map(|seed| Job { pairing: &**pairing, scenario, seed, keep: false }));
+    }
+
+    if arguments.accept.is_some() && !pairing.is_real() {
+        warn(format_args!("running {} seeds, to see in which other ways this failure shows", ordinary.len()));
     }
 
     let keeper = Keeper { pairing: &*pairing, ordinary: &ordinary, effort: kept::effort(parallel::cores()) };

@@ -1,7 +1,7 @@
 //! Runs the kept failures that belong to a campaign.
 
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
@@ -9,8 +9,10 @@ use shakedown_engine::kept::{Accepting, FOLDER, KeptError, KeptFile};
 use shakedown_engine::plan::Plan;
 use shakedown_engine::shrink::Effort;
 use shakedown_engine::spec::RunSpec;
+use shakedown_results::journal::{CampaignRecord, Journal};
 use shakedown_results::kept::KeptResult;
 use shakedown_results::{directory, plural};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::replay::pairing_of;
 use super::selection::Selected;
@@ -18,6 +20,8 @@ use super::{CliError, limits, program, warn};
 
 /// The file in the directory of a campaign.
 const RESULTS: &str = "kept-results.json";
+/// The end of the build of a divided campaign whose first shard must have that file.
+const WITH_RESULTS: &str = "-kept";
 /// The number of smaller plans to try for a failure.
 const SMALLER_PLANS: usize = 1_500;
 
@@ -52,6 +56,21 @@ impl Regressions {
         Ok(found)
     }
 
+    /// Adds to the build of a campaign what `--resume` and `merge` must not mix.
+    pub fn mark(&self, campaign: &mut CampaignRecord) -> Result<(), CliError> {
+        // Each record says whether it has only accepted failures.
+        for accepted in self.files.iter().flat_map(|file| &file.failure.accepted) {
+            campaign.build += &format!("-{:016x}", xxh3_64(&serde_json::to_vec(accepted)?));
+        }
+
+        // The first shard runs the files for all.
+        if campaign.part.is_some() && self.files.len() + self.unfit.len() > 0 {
+            let failures: Vec<_> = self.files.iter().map(|file| &file.failure).collect();
+            campaign.build += &format!("-{:016x}{WITH_RESULTS}", xxh3_64(&serde_json::to_vec(&failures)?));
+        }
+        Ok(())
+    }
+
     /// Runs the failures of the selected modes and workloads, and saves their failing runs in `out`.
     pub fn run(&self, wanted: &[Selected<'_>], effort: Effort, out: Option<&Path>) -> Vec<KeptResult> {
         let mut results = self.unfit.clone();
@@ -77,7 +96,7 @@ impl Regressions {
 
         if others > 0 {
             warn(format_args!(
-                "note: not run: {} of other systems, modes or workloads",
+                "note: not run: {} of other systems, modes, workloads or planted defects",
                 plural(others, "kept failure")
             ));
         }
@@ -107,7 +126,7 @@ fn selection_of<'s, 'p>(plan: &Plan, wanted: &'s [Selected<'p>]) -> Option<&'s S
 }
 
 /// Saves a failing run, and returns its text without styles.
-pub(super) fn report(mut run: JudgedRun, out: Option<&Path>) -> String {
+pub(super) fn report(run: &mut JudgedRun, out: Option<&Path>) -> String {
     let saved = out.map(|out| directory::prepare(out).and_then(|_root| run.save(out, &campaign::replay)));
     let place = match saved {
         Some(Ok(folder)) => format!("\nReport  {}/report.html", folder.display()),
@@ -118,18 +137,41 @@ pub(super) fn report(mut run: JudgedRun, out: Option<&Path>) -> String {
 }
 
 /// Stores the results for `merge` before the seeds run, because a killed shard has no summary.
-pub(super) fn store(results: &[KeptResult], out: &Path) -> Result<(), CliError> {
-    if !results.is_empty() || out.join(RESULTS).exists() {
+pub(super) fn store(results: &[KeptResult], campaign: &CampaignRecord, out: &Path) -> Result<(), CliError> {
+    if !results.is_empty() || must_have_results(campaign) || out.join(RESULTS).exists() {
         directory::write_file(out, RESULTS, &serde_json::to_string(results)?)?;
     }
     Ok(())
 }
 
-pub(super) fn results_in(folder: &Path) -> Vec<KeptResult> {
-    let path = folder.join(RESULTS);
-    match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
+fn must_have_results(campaign: &CampaignRecord) -> bool {
+    campaign.build.ends_with(WITH_RESULTS) && campaign.part.is_none_or(|[part, _]| part == 1)
+}
+
+/// Reads the results of a shard, and copies its failing runs.
+pub(super) fn copy_results(part: &Journal, out: &Path) -> Result<Vec<KeptResult>, CliError> {
+    let path = part.folder.join(RESULTS);
+    let mut results: Vec<KeptResult> = match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?))
+    {
         Ok(results) => results,
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        Err(error) => vec![KeptError::new(&path, error).into()],
+        Err(error) if error.kind() == ErrorKind::NotFound && !must_have_results(&part.campaign) => Vec::new(),
+        Err(error) => return Err(CliError(format!("the results of the kept failures, {}: {error}", path.display()))),
+    };
+
+    for result in &mut results {
+        let Some(run) = run_in(&part.folder, result) else { continue };
+        let name = run.file_name().unwrap_or_default().to_string_lossy();
+        let copy = directory::copy_as(&run, out, &name)?.display().to_string();
+        if let (Some(finding), Some(earlier)) = (&mut result.finding, &result.directory) {
+            *finding = finding.replace(earlier, &copy);
+        }
+        result.directory = Some(copy);
     }
+    Ok(results)
+}
+
+/// The failing run of a result in the directory of its campaign, which may have moved.
+pub(super) fn run_in(campaign: &Path, result: &KeptResult) -> Option<PathBuf> {
+    let name = Path::new(result.directory.as_ref()?).file_name()?;
+    Some(campaign.join(name)).filter(|run| run.is_dir())
 }

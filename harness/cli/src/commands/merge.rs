@@ -40,9 +40,6 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
     let against = arguments.against.as_deref().map(EarlierCampaign::read).transpose()?.flatten();
     let parts = arguments.parts.iter().map(|folder| read_part(folder)).collect::<Result<Vec<_>, _>>()?;
     let (campaign, runs) = Journal::merge(&parts)?;
-    let mut kept: Vec<_> = parts.iter().flat_map(|part| kept::results_in(&part.folder)).collect();
-    let mut seen = BTreeSet::new();
-    kept.retain(|result| seen.insert(result.line()));
 
     let _root = directory::prepare(&arguments.out)?;
     let lock = Lock::take(&arguments.out)?;
@@ -50,8 +47,16 @@ pub(super) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, Cl
     let is_repeated = Journal::campaign_of(&arguments.out).is_some_and(|there| there == campaign);
     take_over(&lock, is_repeated || parts.iter().any(is_out))?;
     let smaller = copy_runs(&parts, &runs, &arguments.out)?;
+
+    let mut kept = Vec::new();
+    for part in &parts {
+        kept.extend(kept::copy_results(part, &arguments.out)?);
+    }
+    let mut seen = BTreeSet::new();
+    kept.retain(|result| seen.insert(result.line()));
+
     write_whole(&arguments.out, &campaign, &runs)?;
-    kept::store(&kept, &arguments.out)?;
+    kept::store(&kept, &campaign, &arguments.out)?;
     let planned = (campaign.seeds[1] - campaign.seeds[0]) as usize * campaign.subjects.len();
     let runs = Tally::from_iter(found(runs, &campaign, &arguments.out)).with_kept(kept);
     let ending = Ending {

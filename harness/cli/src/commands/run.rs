@@ -76,10 +76,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     // After a change of a system file, `--resume` and `merge` must not mix old and new runs.
     let files = origins.iter().flat_map(|origin| std::fs::read(&origin.system));
     of.build.extend(files.map(|file| format!("-{:016x}", xxh3_64(&file))));
-    // The same holds for accepted failures, because each record says whether it has only those.
-    for accepted in request.regressions.files.iter().flat_map(|file| &file.failure.accepted) {
-        of.build += &format!("-{:016x}", xxh3_64(&serde_json::to_vec(accepted)?));
-    }
+    request.regressions.mark(&mut of)?;
 
     let mut destination = Destination::open(arguments, &of)?;
     let kept = match request.shard {
@@ -87,7 +84,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
         _ => Vec::new(),
     };
     if let Some(out) = destination.out.filter(|_| !destination.is_closer_look) {
-        kept::store(&kept, out)?;
+        kept::store(&kept, &of, out)?;
     }
 
     let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
@@ -123,7 +120,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     };
     let status = ending.report(json)?;
     let status = if unwritten > 0 && status == Status::Held { Status::Bad } else { status };
-    let is_missed = status == Status::Held && runs.with_verdict(VerdictWord::Invalid) == 0;
+    let is_missed = status == Status::Held && runs.with_verdict(VerdictWord::Invalid) == 0 && !runs.has_accepted_kept();
     if let Some(defect) = arguments.what.defect.as_ref().filter(|_| is_missed && arguments.verbose && !json) {
         print(format_args!("the defect {defect} was not found in {}", plural(runs.totals().runs, "run")));
     }

@@ -40,11 +40,11 @@ struct Head {
 }
 
 impl KeptFile {
-    /// Reads the JSON files in a folder and below it, in the order of their names. A missing folder has none.
+    /// Reads the kept failures in a folder and below it, in the order of their names. A missing folder has none.
     pub fn read_all(folder: &Path) -> Vec<Result<KeptFile, KeptError>> {
         let mut paths: Vec<PathBuf> = match fs::read_dir(folder) {
             Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
-            Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+            Err(error) if error.kind() == ErrorKind::NotFound && !folder.is_symlink() => Vec::new(),
             Err(error) => return vec![Err(KeptError::new(folder, error))],
         };
         // Editors and macOS leave hidden files.
@@ -53,9 +53,10 @@ impl KeptFile {
 
         let mut files = Vec::new();
         for path in paths {
+            let is_json = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
             if path.is_dir() && !path.is_symlink() {
                 files.extend(KeptFile::read_all(&path));
-            } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
+            } else if is_json || path.is_symlink() || KeptFile::is_at(&path) {
                 files.push(KeptFile::read(&path));
             }
         }

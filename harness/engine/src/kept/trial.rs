@@ -132,7 +132,7 @@ fn distinct(mut names: Vec<&str>) -> Vec<String> {
 
 impl KeptFile {
     /// Runs the failure. `report` gets a failing run that is not accepted, after its reduction, and returns its text.
-    pub fn run(&self, pairing: &dyn Pairing, effort: Effort, report: &dyn Fn(JudgedRun) -> String) -> KeptResult {
+    pub fn run(&self, pairing: &dyn Pairing, effort: Effort, report: &dyn Fn(&mut JudgedRun) -> String) -> KeptResult {
         let Trial { runs, finding } = self.failure.try_again(pairing, effort.threads);
         let all = plural(runs, "run");
 
@@ -147,10 +147,15 @@ impl KeptFile {
                 let reason = accepted.as_ref().map_or("another file lists its anomalies", |accepted| &accepted.reason);
                 result(&self.path, KeptStatus::Accepted, format!("fails, which is accepted: {reason}"))
             }
-            (Finding::Fails(run), _) => KeptResult {
-                finding: Some(report(self.reduced(pairing, *run, effort))),
-                ..result(&self.path, KeptStatus::Failed, format!("fails in run {runs}"))
-            },
+            (Finding::Fails(run), _) => {
+                let mut run = self.reduced(pairing, *run, effort);
+                KeptResult {
+                    finding: Some(report(&mut run)),
+                    cause: Some(campaign::cause(&run.record)),
+                    directory: run.record.directory,
+                    ..result(&self.path, KeptStatus::Failed, format!("fails in run {runs}"))
+                }
+            }
         }
     }
 
@@ -171,5 +176,5 @@ impl From<KeptError> for KeptResult {
 }
 
 fn result(path: &Path, status: KeptStatus, sentence: String) -> KeptResult {
-    KeptResult { file: path.display().to_string(), status, sentence, finding: None }
+    KeptResult { file: path.display().to_string(), status, sentence, finding: None, cause: None, directory: None }
 }

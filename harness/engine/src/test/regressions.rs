@@ -114,9 +114,9 @@ impl ErasedTest<'_> {
     fn run_file(&self, file: &KeptFile) -> KeptResult {
         // Parallel runs may disturb each other through a `static`, and only the seeds check for that.
         let effort = Effort { threads: 1, ..self.effort() };
-        file.run(self.pairing, effort, &|mut run: JudgedRun| {
-            let unsaved = self.save(&mut run).err().map(|error| format!("  not saved: {error}\n"));
-            self.block(&run) + &unsaved.unwrap_or_default()
+        file.run(self.pairing, effort, &|run: &mut JudgedRun| {
+            let unsaved = self.save(run).err().map(|error| format!("  not saved: {error}\n"));
+            self.block(run) + &unsaved.unwrap_or_default()
         })
     }
 

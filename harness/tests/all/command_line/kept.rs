@@ -61,6 +61,17 @@ fn a_kept_failure_fails_with_other_latencies_until_it_is_fixed() {
     assert!(project.expect(1, "merge calm calm-2 --out both").contains("1 kept failure failed"));
     assert!(project.read("both/junit.xml").contains("<failure message=\"shakedown-regressions/raft-kv"));
     assert!(project.read("both/index.html").contains("<title>Failed"));
+    assert!(project.read("both/index.html").contains("Report  both/kept-"));
+
+    assert!(project.expect(1, &format!("{BROKEN} {CALM}-3 --against calm-2")).contains("new: raft-kv"));
+    assert!(project.expect(0, &format!("{FIXED} {CALM}-3 --against both")).contains("gone: raft-kv"));
+
+    // The results of the files can't get lost between the shards.
+    fs::remove_file(project.folder.path().join("calm/kept-results.json")).unwrap();
+    project.expect(2, "merge calm calm-2 --out both");
+    fs::create_dir(project.folder.path().join("none")).unwrap();
+    project.expect(0, &format!("{BROKEN} {CALM} --shard 1/2 --regressions none"));
+    project.expect(2, "merge calm calm-2 --out both");
 
     assert!(project.expect(0, &format!("{FIXED} {CALM}")).contains("1 kept failure passed"));
 }
