@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use shakedown_results::cause::Cause;
 use shakedown_results::diagram::Diagram;
-use shakedown_results::explanation::{Explanation, Original};
+use shakedown_results::explanation::{Change, Experiment, Explanation, Original, Trial};
 use shakedown_results::traffic::{Message, Traffic};
 use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
 use shakedown_system::{FailedRun, Observation};
@@ -24,18 +24,24 @@ use crate::{capture, experiments};
 /// Runs the plan of a failing run again, with and without changes, to explain its failure.
 pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usize) {
     failing.explain();
-    let Some(explanation) = failing.explanation() else { return };
+    let Some(explanation) = failing.explanation().cloned() else { return };
     // If the system is not deterministic, a second run says nothing about the first.
     let is_same_run = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
     let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(is_same_run) else { return };
     let experiments::Results { experiments, nearest, timings } = experiments::run(pairing, failing, &traffic, threads);
+
+    // An experiment keeps the other faults in their place, so it can find a smaller plan than the reduction.
+    let is_smaller = |one: &Experiment| matches!(one.change, Change::Without { .. }) && one.result == Trial::Failed;
+    if let Some(shrunk) = &mut failing.record.shrunk {
+        shrunk.is_minimal &= !experiments.iter().any(is_smaller);
+    }
 
     let trace = &failing.described_trace();
     let test = |messages: &[&Message]| experiments::needed_messages(pairing, failing, messages, threads);
     let diagram =
         Diagram::tested(&failing.record, &failing.execution.history, trace, &traffic, &explanation.cause, &test);
 
-    let mut explanation = Explanation { experiments, nearest, timings, diagram, ..explanation.clone() };
+    let mut explanation = Explanation { experiments, nearest, timings, diagram, ..explanation };
     explanation.name_transactions(trace);
     failing.set_explanation(explanation);
 

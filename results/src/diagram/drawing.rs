@@ -85,7 +85,7 @@ fn legend(view: &View<'_>) -> Vec<&'static str> {
         (has(&|row| row.has(Delivery::Late) || row.has(Delivery::Pending)), "dashed arrow: late"),
         (has(&|row| row.kind == Kind::Log), "“log line”"),
         (is_in(Condition::Leading), "thick lane: leads"),
-        (is_in(Condition::Down), "dotted lane: down"),
+        (is_in(Condition::Down), "dotted lane: down or paused"),
         (has(&|row| row.kind == Kind::Fault && !row.lanes.is_empty()), "shaded lane: under a fault"),
     ];
     signs.into_iter().filter_map(|(is_used, words)| is_used.then_some(words)).collect()

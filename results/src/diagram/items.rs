@@ -283,6 +283,11 @@ fn exchanges<'a>(scene: &'a Scene<'a>, messages: &[&'a Message]) -> Vec<Item<'a>
         let is_content = !message.is_overhead && !message.is_duplicate;
         let Some(proof) = scene.proof(message.operation).filter(|_| is_content) else { continue };
         let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
+        // A client that asks a node again has not taken its earlier response as the result.
+        if message.from == CLIENTS && answers.get(&proof.index).is_some_and(|answer| answer.node == message.to) {
+            believed.remove(&proof.index);
+        }
+
         if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= REQUEST_DELAY {
             requests.entry(proof.index).or_insert(position);
         } else if message.to == CLIENTS && !message.is_late && proof.outcome != Outcome::Info {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::scene::{CLIENTS, Scene};
-use super::values::Values;
+use super::values::{Values, is_written_once};
 use crate::page::text::{counted, listed, seconds};
 use crate::traffic::{Message, Part};
 
@@ -23,7 +23,8 @@ pub fn of(scene: &Scene<'_>, values: &Values) -> Vec<String> {
         let loss = loss
             .map(|loss| format!("was in a file of {0}, but at {1} s {0} {2}", loss.node, seconds(loss.at), loss.words));
 
-        let trail = loss.or_else(|| repeated(&messages, scene.end)).or_else(|| stopped(&messages, scene.end))?;
+        let repetition = if is_written_once(scene, value) { repeated(&messages, scene.end) } else { None };
+        let trail = loss.or(repetition).or_else(|| stopped(&messages, scene.end))?;
         Some(format!("{value} {trail}"))
     });
     sentences.take(MOST).collect()

@@ -91,6 +91,14 @@ fn values_of(operation: Operation<'_>) -> Vec<String> {
     [values_in(operation, operation.argument()), result].concat()
 }
 
+/// True if one operation wrote the value, and no other has it as a key or an argument.
+pub fn is_written_once(scene: &Scene<'_>, value: &str) -> bool {
+    let passes =
+        |one: &Operation<'_>| one.key().into_iter().chain([one.argument()]).any(|part| shows(&part.to_string(), value));
+    let passing: Vec<Operation<'_>> = scene.operations.values().copied().filter(passes).take(2).collect();
+    matches!(passing[..], [only] if values_in(only, only.argument()).iter().any(|written| written == value))
+}
+
 fn to_follow(scene: &Scene<'_>) -> Vec<String> {
     let mut writers: HashMap<String, usize> = HashMap::new();
     for value in scene.operations.values().flat_map(|one| values_in(*one, one.argument())) {
@@ -100,7 +108,10 @@ fn to_follow(scene: &Scene<'_>) -> Vec<String> {
     // The proof of a rule may be the final read alone. A reduction has then left the writes that it needs.
     let is_all_needed = scene.record.is_reduced() && scene.proofs.len() == 1;
     let mut operations: Vec<Operation<'_>> = scene.operations.values().copied().collect();
-    operations.retain(|one| scene.proof(Some(one.index())).is_some() || is_all_needed && scene.is_planned(*one));
+    let key = scene.wrong.and_then(|wrong| scene.operations.get(&wrong)?.key_id());
+    let is_needed =
+        |one: Operation<'_>| is_all_needed && scene.is_planned(one) && (key.is_none() || one.key_id() == key);
+    operations.retain(|one| scene.proof(Some(one.index())).is_some() || is_needed(*one));
     operations.shared_sort_by_key(|one| (Some(one.index()) != scene.wrong, std::cmp::Reverse(one.index())));
 
     let mut seen = HashSet::new();

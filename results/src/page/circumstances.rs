@@ -29,7 +29,7 @@ impl<'a> Circumstances<'a> {
         if !active.is_empty() {
             let title = match witness.at.filter(|_| witness.proofs.is_empty()) {
                 Some(at) => format!("Faults around {} s", seconds(at)),
-                None => "Faults active at the time".to_owned(),
+                None => "Faults during or between these operations".to_owned(),
             };
             return Circumstances::new(title, active, "");
         }

@@ -52,7 +52,7 @@ const DESCRIPTIONS: &[(&str, &str)] = &[
     ("unsupported", "used what is not simulated: {what}"),
     ("paused", "was paused"),
     ("resumed", "was resumed"),
-    ("lost-power", "lost power, and with it {bytes|byte} not yet on disk"),
+    ("lost-power", "lost power, and with it {bytes|byte} not yet durable"),
     (TASK_YIELDED, "let {task} yield after {after|ready await}[, and wait for {wait_ms} ms]"),
     (TASK_YIELDED, "ran other tasks before {task}[, which waited for {wait_ms} ms]"),
     (THREAD_PREEMPTED, "ended the turn of a thread {when} its {call}[ of {file}][, for {wait_ms} ms]"),

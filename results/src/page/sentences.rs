@@ -12,7 +12,8 @@ pub fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {
     let claim = record.claims.iter().find(is_it)?;
     let mut letters = claim.summary.trim_end_matches('.').chars();
     let first = letters.next()?.to_lowercase();
-    Some(format!("{}: {}{}", visible(&claim.claim), first, visible(letters.as_str())))
+    let link = if verdict::is_precaution(record, failing) { "It protects " } else { "" };
+    Some(format!("{link}{}: {}{}", visible(&claim.claim), first, visible(letters.as_str())))
 }
 
 pub fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> String {

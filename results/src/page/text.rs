@@ -9,7 +9,9 @@ use shakedown_history::internal::printable;
 
 /// Formats simulated nanoseconds as seconds, with millisecond precision.
 pub fn seconds(nanoseconds: u64) -> String {
-    format!("{}.{:03}", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
+    // The checkers round their times too.
+    let milliseconds = nanoseconds.saturating_add(500_000) / 1_000_000;
+    format!("{}.{:03}", milliseconds / 1_000, milliseconds % 1_000)
 }
 
 /// Example: `12,345`.

@@ -46,19 +46,26 @@ fn promises(record: &RunRecord) -> &'static str {
     if record.nodes.is_empty() { "was checked for" } else { "claims" }
 }
 
+pub fn no_recovery(record: &RunRecord) -> &'static str {
+    match record.applied_faults.iter().any(|fault| fault.began.is_some()) {
+        true => "did not recover after the faults had ended",
+        false => "was unavailable without any fault",
+    }
+}
+
 fn broken(record: &RunRecord, subject: &str) -> String {
     let promises = promises(record);
     let Some(anomaly) = failing(record) else {
         return match record.claims.iter().find(|claim| claim.verdict == VerdictWord::Invalid) {
             Some(claim) => format!("{subject} {promises} {}; {}", visible(&claim.claim), negation(&claim.claim)),
-            None if !record.recovered => format!("{subject} did not recover after the faults had ended"),
+            None if !record.recovered => format!("{subject} {}", no_recovery(record)),
             None => format!("{subject} failed, and no reason was recorded"),
         };
     };
     let words = anomaly_words(&anomaly.name);
     match anomaly.name.as_str() {
         "panic" => format!("{subject}: a node panicked"),
-        "no-recovery" => format!("{subject} did not recover after the faults had ended"),
+        "no-recovery" => format!("{subject} {}", no_recovery(record)),
         _ if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {
             format!("{subject} {promises} {}; {}", visible(&anomaly.name), negation(&anomaly.name))
         }

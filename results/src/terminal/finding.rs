@@ -11,7 +11,7 @@ use crate::cause::{Cause, seen_by_clients};
 use crate::explanation::Explanation;
 use crate::page::nearest::{Nearest, Row};
 use crate::page::text::{anomaly_words, counted, seconds, visible};
-use crate::page::verdict::{failing, is_precaution};
+use crate::page::verdict::{failing, is_precaution, no_recovery};
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord, VerdictWord};
 use crate::replay::ReplayCommand;
 use crate::trace::TraceLine;
@@ -140,7 +140,7 @@ pub fn what_failed(record: &RunRecord) -> String {
     match &*anomaly.name {
         "panic" => format!("panic: a node of {subject} panicked{planted}"),
         "failure" if record.is_real() => format!("exit: a server of {subject} ended without a fault"),
-        "no-recovery" => format!("no recovery: {subject} did not recover after the faults had ended{planted}"),
+        "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {
             format!("{words}: {subject} violates this invariant{planted}")

@@ -6,7 +6,7 @@ use shakedown_system::Meaning;
 pub const DISK: &[(&str, &str)] = &[
     ("recovered-from-disk", "found entries up to {entries} on its disk"),
     ("recovered-from-disk", "found {records|record} on its disk"),
-    ("torn-record-found", "found a record on its disk that had only been written in part"),
+    ("torn-record-found", "dropped a record on its disk as only partly written"),
     ("corruption-found", "found damaged data on its disk"),
 ];
 

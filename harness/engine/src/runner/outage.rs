@@ -28,7 +28,10 @@ impl Run {
         // A read that fails is closer to the cause than a probe.
         let error = self.shared.unread().and_then(|unread| unread.error).or(self.shared.last_error.take());
         let error = error.map(|error| format!("; the last error was: {error}")).unwrap_or_default();
-        format!("{missing} within {seconds:.1} s after healing ({nodes}){waits}{error}{}", self.last_complaint())
+        format!(
+            "{missing} within {seconds:.1} s after the load and any faults ({nodes}){waits}{error}{}",
+            self.last_complaint()
+        )
     }
 
     /// For example, `n1 leader in term 3`.

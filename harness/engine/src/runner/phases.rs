@@ -146,7 +146,7 @@ impl HealedRun<'_> {
         }
         if let Some(unread) = ended.unread.take_if(|unread| unread.is_read_elsewhere || unread.error.is_none()) {
             let seconds = self.limits.recovery_ms as f64 / 1e3;
-            self.run.find(NO_RECOVERY, format!("for {seconds:.1} s after healing, {unread}"));
+            self.run.find(NO_RECOVERY, format!("for {seconds:.1} s after the load and any faults, {unread}"));
         }
         ended
     }

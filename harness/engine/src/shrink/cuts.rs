@@ -233,7 +233,7 @@ impl Search<'_> {
                 removable.into_iter().map(|node| without_node(&self.best.plan, node)).collect();
 
             // Without a node that has a job of its own, such as a proxy, correct code fails too.
-            candidates.retain(|smaller| !self.fails_untouched(smaller));
+            candidates.retain(|smaller| !self.fails_untouched(smaller) && !self.has_lost_a_role(smaller));
             if self.take_first(candidates).is_none() {
                 return;
             }
@@ -249,6 +249,17 @@ impl Search<'_> {
         let clients = vec![ClientPlan { operations: Vec::new() }; plan.clients.len()];
         let untouched = Plan { healed: plan.nodes.clone(), clients, ..plan.clone() }.with_faults(&[]);
         self.pairing.run(untouched).is_ok_and(|run| self.failure.is_in(&run))
+    }
+
+    /// True if one client without faults breaks the smaller cluster, but not the present one.
+    fn has_lost_a_role(&self, smaller: &Plan) -> bool {
+        let fails_calmly = |plan: &Plan| {
+            let busy = plan.clients.iter().find(|client| !client.operations.is_empty());
+            let clients = busy.into_iter().cloned().collect();
+            let calm = Plan { healed: plan.nodes.clone(), clients, ..plan.clone() }.with_faults(&[]);
+            self.pairing.run(calm).is_ok_and(|run| self.failure.is_in(&run))
+        };
+        fails_calmly(smaller) && !fails_calmly(&self.best.plan)
     }
 
     /// If no operation succeeded, the system may never have started. Such runs are slow, so one step tries to remove

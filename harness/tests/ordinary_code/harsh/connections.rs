@@ -151,3 +151,19 @@ fn a_reduction_keeps_the_backend_of_a_proxy() {
     let report = report(test_of(echoes(), starts_only_once).nodes(2).faults(&["kill"]).check());
     assert!(report.contains("no-recovery") && !report.contains("No fault is needed"), "{report}");
 }
+
+#[test]
+#[cfg_attr(not(long_tests), ignore = "long")]
+fn a_reduction_keeps_the_node_without_which_all_answers_are_wrong() {
+    let forgets_its_backend = |node: Node| async move {
+        if &*node.name == "n2" {
+            return echo(80).await;
+        }
+
+        let has_backend = node.start == 1 && tokio::net::lookup_host("n2:80").await.is_ok();
+        serve(80, Arc::new(()), move |_, request| async move { Ok(if has_backend { request } else { -1 }) }).await
+    };
+
+    let report = report(test_of(echoes(), forgets_its_backend).nodes(2).faults(&["kill"]).check());
+    assert!(report.contains("without the kill"), "{report}");
+}
