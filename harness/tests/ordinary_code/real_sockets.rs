@@ -83,6 +83,9 @@ fn a_writer_waits_for_its_reader_as_a_real_one() {
         let mut received = Vec::new();
         let write = async move { writer.write_all(&bytes[written..]).await };
         let (wrote, read) = tokio::join!(write, reader.read_to_end(&mut received));
+
+        // A read can reach the end before the runtime has heard of it.
+        tokio::time::sleep(Duration::from_millis(100)).await;
         let readiness = reader.ready(Interest::READABLE).await.map(|ready| ready.is_read_closed());
         vec![line("write".to_owned(), wrote), line("read".to_owned(), read), line("ready".to_owned(), readiness)]
     });
