@@ -10,6 +10,8 @@
 //! [`History`] describes the representation. The items are defined in `shakedown-history`, and the readers, which need
 //! the feature `read`, in `shakedown-readers`.
 
+#[doc(hidden)]
+pub use shakedown_history::internal::{StoreFunction, write_value};
 #[doc(inline)]
 pub use shakedown_history::{
     BrokenRule, Client, Event, EventPosition, EventType, History, HistoryBuilder, Interner, Item, Items, Limit, List,
@@ -22,3 +24,6 @@ pub use shakedown_readers::{
     Account, EventOrder, Format, Look, Next, Pattern, ReadOptions, Reader, Renaming, SoFar, Suspect, follow_file, read,
     read_file, read_file_with, read_growing, read_joined, read_with,
 };
+#[cfg(feature = "read")]
+#[doc(hidden)]
+pub use shakedown_readers::{OpenQuestion, RAW_CALL, Stake, Target};

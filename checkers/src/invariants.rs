@@ -37,7 +37,7 @@ mod unique_ids;
 use thiserror::Error;
 
 use crate::History;
-use crate::history::{Operation, Value};
+use crate::history::{Item, Operation, Value, ValueId};
 use crate::verdict::{Anomaly, Undecided, Verdict};
 
 use staleness::Distribution;
@@ -330,6 +330,13 @@ impl Invariant {
         if history.operations().take(100).any(kafka::shows_in) {
             return Some(Invariant::Kafka);
         }
+
+        // The others have lists or maps, and looking for those unpacks no value.
+        let mut items = (0..history.values().len() as u32).map(|id| history.item(ValueId(id)));
+        if !items.any(|item| matches!(item, Item::List(_) | Item::Map(_))) {
+            return None;
+        }
+
         let (mut accounts, mut forks, mut comments, mut has_sets) = (false, false, false, false);
         let mut reads_several = false;
         for operation in history.operations() {

@@ -32,11 +32,13 @@
 mod automaton;
 mod case;
 mod containers;
+mod dead_end;
 #[cfg(test)]
 #[path = "../tests/definition/mod.rs"]
 mod definition;
 mod entries;
 mod explain;
+mod external;
 mod memoised;
 mod object;
 mod one_register;
@@ -47,6 +49,7 @@ mod search;
 mod sentence;
 mod slots;
 mod sources;
+mod stores;
 mod strings;
 mod timeline;
 mod versions;
@@ -69,9 +72,11 @@ use registers::Registers;
 use search::{Found, Spent, search};
 use strings::Strings;
 
+pub(crate) use external::check_external;
 #[doc(hidden)]
 pub use pruning::settled;
 pub(crate) use sentence::{had_done, not_restored};
+pub(crate) use stores::check_store;
 
 /// Decides whether a history is linearizable under a built-in model.
 ///

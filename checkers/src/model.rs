@@ -9,6 +9,7 @@
 
 mod counter;
 mod etcd;
+mod external;
 mod fifo_queue;
 mod fit;
 mod multi_register;
@@ -21,6 +22,7 @@ mod semaphore;
 pub(crate) mod set;
 mod spec;
 mod stack;
+pub(crate) mod store;
 mod string_kv;
 mod table;
 mod unordered_queue;
@@ -36,6 +38,8 @@ use crate::history::{Operation, Outcome, Value};
 
 pub use counter::Counter;
 pub use etcd::Etcd;
+#[doc(hidden)]
+pub use external::{External, Oracle, Traits};
 pub use fifo_queue::FifoQueue;
 pub(crate) use fifo_queue::is_empty_answer;
 pub use fit::NoModel;

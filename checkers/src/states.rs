@@ -7,9 +7,11 @@
 //!   read     → 5    ✗  7     no legal order of the earlier operations allows this result
 //! ```
 
+mod external;
 mod legal_order;
 mod machine;
 mod register;
+mod store;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -21,6 +23,7 @@ use crate::{History, Operation, OperationId, Outcome, Value, ValueId};
 use legal_order::legal_order;
 pub(crate) use machine::{Machine, machine};
 pub(crate) use register::register_machine;
+pub(crate) use store::store_machine;
 
 /// The values of one key.
 #[derive(Debug)]
@@ -86,6 +89,10 @@ pub fn key_states(
     proof: &[OperationId],
     limit: usize,
 ) -> Vec<KeyStates> {
+    if let Some(mut model) = question.and_then(|question| question.external.as_deref()) {
+        return of_machine(history, &mut model, proof, limit);
+    }
+
     let start = Start::of(history, question);
     if let Some(SubjectSpec::Objects(model)) = question.map(|question| question.subject) {
         return under_model(history, model, start, proof, limit);
@@ -109,7 +116,7 @@ fn under_model(
     model: &ModelSpec,
     start: Start<'_>,
     proof: &[OperationId],
-    mut limit: usize,
+    limit: usize,
 ) -> Vec<KeyStates> {
     let Some(new_machine) = model.states else { return Vec::new() };
     // The arguments and results of such registers are not their values.
@@ -117,7 +124,10 @@ fn under_model(
         return Vec::new();
     }
 
-    let mut machine = new_machine(history, start);
+    of_machine(history, &mut *new_machine(history, start), proof, limit)
+}
+
+fn of_machine(history: &History, machine: &mut dyn Machine, proof: &[OperationId], mut limit: usize) -> Vec<KeyStates> {
     let mut states = Vec::new();
     for operations in by_key(history, proof) {
         if operations.len() > limit || !operations.iter().all(|operation| machine.supports(*operation)) {
@@ -125,7 +135,12 @@ fn under_model(
         }
 
         limit -= operations.len();
-        let steps = legal_order(&mut *machine, &operations);
+        let mut steps = legal_order(machine, &operations);
+        if machine.ends_at_violation()
+            && let Some(wrong) = steps.iter().position(|step| !step.is_legal)
+        {
+            steps.truncate(wrong + 1);
+        }
         if !steps.is_empty() {
             states.push(KeyStates { steps });
         }

@@ -42,7 +42,8 @@ pub struct Anomaly {
     pub name: &'static str,
     /// A minimal set of operations, in invocation order, that have no legal order, whichever other operations took
     /// effect. Removing any one of them leaves a legal order, unless [`unreduced`](Anomaly::unreduced) is set. For
-    /// containers, each element appears with both its insertion and its removal.
+    /// containers, each element appears with both its insertion and its removal. For stores such as etcd, it is the first
+    /// operation that no legal order of all the others explains.
     pub proof: Vec<OperationId>,
     /// True if minimising the proof ran out of budget, so it may hold more operations than necessary.
     pub unreduced: bool,

@@ -182,14 +182,15 @@ fn html(report: &Report) -> String {
     report.render().expect("writing to memory does not fail")
 }
 
-/// Returns a copy of a history without times, with its events spaced a millisecond apart.
-fn spaced(history: &History) -> Option<History> {
-    let is_timed = history.operations().any(|operation| operation.invoked_at().is_some());
+/// Returns a copy of a history without real times, with its events spaced a millisecond apart.
+fn spaced(&RunPage { history, record, trace, .. }: &RunPage<'_>) -> Option<History> {
+    let has_only_ticks = history.has_ticks() && trace.is_empty() && record.applied_faults.is_empty();
+    let is_timed = !has_only_ticks && history.operations().any(|operation| operation.invoked_at().is_some());
     (!is_timed && !history.is_empty()).then(|| history.clone().with_times(|position| u64::from(position) * 1_000_000))
 }
 
 fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, question: Option<&QuestionSpec>) -> Report {
-    let spaced = spaced(page.history);
+    let spaced = spaced(page);
     let is_untimed = spaced.is_some();
     let page = RunPage { history: spaced.as_ref().unwrap_or(page.history), ..*page };
     let RunPage { record, history, trace, .. } = page;

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::OnceLock;
 
 use anstyle::{AnsiColor, Style};
-use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome};
+use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome, Value};
 use terminal_size::terminal_size_of;
 
 use crate::cause::seen_by_clients;
@@ -149,6 +149,8 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, common: Option<&str>)
     let common = common.filter(|common| *common != anomaly_words(anomaly.name));
     let common = common.map(|common| format!(" ({common})")).unwrap_or_default();
     let mut lines = vec![format!("  {BAD}{}{common}{BAD:#}", anomaly.name), wrapped(&sentence)];
+    // A single operation that nothing explains has no source. The others show the state before it.
+    let is_context = anomaly.name == "nonlinearizable" && anomaly.proof.len() == 1;
     let shown = anomaly.operations();
     let letter = |id: &OperationId| {
         let at = shown.iter().position(|shown| shown == id);
@@ -158,7 +160,7 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, common: Option<&str>)
         shown
             .iter()
             .take(OPERATIONS)
-            .map(|id| operation(&letter(id), history.operation(*id), None, !anomaly.proof.contains(id))),
+            .map(|id| operation(&letter(id), history.operation(*id), None, !anomaly.proof.contains(id) && !is_context)),
     );
     if shown.len() > OPERATIONS {
         lines.push(format!("    and {}; --format json lists all", more(shown.len() - OPERATIONS, "operation")));
@@ -222,8 +224,14 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
 fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine>, source: bool) -> String {
     let words = operation_words(operation);
     let what = clipped(&words, columns().map_or(40, |columns| columns.saturating_sub(42).clamp(18, 40)));
-    // A variant of the user's own type is long, and its result comes last. It gets a line of its own.
-    let is_below = what.ends_with('…') && operation.function().starts_with(char::is_uppercase);
+    // A variant of the user's own type, or a request to a store, is long, and its result comes last. It gets
+    // a line of its own.
+    let has_parts = [operation.argument(), operation.result()].iter().any(|value| matches!(value, Value::Map(_)));
+    let is_long = match operation.function() {
+        "read" | "transfer" | "txn" => false,
+        function => has_parts || matches!(function, "etcd" | "batch") || function.starts_with(char::is_uppercase),
+    };
+    let is_below = what.ends_with('…') && is_long;
     let below = if is_below {
         format!("\n{}", filled(&clipped(&words, 240), "     ", 6, columns().unwrap_or(LINE)))
     } else {

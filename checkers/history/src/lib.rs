@@ -24,6 +24,7 @@ mod partial;
 mod reorder;
 pub mod requests;
 mod shell;
+mod store;
 mod text;
 mod times;
 mod value;
@@ -55,6 +56,9 @@ pub mod internal {
     pub use crate::nodes::NodeNumber;
     pub use crate::packed::{OpenList, pack, pack_int, pack_item, pack_text};
     pub use crate::shell::quoted;
+    pub use crate::store::{
+        STORE_ANSWERS, STORE_CONDITIONS, STORE_FUNCTIONS, StoreFunction, is_acknowledgement, is_zero, store_words,
+    };
     pub use crate::text::printable;
     pub use crate::times::{CALENDAR, TimeNotation};
     pub use crate::value::{KEY_NESTING, NESTING};

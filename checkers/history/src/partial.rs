@@ -26,6 +26,15 @@ impl History {
         history
     }
 
+    /// The same operations with other keys, one for each.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_keys(mut self, keys: Vec<Option<Value>>) -> History {
+        assert_eq!(keys.len(), self.len());
+        self.key = keys.into_iter().map(|key| key.map_or(NO_KEY, |key| self.values.intern(key))).collect();
+        self
+    }
+
     /// Treats the outcome of some operations as unknown.
     #[must_use]
     pub fn forgetting(mut self, is_forgotten: impl Fn(OperationId) -> bool) -> History {

@@ -6,7 +6,9 @@ use shakedown_history::{EventPosition, Place, ReadError};
 
 use crate::origin::Origin;
 use crate::problem::quoted;
-use crate::records::{Ignored, Remedy, Tally};
+use crate::question::{OpenQuestion, Stake};
+use crate::records::{Ignored, Tally};
+use crate::survey::Survey;
 
 /// How a source was understood. Each line was used, or is noise, or was not understood.
 #[derive(Clone, Debug, Default)]
@@ -37,8 +39,27 @@ pub struct Account {
     first_unreadable: Option<(String, Place, String)>,
     pub(crate) ignored: Vec<Ignored>,
     pub(crate) known_suspects: Vec<Suspect>,
+    pub(crate) survey: Survey,
+    pub(crate) beyond_plain: BeyondPlain,
     has_stated: bool,
     first_unstated: Option<usize>,
+}
+
+/// What a history has beyond one argument for each write and one result for each read.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct BeyondPlain {
+    pub functions: Vec<String>,
+    /// True if it has conditions or parts of answers in fields of their own, and if it has them inside of values.
+    pub has_fields: bool,
+    pub has_parts: bool,
+    /// The fields that only have the name of a store's field, such as the `version` of a program.
+    pub namesakes: Vec<String>,
+    /// What is assumed if it is read as a store without being asked to.
+    pub assumptions: Vec<OpenQuestion>,
+    /// A question for each write with results. The flag is true if those are all truth values.
+    pub results: Vec<(OpenQuestion, bool)>,
 }
 
 /// A field that may have another meaning, with which the verdict could change.
@@ -82,38 +103,48 @@ impl Account {
 
     /// The names of the fields that were not used.
     pub fn ignored(&self) -> impl Iterator<Item = &str> {
-        self.ignored.iter().map(|field| &*field.name)
+        self.ignored.iter().map(|field| &*field.name).chain(self.survey.names())
+    }
+
+    /// What had to be assumed about a history.
+    #[doc(hidden)]
+    pub fn questions(&self) -> &[OpenQuestion] {
+        &self.survey.questions
+    }
+
+    #[doc(hidden)]
+    pub fn beyond_plain(&self) -> &BeyondPlain {
+        &self.beyond_plain
     }
 
     /// The fields that may change the verdict, the likely ones first.
     pub fn suspects(&self) -> Vec<Suspect> {
         let mut suspects: Vec<Suspect> = self.ignored.iter().filter_map(|field| self.suspect(field)).collect();
         suspects.extend(self.known_suspects.iter().cloned());
+        let of_fields = self.questions().iter().filter(|question| question.assumed == "ignored");
+        suspects.extend(of_fields.filter(|one| one.for_valid.max(one.for_invalid) > Stake::Noted).map(|question| {
+            Suspect {
+                field: question.subject.clone(),
+                line: question.line,
+                meaning: question.others.first().map(|name| (*name).to_owned()),
+                understood: if question.others.is_empty() { "may carry meaning: rename it" } else { question.assumed },
+                is_likely: question.for_valid == Stake::Open,
+            }
+        }));
         suspects.sort_by_key(|suspect| !suspect.is_likely);
         suspects
     }
 
     fn suspect(&self, field: &Ignored) -> Option<Suspect> {
-        let (is_guess, _, remedy) = field.suspected?;
-
-        let varies = field.contents.len() > 1;
-        let matters = match remedy {
-            // A field that names objects divides the records into groups.
-            Remedy::Rename("key") if is_guess => {
-                varies && field.contents.iter().any(|(_, count)| *count > 2 || self.records < 8 && *count > 1)
-            }
-            Remedy::Rename(_) => true,
-            Remedy::Advice(_) => varies || ["if", "expect", "prev"].iter().any(|word| field.name.starts_with(word)),
-        };
-        if !matters {
-            return None;
-        }
-
-        let (meaning, understood) = match remedy {
-            Remedy::Rename(name) => (Some(with_unit_of(&field.name, name)), "ignored"),
-            Remedy::Advice(advice) => (None, advice),
-        };
-        Some(Suspect { field: field.name.clone(), line: field.at, meaning, understood, is_likely: !is_guess })
+        let (is_guess, _, name) = field.suspected?;
+        let meaning = Some(with_unit_of(&field.name, name));
+        Some(Suspect {
+            field: field.name.clone(),
+            line: field.at,
+            meaning,
+            understood: "ignored",
+            is_likely: !is_guess,
+        })
     }
 
     /// Adds the tally of the next piece of text. `place` converts its offsets.
@@ -139,16 +170,23 @@ impl Account {
                 field.contents.iter().for_each(|(content, count)| known.count(content, *count));
             }
         }
-        self.has_stated |= tally.has_stated;
-        self.first_unstated = self.first_unstated.or_else(|| tally.first_unstated.map(|at| place(at).line));
-        if let Some(line) = self.first_unstated.filter(|_| self.has_stated) {
-            self.doubt = Some(format!(
-                "line {line} has no outcome, although others say that they succeeded: expected one in each"
-            ));
-        }
+        self.survey.merge(tally.survey, &|at| place(at).line);
+        self.note_outcomes(tally.has_stated, tally.first_unstated.map(|at| place(at).line));
+
         match self.unreadable >= HOPELESS && !origin.reader.skips_unreadable {
             true => self.error().map_or(Ok(()), Err),
             false => Ok(()),
+        }
+    }
+
+    /// Records that an operation says that it succeeded, and the line of one with an empty outcome.
+    pub(crate) fn note_outcomes(&mut self, has_stated: bool, unstated: Option<usize>) {
+        self.has_stated |= has_stated;
+        self.first_unstated = self.first_unstated.or(unstated);
+        if let (Some(line), true, None) = (self.first_unstated, self.has_stated, &self.doubt) {
+            self.doubt = Some(format!(
+                "line {line} has no outcome, although others say that they succeeded: expected one in each"
+            ));
         }
     }
 
@@ -180,7 +218,7 @@ impl fmt::Display for Account {
         if self.unreadable > 0 {
             write!(f, ", {} not understood", counted(self.unreadable, "line"))?;
         }
-        match self.ignored.len() {
+        match self.ignored().count() {
             0 => write!(f, ", no field ignored")?,
             1..=SHOWN => write!(f, "; ignored {}", quoted(self.ignored()))?,
             all => write!(f, "; ignored {} and {} more", quoted(self.ignored().take(SHOWN)), all - SHOWN)?,

@@ -26,6 +26,8 @@ mod independent;
 mod indices;
 mod joined;
 mod reorder;
+mod results;
+mod store_answers;
 mod zeros;
 
 use rustc_hash::FxHashSet;
@@ -39,7 +41,7 @@ use super::formats::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProc
 use super::formats::calls::Converted;
 use super::formats::events::DAY;
 use super::formats::names::{Name, Names};
-use super::origin::Origin;
+use super::origin::{Origin, Whole};
 use super::renaming::Renaming;
 use crate::records::moment;
 use clients::Clients;
@@ -84,6 +86,8 @@ pub(crate) struct Assembly {
     /// The numbers of the nodes of the current batch.
     nodes: Vec<Option<NodeNumber>>,
     order: Order,
+    /// The greatest index that the first event may have if none is missing.
+    first_index: u64,
     /// The first timestamp, kept after events were removed.
     beginning: Option<u64>,
     /// One of the first times as the source writes it, if it has a format of its own.
@@ -132,13 +136,13 @@ impl Assembly {
             nodes: Vec::new(),
             // The index of an access is the number of its transaction.
             order: if rules == FormatRules::KeysStartAtZero { Order::Lines } else { Order::Positions },
+            first_index: 1,
             beginning: None,
             written_time: None,
         }
     }
 
-    /// Keeps the order of the lines and ignores indices. Required if the history is checked while the source still
-    /// grows.
+    /// Keeps the order of the lines and ignores indices.
     pub fn in_order_of_lines(self, is_so: bool) -> Assembly {
         if is_so { Assembly { order: Order::Lines, ..self } } else { self }
     }
@@ -148,15 +152,19 @@ impl Assembly {
         Assembly { order: Order::Joined(Joined::default()), ..self }
     }
 
-    /// Takes over what the conversion of operations found out, and its account in place of that of the events.
-    pub fn converted(self, converted: Converted, account: Account) -> Assembly {
-        Assembly {
-            written_time: self.written_time.or(converted.time),
-            has_commit_order: converted.has_commit_order,
-            has_bare_values: self.has_bare_values || converted.has_bare_values,
-            account,
-            ..self
-        }
+    /// Adds whole operations. Their records are in the account already.
+    pub fn add_operations(&mut self, converted: Converted, whole: &Whole<'_>) -> Result<(), ReadError> {
+        self.written_time = self.written_time.take().or(converted.time);
+        self.has_commit_order = converted.has_commit_order;
+        self.has_bare_values |= converted.has_bare_values;
+
+        let records = self.account.records;
+        converted.timeline.in_batches(&mut |batch| {
+            self.add(batch, whole.origin, &|line| Place { line, column: 1 })?;
+            whole.fits(self.bytes())
+        })?;
+        self.account.records = records;
+        Ok(())
     }
 
     /// Marks the start of the next file.
@@ -192,7 +200,30 @@ impl Assembly {
     /// Removes completed operations, given by row, and all nemesis events.
     pub fn forget(&mut self, settled: &[bool]) {
         self.beginning = self.beginning.or_else(|| self.history.so_far().beginning());
+        let next_index = match &self.order {
+            Order::Positions => Some(self.history.events()),
+            Order::Increasing(indices) => Some(indices.last().map_or(self.first_index, |last| last.saturating_add(1))),
+            Order::Lines | Order::Joined(_) => None,
+            Order::Collected(_) => return,
+        };
         self.history.forget(settled);
+
+        // The remaining events only need indices below those that are still to come.
+        if let Some(next) = next_index {
+            self.first_index = next.saturating_sub(self.history.next_position().into());
+            self.order = Order::Increasing((self.first_index..next).collect());
+        }
+    }
+
+    /// True if an index is missing or came late, so that the order is known only at the end.
+    pub fn awaits_events(&self) -> bool {
+        match &self.order {
+            Order::Increasing(indices) => indices
+                .last()
+                .is_some_and(|last| indices[0] > self.first_index || last - indices[0] >= indices.len() as u64),
+            Order::Collected(_) => true,
+            Order::Lines | Order::Positions | Order::Joined(_) => false,
+        }
     }
 
     /// The number of events so far.

@@ -12,10 +12,13 @@
 
 mod account;
 mod assembly;
+mod edn;
 mod formats;
+mod integer;
 pub mod locks;
 mod origin;
 mod problem;
+mod question;
 mod reader;
 mod records;
 mod renaming;
@@ -23,9 +26,12 @@ pub mod requests;
 mod settings;
 mod source;
 mod spelling;
+mod stream;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod times;
+mod words;
 
 pub use account::{Account, Suspect};
 pub use formats::layout::Format;
@@ -36,3 +42,10 @@ pub use reader::{
 pub use records::Pattern;
 pub use renaming::Renaming;
 pub use settings::{EventOrder, Reader};
+#[doc(hidden)]
+pub use {
+    account::BeyondPlain,
+    formats::calls::RAW_CALL,
+    question::{OpenQuestion, Stake},
+    renaming::Target,
+};

@@ -17,10 +17,10 @@ use shakedown_history::locks::LockEntry;
 
 use crate::account::{Account, whole};
 use crate::origin::{Origin, ReadOptions};
-use crate::records::read_all;
 use crate::requests::{LogOptions, nothing_found};
 use crate::settings::Reader;
 use crate::source::text::{Text, open};
+use crate::stream::read_all;
 use rows::Rows;
 
 /// The events of one or several locks.

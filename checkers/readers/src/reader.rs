@@ -11,6 +11,7 @@
 //!                      look      shows the history so far to a callback
 //! ```
 
+mod etcd_report;
 mod growing;
 mod join;
 mod look;

@@ -12,6 +12,7 @@
 
 mod cell;
 mod fields;
+mod first_object;
 mod json_error;
 mod lines;
 pub(crate) mod moment;
@@ -21,20 +22,20 @@ mod presets;
 mod record;
 mod remains;
 mod scan;
-mod stream;
 mod table;
 mod tally;
 mod times;
 
-pub(crate) use cell::{Cell, json_of};
-pub(crate) use fields::{Field, Fields, Found, Lexicon, Meaning, Remedy, Suspicion, named_in, plain};
+pub(crate) use crate::words::plain;
+pub(crate) use cell::Cell;
+pub(crate) use fields::{Field, Fields, Found, Lexicon, Meaning, Suspicion, named_in};
+pub(crate) use first_object::FirstObject;
 pub(crate) use lines::without_colours;
 pub use pattern::Pattern;
 pub(crate) use presets::{OF_LOCKS, OF_REQUESTS, Preset};
 pub(crate) use record::{Named, Record};
 pub(crate) use remains::CUT_OFF;
 pub(crate) use scan::{Model, Rejection, Scan, Scanner, State, Vocabulary};
-pub(crate) use stream::read_all;
 pub(crate) use table::Table;
 pub(crate) use tally::{Ignored, Tally};
 pub(crate) use times::{Moment, SECOND, Times, unit_name};

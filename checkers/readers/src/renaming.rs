@@ -8,7 +8,19 @@
 //! Readers ask for the new name wherever a word has a meaning: for fields, also nested ones such as `request.status`,
 //! and for functions, events and outcomes. Values are never changed.
 
-use super::formats::column::Column;
+use crate::words::Answer;
+
+/// The notation into which operations are translated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Target {
+    /// One argument and one result, as Jepsen records them.
+    #[default]
+    Plain,
+    /// That of the model `store`, with conditions and the parts of answers.
+    Store,
+    /// None: a model of the user's own gets inputs and outputs as they are.
+    Raw,
+}
 
 /// Pairs of an old and a new name. They apply at once, so that `a=b,b=a` exchanges two names.
 #[derive(Clone, Debug, Default)]
@@ -16,18 +28,23 @@ pub struct Renaming {
     names: Vec<(String, String)>,
     /// True if a usual field of an event has another meaning.
     concerns_events: bool,
+    pub(crate) target: Target,
 }
 
 /// The fields whose names are built into the fast parser.
 const OF_EVENTS: [&str; 7] = ["index", "time", "process", "type", "f", "key", "value"];
 
 impl Renaming {
-    pub(super) const NONE: Renaming = Renaming { names: Vec::new(), concerns_events: false };
+    pub(super) const NONE: Renaming = Renaming { names: Vec::new(), concerns_events: false, target: Target::Plain };
 
     /// Creates a renaming from pairs of an old and a new name: `[("who", "client")]`.
     pub fn new(names: &[(String, String)]) -> Renaming {
         let is_usual = |old: &str| OF_EVENTS.iter().any(|name| name.eq_ignore_ascii_case(old));
-        Renaming { names: names.to_vec(), concerns_events: names.iter().any(|(old, _)| is_usual(old)) }
+        Renaming {
+            names: names.to_vec(),
+            concerns_events: names.iter().any(|(old, _)| is_usual(old)),
+            target: Target::Plain,
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -44,6 +61,41 @@ impl Renaming {
         exact.or_else(|| self.pairs().rfind(|(old, _)| old.eq_ignore_ascii_case(name))).map(|(_, new)| new)
     }
 
+    /// The new name of an inner field, by its path or by its own name.
+    pub(super) fn nested(&self, outer: &str, name: &str) -> Option<&str> {
+        self.joined(outer, '.', name).or_else(|| self.new_name(name))
+    }
+
+    /// The new name that a field has only in one function: `put:result=previous`.
+    pub(super) fn within(&self, function: &str, path: &str) -> Option<&str> {
+        self.joined(function, ':', path)
+    }
+
+    fn joined(&self, first: &str, sign: char, second: &str) -> Option<&str> {
+        if self.is_empty() { None } else { self.new_name(&format!("{first}{sign}{second}")) }
+    }
+
+    /// The outcome that a status stands for. The same word may also stand for a function: `0=get,0=ok`.
+    pub(super) fn outcome(&self, word: &str) -> Option<&str> {
+        self.pairs()
+            .rfind(|(old, new)| old.eq_ignore_ascii_case(word) && Answer::named(new).is_some())
+            .map(|(_, new)| new)
+    }
+
+    pub(super) fn function(&self, word: &str) -> Option<&str> {
+        self.pairs()
+            .rfind(|(old, new)| old.eq_ignore_ascii_case(word) && Answer::named(new).is_none())
+            .map(|(_, new)| new)
+    }
+
+    /// The outcome that an error stands for. Errors name keys, so the longest old name that is a part of it counts.
+    pub(super) fn error(&self, error: &str) -> Option<&str> {
+        let is_phrase = |old: &str| old.len() > "false".len();
+        let parts =
+            self.pairs().filter(|(old, new)| is_phrase(old) && error.contains(old) && Answer::named(new).is_some());
+        self.outcome(error).or_else(|| parts.max_by_key(|(old, _)| old.len()).map(|(_, new)| new))
+    }
+
     /// The new name, or the same one.
     pub(super) fn of<'a>(&'a self, name: &'a str) -> &'a str {
         self.new_name(name).unwrap_or(name)
@@ -52,12 +104,6 @@ impl Renaming {
     /// True if a usual field of an event has another meaning.
     pub(super) fn concerns_events(&self) -> bool {
         self.concerns_events
-    }
-
-    /// The new name as events spell it: `process` for `client`.
-    pub(super) fn of_field<'a>(&'a self, name: &'a str) -> &'a str {
-        let new = self.of(name);
-        if new == name { name } else { Column::named(new).map_or(new, |column| column.name()) }
     }
 }
 

@@ -27,9 +27,10 @@ use shakedown_history::requests::{Attempt, Trigger};
 
 use crate::account::{Account, whole};
 use crate::origin::{Origin, ReadOptions, START};
-use crate::records::{moment, read_all};
+use crate::records::moment;
 use crate::settings::Reader;
 use crate::source::text::{Text, open, other_file};
+use crate::stream::read_all;
 use record::Requests;
 
 pub use fields::Field;

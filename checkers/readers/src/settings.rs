@@ -1,7 +1,7 @@
 //! The user's instructions on how to understand a file.
 
 use crate::records::Pattern;
-use crate::renaming::Renaming;
+use crate::renaming::{Renaming, Target};
 
 /// Reads histories, logs of requests and logs of locks, and accounts for each line.
 ///
@@ -43,7 +43,23 @@ impl Reader {
     pub fn renaming(&self, names: &[(String, String)]) -> Reader {
         let earlier = self.renaming.pairs().map(|(old, new)| (old.to_owned(), new.to_owned()));
         let names: Vec<(String, String)> = earlier.chain(names.iter().cloned()).collect();
-        Reader { renaming: Renaming::new(&names), ..self.clone() }
+        Reader { renaming: Renaming::new(&names), ..self.clone() }.with_target(self.renaming.target)
+    }
+
+    /// Returns a reader that translates operations into this notation.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_target(mut self, target: Target) -> Reader {
+        self.renaming.target = target;
+        self
+    }
+
+    /// True if the user has said that a field means nothing.
+    #[doc(hidden)]
+    pub fn dismisses(&self, field: &str) -> bool {
+        let path = field.split_once(':').map_or(field, |(_, path)| path);
+        let name = path.rsplit('.').next().unwrap_or(path);
+        [field, path, name].iter().any(|old| self.renaming.new_name(old) == Some("ignored"))
     }
 }
 

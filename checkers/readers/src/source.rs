@@ -5,4 +5,5 @@ pub(crate) mod deadline_reader;
 pub(crate) mod encoding;
 pub(crate) mod literals;
 pub(crate) mod pieces;
+pub(crate) mod progress;
 pub(crate) mod text;

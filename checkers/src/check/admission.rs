@@ -21,6 +21,7 @@ pub(super) fn refusal(history: &History, question: &QuestionSpec, budget: &Budge
         SubjectSpec::Invariant(Invariant::Bank) if !question.invariants.linearizable => (32, 0),
         SubjectSpec::Invariant(Invariant::Counter | Invariant::Monotonic | Invariant::Staleness) => (96, 0),
         SubjectSpec::Invariant(Invariant::Kafka) => (128, 1),
+        SubjectSpec::Objects(model) if model.kind == ModelKind::Store => (1_024, 1),
         SubjectSpec::Objects(_) | SubjectSpec::Invariant(_) => (288, 0),
     };
     let is_late = budget.deadline.is_some_and(|deadline| Instant::now() > deadline);

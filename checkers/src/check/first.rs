@@ -225,6 +225,8 @@ impl PrefixSearch<'_> {
     fn of<'a>(question: &'a QuestionSpec, history: &History) -> Option<PrefixSearch<'a>> {
         let is_searchable = match (question.subject, question.consistency) {
             (_, Consistency::Level(Level::Eventual)) => false,
+            // A prefix has operations without an output, which a user's model need not expect.
+            _ if question.external.is_some() => false,
             (SubjectSpec::Objects(_), Consistency::Level(Level::Linearizable)) => true,
             (_, Consistency::Level(Level::StrictSerializable)) => history.len() <= LONGEST,
             (_, Consistency::Level(_)) => history.len() <= LONGEST_IF_SLOW,

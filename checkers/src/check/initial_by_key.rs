@@ -41,6 +41,10 @@ impl<'a> InitialByKey<'a> {
             subject => subject == SubjectSpec::Transactions(Workload::RwRegister),
         };
         let initial = InitialByKey { values: entries.iter().map(|(key, value)| (name(key), value)).collect() };
+        if subject.model_kind() == Some(ModelKind::Store) {
+            return Some(initial);
+        }
+
         let (mut names_key, mut is_value) = (false, false);
         for operation in history.operations().filter(|_| has_registers) {
             map_values(operation, &mut |key, value| {
@@ -78,6 +82,11 @@ impl QuestionSpec {
 
 /// Translates a question with an initial value for each key into one with a single initial value.
 pub(super) fn translated(history: &History, question: &QuestionSpec) -> Option<(History, QuestionSpec)> {
+    // A store computes with its values, and takes the map itself.
+    if question.subject.model_kind() == Some(ModelKind::Store) {
+        return None;
+    }
+
     let history = question.initial_by_key(history)?.marked(history);
     Some((history, question.starting_at(marker())))
 }

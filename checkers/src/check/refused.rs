@@ -6,7 +6,7 @@
 use crate::History;
 use crate::history::{Operation, Outcome, Value};
 use crate::linearizability;
-use crate::model::{Call, Model, ModelMismatch, ModelSpec, VersionedRegister};
+use crate::model::{Call, Model, ModelKind, ModelMismatch, ModelSpec, VersionedRegister};
 use crate::verdict::{Budget, Verdict};
 
 use super::subset::Subset;
@@ -32,8 +32,8 @@ pub(super) fn linearizable(
     initial: Option<&Value>,
     budget: &Budget,
 ) -> Result<Verdict, ModelMismatch> {
-    // The model of registers with versions knows refusals.
-    let Some(subset) = without(history).filter(|_| VersionedRegister::of(history, None).is_none()) else {
+    let knows_refusals = || model.kind == ModelKind::Store || VersionedRegister::of(history, None).is_some();
+    let Some(subset) = without(history).filter(|_| !knows_refusals()) else {
         return (model.check)(history, initial, *budget);
     };
     let verdict = subset.translate((model.check)(&subset.history, initial, *budget)?);

@@ -1,10 +1,12 @@
 //! The decoded form of a [`Question`]. The public functions convert to it at once, and the command line builds it
 //! directly, so that it can ask about any row of the table of models.
 
+use std::sync::Arc;
+
 use thiserror::Error;
 
 use crate::history::{EventPosition, Value};
-use crate::model::{ModelKind, ModelName, VersionedRegister};
+use crate::model::{External, ModelKind, ModelName, VersionedRegister};
 use crate::transactions::{self, Workload};
 use crate::{Budget, Fingerprint, History, Level, invariants, linearizability};
 
@@ -26,6 +28,8 @@ pub struct QuestionSpec {
     pub invariants: invariants::Options,
     /// See [`Question::quiet`].
     pub quiet: Option<EventPosition>,
+    /// The model, if another program computes it. Only linearizability is decided then.
+    pub external: Option<Arc<External>>,
 }
 
 /// A mismatch between a history and a [`QuestionSpec`].
@@ -53,7 +57,7 @@ impl Misfit {
 impl From<&Question> for QuestionSpec {
     fn from(question: &Question) -> QuestionSpec {
         let Question { subject, consistency, initial, transactions, invariants, quiet } = question.clone();
-        QuestionSpec { subject: subject.into(), consistency, initial, transactions, invariants, quiet }
+        QuestionSpec { subject: subject.into(), consistency, initial, transactions, invariants, quiet, external: None }
     }
 }
 
@@ -67,6 +71,7 @@ impl QuestionSpec {
             transactions: transactions::Options::default(),
             invariants: invariants::Options::default(),
             quiet: None,
+            external: None,
         }
     }
 
@@ -104,6 +109,9 @@ impl QuestionSpec {
     fn decide(&self, history: &History, budget: &Budget) -> Result<Answer, DoesNotFit> {
         let mut known = Fingerprint::default();
         match (self.subject, self.consistency) {
+            _ if let Some(model) = &self.external => {
+                known.add(Level::Linearizable, linearizability::check_external(history, model, *budget)?);
+            }
             (SubjectSpec::Invariant(invariant), _) => {
                 let report = invariants::judge(history, invariant, &self.invariants)?;
                 return Ok(Answer {

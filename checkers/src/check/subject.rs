@@ -135,6 +135,7 @@ impl SubjectSpec {
     pub fn decides(self, consistency: Consistency) -> bool {
         match (self, consistency) {
             (SubjectSpec::Invariant(_), Consistency::Invariant) => true,
+            _ if self.is_only_linearizable() => consistency == Consistency::Level(Level::Linearizable),
             (SubjectSpec::Objects(_) | SubjectSpec::Transactions(_), Consistency::Fingerprint) => true,
             (SubjectSpec::Objects(model), Consistency::Level(level)) => {
                 matches!(level, Level::Linearizable | Level::Eventual)
@@ -155,6 +156,7 @@ impl SubjectSpec {
     /// A description of the guarantees that can be checked.
     pub fn decided(self) -> &'static str {
         match self {
+            _ if self.is_only_linearizable() => "linearizable",
             SubjectSpec::Objects(model) if model.is_register() => {
                 "linearizable, sequential, a causal level, a session guarantee, eventual or fingerprint"
             }
@@ -172,6 +174,11 @@ impl SubjectSpec {
     /// If no subject matches, or several do.
     pub fn guess(history: &History, consistency: Option<Consistency>) -> Result<SubjectSpec, Unclear> {
         SubjectSpec::guess_among(history, consistency, Among::All)
+    }
+
+    /// The other checks would not understand the results of these models.
+    fn is_only_linearizable(self) -> bool {
+        [ModelSpec::store(), ModelSpec::external()].map(SubjectSpec::Objects).contains(&self)
     }
 
     fn guess_among(history: &History, consistency: Option<Consistency>, among: Among) -> Result<SubjectSpec, Unclear> {

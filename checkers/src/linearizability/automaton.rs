@@ -27,6 +27,14 @@ pub(super) trait Automaton {
     /// Returns the state after an operation of this class, or `None` if it is not legal.
     fn step(&mut self, state: State, class: Class) -> Option<State>;
 
+    /// True if several steps together cost much less than each alone.
+    fn prefers_batches(&self) -> bool {
+        false
+    }
+
+    /// Announces steps, if the automaton prefers batches.
+    fn prepare(&mut self, _steps: &[(State, Class)]) {}
+
     /// True if operations of this class never change a state in which they are legal.
     fn observes(&self, _class: Class) -> bool {
         false

@@ -137,7 +137,7 @@ impl Case<'_> {
 }
 
 /// Returns the calls as of an event. Calls that had not completed by then become optional.
-fn calls_until(calls: &[Call], event: EventPosition) -> Vec<Call> {
+pub(super) fn calls_until(calls: &[Call], event: EventPosition) -> Vec<Call> {
     let mut prefix: Vec<Call> = calls.iter().copied().filter(|call| call.invoked < event).collect();
     for call in prefix.iter_mut().filter(|call| call.closed > event) {
         call.closed = NEVER;

@@ -4,7 +4,6 @@ use indexmap::IndexSet;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::History;
-use crate::history::{NEVER, Outcome};
 use crate::model::{Call as ModelCall, Model, ModelMismatch};
 
 use super::automaton::{Automaton, Call, Class, State, table_bytes};
@@ -56,24 +55,7 @@ impl<'a, M: Model> Modelled<'a, M> {
 
 impl<M: Model + Sync> Calls for Modelled<'_, M> {
     fn calls_of(&self, history: &History, object: &Object) -> Vec<Call> {
-        let operations = object.operations.iter().map(|&id| history.operation(id));
-        operations
-            .filter(|operation| match operation.outcome() {
-                Outcome::Ok => true,
-                Outcome::Info => !self.observes(self.classes[operation.id().row()]),
-                Outcome::Fail => false,
-            })
-            .map(|operation| {
-                let must = operation.outcome() == Outcome::Ok;
-                Call {
-                    operation: operation.id(),
-                    class: self.classes[operation.id().row()],
-                    invoked: operation.invoked(),
-                    closed: if must { operation.completed() } else { NEVER },
-                    must,
-                }
-            })
-            .collect()
+        object.calls(history, &self.classes, |class| self.observes(class))
     }
 
     fn automaton(&self) -> Box<dyn Automaton + '_> {

@@ -1,7 +1,9 @@
 //! Splits a history into objects. The operations of each object are ordered independently of all others.
 
 use crate::History;
-use crate::history::{OperationId, ValueId};
+use crate::history::{NEVER, OperationId, Outcome, ValueId};
+
+use super::automaton::{Call, Class};
 
 /// The operations on one object, in the order of their invocations.
 #[derive(Clone, Debug)]
@@ -11,6 +13,21 @@ pub(super) struct Object {
 }
 
 impl Object {
+    /// The calls that need a place in the order, given the class of each operation of the history.
+    pub fn calls(&self, history: &History, classes: &[Class], observes: impl Fn(Class) -> bool) -> Vec<Call> {
+        let call = |&id: &OperationId| {
+            let operation = history.operation(id);
+            let class = classes[id.row()];
+            let closed = match operation.outcome() {
+                Outcome::Ok => operation.completed(),
+                Outcome::Info if !observes(class) => NEVER,
+                Outcome::Info | Outcome::Fail => return None,
+            };
+            Some(Call { operation: id, class, invoked: operation.invoked(), closed, must: closed != NEVER })
+        };
+        self.operations.iter().filter_map(call).collect()
+    }
+
     /// Treats the whole history as one object.
     pub fn whole(history: &History) -> Vec<Object> {
         vec![Object { key: None, operations: history.operations().map(|operation| operation.id()).collect() }]

@@ -249,6 +249,9 @@ impl Words<'_, '_> {
         match (operation.function(), operation.argument().as_pair()) {
             ("read" | "get", _) => format!("process {process} read {} from {place}", operation.result()),
             ("write" | "put", _) => format!("process {process} wrote {} to {place}", operation.argument()),
+            ("cas", Some((expected, _))) if *operation.result() == Value::Bool(false) => {
+                format!("process {process} was told that {place} does not hold {expected}")
+            }
             ("cas", Some((expected, new))) => format!("process {process} replaced {expected} by {new} in {place}"),
             ("txn", _) => format!("process {process} did {}", operation.result()),
             ("acquire", _) => format!("process {process} acquired {place}"),
@@ -276,6 +279,7 @@ fn span(operation: Operation<'_>) -> String {
 /// `process 0 had written 2 at 0.026 s`.
 pub(crate) fn had_done(operation: Operation<'_>) -> String {
     let done = match (operation.function(), operation.argument().as_pair()) {
+        ("cas", Some((expected, _))) if *operation.result() == Value::Bool(false) => format!("not found {expected}"),
         ("cas", Some((expected, new))) => format!("replaced {expected} by {new}"),
         ("read" | "get", _) => format!("read {}", operation.result()),
         ("acquire", _) => "acquired it".to_owned(),

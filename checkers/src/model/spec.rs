@@ -4,7 +4,7 @@ use crate::states::{Machine, Start};
 use crate::{Budget, History, Value, Verdict};
 
 use super::fit::Fit;
-use super::table::MODELS;
+use super::table::{EXTERNAL, MODELS};
 use super::{ModelMismatch, ModelName};
 
 /// A built-in model.
@@ -55,6 +55,8 @@ pub enum ModelKind {
     Set,
     /// A number whose reads show the sum of all changes.
     Counter,
+    /// Keys whose writes have conditions and results.
+    Store,
 }
 
 /// The initial values that a model accepts.
@@ -79,6 +81,16 @@ impl ModelSpec {
     pub fn named(name: &str) -> Option<&'static ModelSpec> {
         let name = if name == "queue" { "fifo-queue" } else { name };
         ModelSpec::all().find(|model| model.name == name)
+    }
+
+    /// The model `store`.
+    pub fn store() -> &'static ModelSpec {
+        ModelSpec::named("store").expect("the table has this row")
+    }
+
+    /// The subject of a question with an [`External`](super::External) model.
+    pub fn external() -> &'static ModelSpec {
+        &EXTERNAL
     }
 
     /// True for models of independent registers with `read`, `write` and `cas`.

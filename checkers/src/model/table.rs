@@ -3,11 +3,12 @@
 //! A new model is a file that implements [`Model`](super::Model), and a row at the end with `variant: None`.
 
 use crate::linearizability::{
-    check_containers, check_keys_with, check_multi_register, check_registers, check_strings, check_with,
+    check_containers, check_keys_with, check_multi_register, check_registers, check_store, check_strings,
 };
-use crate::states::{machine, register_machine};
+use crate::states::{machine, register_machine, store_machine};
 
 use super::fit::{Fit, mutex_or_fenced, set_or_counter};
+use super::store::{FUNCTIONS, Store};
 use super::{
     Counter, Etcd, FifoQueue, Initial, ModelKind, ModelName, ModelSpec, NumberedSet, OwnedMutex, PriorityQueue,
     Semaphore, Set, Stack, StringKv, UnorderedQueue,
@@ -210,10 +211,34 @@ pub(super) static MODELS: &[ModelSpec] = &[
         kind: ModelKind::General,
         initial: Initial::Fixed,
         fit: Fit::WithoutKeys,
-        check: |history, _, budget| check_with(history, &Etcd::of(history), budget),
+        check: |history, _, budget| check_store(history, &Etcd::store(history)?, budget),
         states: None,
     },
+    ModelSpec {
+        name: "store",
+        variant: None,
+        summary: "keys with conditions, results of writes, etags and revisions: get, put, delete, increment, batch, scan",
+        functions: FUNCTIONS,
+        kind: ModelKind::Store,
+        initial: Initial::Any,
+        fit: Fit::Never,
+        check: |history, initial, budget| check_store(history, &Store::of(history, initial)?, budget),
+        states: Some(store_machine),
+    },
 ];
+
+/// Stands for the [`External`](super::External) model of a question.
+pub(super) static EXTERNAL: ModelSpec = ModelSpec {
+    name: "external",
+    variant: None,
+    summary: "",
+    functions: &[],
+    kind: ModelKind::General,
+    initial: Initial::Fixed,
+    fit: Fit::Never,
+    check: |_, _, _| unreachable!("a question about an external model has that model"),
+    states: None,
+};
 
 #[cfg(test)]
 mod tests {

@@ -21,6 +21,11 @@ pub(crate) trait Machine {
         None
     }
 
+    /// Returns true if the states after an impossible result are unknown.
+    fn ends_at_violation(&self) -> bool {
+        false
+    }
+
     /// Returns false if no result depends on whether this operation took effect.
     fn is_seen(&self, operation: Operation<'_>) -> bool;
 

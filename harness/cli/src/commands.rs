@@ -100,7 +100,7 @@ enum Format {
 enum Command {
     /// Run a system under faults and judge it; without SYSTEM, run the default suite
     Run(run::RunArguments),
-    /// Write a system file and a client, to test a real server in any language
+    /// Write a system file and a client, to test a real server in any language; or a model for `check`
     New(new::NewArguments),
     /// Test a node that was written for Maelstrom, such as a solution of the Gossip Glomers challenges
     #[cfg(unix)]
@@ -187,7 +187,7 @@ pub fn main() -> ExitCode {
     match done.and_then(|status| written.map(|()| status)) {
         Ok(status) => ExitCode::from(status as u8),
         Err(CliError(trouble)) => {
-            warn(format_args!("error: {trouble}"));
+            output::print_error(&trouble);
             ExitCode::from(Status::Bad as u8)
         }
     }

@@ -2,7 +2,7 @@
 
 use std::alloc::{GlobalAlloc, Layout};
 
-use crate::ANSWERS;
+use crate::{ANSWERS, Answers};
 
 /// A global allocator that gets the real time and real random bytes, even on a thread that simulates.
 ///
@@ -17,11 +17,17 @@ use crate::ANSWERS;
 #[derive(Debug)]
 pub struct Unsimulated<A>(pub A);
 
+/// Not inlined, because the package with the allocator may be too little optimised for fast thread-locals.
+#[inline(never)]
+fn replace_answers(answers: Option<&'static Answers>) -> Option<&'static Answers> {
+    ANSWERS.replace(answers)
+}
+
 #[inline]
 fn without_answers<R>(call: impl FnOnce() -> R) -> R {
-    let answers = ANSWERS.take();
+    let Some(answers) = replace_answers(None) else { return call() };
     let result = call();
-    ANSWERS.set(answers);
+    replace_answers(Some(answers));
     result
 }
 

@@ -20,6 +20,7 @@ mod router;
 mod run;
 
 pub use host::{Host, Running, missing_namespaces};
+pub use keeper::family::kill_descendants;
 pub use keeper::protocol::{Order, Program, Site};
 pub use keeper::serve_if_keeper;
 pub use output::{LONGEST_LINE, Lines, Tail, shortened};

@@ -15,6 +15,8 @@ mod bodies;
 #[cfg_attr(not(unix), path = "no_cluster.rs")]
 mod cluster;
 mod definition;
+#[cfg_attr(not(unix), path = "no_dialogue.rs")]
+mod dialogue;
 #[cfg(unix)]
 mod driver;
 mod further_load;
@@ -34,6 +36,7 @@ mod workloads;
 
 pub use cluster::{missing_namespaces, serve_if_keeper};
 pub use definition::Definition;
+pub use dialogue::Dialogue;
 pub use included::INCLUDED;
 #[doc(hidden)]
 pub use notes::unused_settings;
@@ -41,4 +44,4 @@ pub use notes::unused_settings;
 pub use pairing::{is_real, pairings_of};
 pub use plans::{GRACEFUL_STOP, Origin};
 pub use repeat::{Repeated, repeat, shrink};
-pub use starter::{LANGUAGES, starter_files};
+pub use starter::{LANGUAGES, starter_files, starter_model};

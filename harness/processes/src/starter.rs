@@ -30,3 +30,19 @@ pub fn starter_files(name: &str, language: &str) -> Result<[(String, String); 3]
         (format!("server.{extension}"), server.to_owned()),
     ])
 }
+
+/// A name and a content.
+type File = (String, String);
+
+/// The words that run a model for `check --model-command`, that model, and a history.
+pub fn starter_model(language: &str) -> Result<(&'static str, [File; 2]), String> {
+    const MODELS: [[&str; 3]; 3] = [
+        ["python3", "model.py", include_str!("../templates/model.py")],
+        ["go run", "model.go", include_str!("../templates/model.go")],
+        ["node", "model.js", include_str!("../templates/model.js")],
+    ];
+
+    let [runs, name, model] = MODELS[position("language", language, &LANGUAGES)?];
+    let files = [(name, model), ("history.jsonl", include_str!("../templates/history.jsonl"))];
+    Ok((runs, files.map(|(name, content)| (name.to_owned(), content.to_owned()))))
+}

@@ -10,6 +10,8 @@ mod checks;
 mod compare;
 mod kept;
 mod own_files;
+#[cfg(unix)]
+mod own_models;
 mod runs;
 mod stored;
 mod untrusted_files;

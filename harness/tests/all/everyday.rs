@@ -5,6 +5,8 @@
 mod changes;
 mod logs;
 mod meanings;
+mod random_names;
+mod stores;
 
 use std::collections::BTreeMap;
 
@@ -16,15 +18,25 @@ use logs::{Layout, Log};
 /// The number of files for one call of the command.
 const AT_ONCE: usize = 500;
 
+fn seeds() -> std::ops::Range<u64> {
+    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
+    let first = number("SHAKEDOWN_FIRST").unwrap_or(0);
+    first..first + number("SHAKEDOWN_INPUTS").unwrap_or(600)
+}
+
+fn with_model(model: Option<&str>) -> Vec<&str> {
+    model.into_iter().flat_map(|model| ["--model", model]).collect()
+}
+
 /// The verdict of each file, or `refused`.
-fn verdicts(model: Option<&str>, files: &[&str]) -> Vec<String> {
+fn verdicts(options: &[&str], files: &[&str]) -> Vec<String> {
     let folder = tempfile::tempdir().expect("files can be written");
     let names: Vec<String> = (0..files.len()).map(|nth| nth.to_string()).collect();
     for (name, file) in names.iter().zip(files) {
         std::fs::write(folder.path().join(name), file).expect("files can be written");
     }
     let mut arguments = vec!["check", "--format", "json"];
-    arguments.extend(model.iter().flat_map(|model| ["--model", model]).chain(names.iter().map(String::as_str)));
+    arguments.extend(options.iter().copied().chain(names.iter().map(String::as_str)));
     let checked = output(folder.path(), &arguments);
     let verdict = |line| {
         let line: serde_json::Value = serde_json::from_str(line).expect("each line is JSON");
@@ -43,7 +55,7 @@ fn unchanged_files_are_judged_in_every_layout() {
             let files: Vec<String> = layouts.iter().map(|layout| log.text(*layout)).collect();
             // Editors may drop the last line ending.
             let files: Vec<&str> = files.iter().flat_map(|file| [file, file.trim_end_matches('\n')]).collect();
-            for (file, verdict) in files.iter().zip(verdicts(log.model, &files)) {
+            for (file, verdict) in files.iter().zip(verdicts(&with_model(log.model), &files)) {
                 assert_eq!(verdict, if is_broken { "invalid" } else { "valid" }, "{file}");
             }
         }
@@ -52,10 +64,8 @@ fn unchanged_files_are_judged_in_every_layout() {
 
 #[test]
 fn no_everyday_change_makes_a_violation_valid() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let (first, inputs) = (number("SHAKEDOWN_FIRST").unwrap_or(0), number("SHAKEDOWN_INPUTS").unwrap_or(600_u64));
     let mut by_model: BTreeMap<Option<&str>, Vec<(String, String)>> = BTreeMap::new();
-    for seed in first..first + inputs {
+    for seed in seeds() {
         let rng = &mut Rng::with_seed(seed);
         let logs = Log::all(true, rng);
         let log = &logs[rng.usize(..logs.len())];
@@ -72,7 +82,7 @@ fn no_everyday_change_makes_a_violation_valid() {
         by_model.iter().flat_map(|(model, files)| files.chunks(AT_ONCE).map(move |files| (model, files)))
     {
         let texts: Vec<&str> = files.iter().map(|(_, file)| &**file).collect();
-        for (file, verdict) in files.iter().zip(verdicts(*model, &texts)) {
+        for (file, verdict) in files.iter().zip(verdicts(&with_model(*model), &texts)) {
             passed.extend((verdict == "valid").then_some(file));
             *counts.entry(verdict).or_default() += 1;
         }
@@ -99,5 +109,6 @@ fn no_everyday_change_makes_a_violation_valid() {
         )
     );
     // A reader that refuses everything would pass, too.
+    let inputs = seeds().count() as u64;
     assert!(inputs < 100 || 3 * counts["invalid"] > inputs, "{counts:?}");
 }

@@ -219,3 +219,66 @@ fn converted_histories_escape_invisible_characters() {
         assert_says(&log, &["--as", format], 0, r#""a\u009b\u202e""#);
     }
 }
+
+#[test]
+fn one_message_has_all_questions_and_the_option_that_confirms_them() {
+    let rows = "client,op,value,guard,error,start,end\n0,put,a,,,1,2\n0,put,b,a,,3,4\n0,get,b,,,5,6\n0,get,,,shard moved,7,8\n";
+    assert_says(rows, &[], 2, "2 open questions");
+    assert_says(rows, &[], 2, "--rename 'shard moved=info,guard=ignored'");
+    assert_says(rows, &["--rename", "shard moved=info,guard=ignored"], 0, "ignored `guard`");
+    assert_says(rows, &["--rename", "shard moved=not-found,guard=if_value"], 1, "checked as store");
+
+    let mapping = tempfile::NamedTempFile::new().expect("files can be written");
+    std::fs::write(&mapping, "# ours\r\nshard moved = fail\r\nguard = if_value\r\n").expect("files can be written");
+    assert_says(rows, &["--mapping", &mapping.path().to_string_lossy()], 0, "no field ignored");
+}
+
+#[test]
+fn strict_refuses_even_a_harmless_field() {
+    let rows = "client,op,key,value,zq,start,end\n0,put,x,a,7f3a,1,2\n0,get,x,a,91bc,3,4\n";
+    assert_says(rows, &[], 0, "ignored `zq`");
+    assert_says(rows, &["--strict"], 2, "--rename zq=ignored");
+    assert_says(rows, &["--strict", "--rename", "zq=ignored"], 0, "log: valid");
+}
+
+#[test]
+fn follow_orders_events_by_their_indices() {
+    let lines = events(&[(0, "write", 1, 10), (0, "write", 2, 20), (1, "read", 1, 30)]);
+    let late = [0, 1, 4, 5, 2, 3].map(|index| lines[index].replace('{', &format!("{{\"index\":{index},"))).concat();
+    assert_says(&late, &["--follow", "--idle", "0.1"], 1, "stale-read");
+}
+
+#[test]
+fn a_call_that_never_returns_stays_open_where_ids_pair_the_events() {
+    let rows = "client,id,type,op,value\n0,a,invoke,write,1\n0,b,invoke,write,2\n0,b,ok,write,2\n0,c,invoke,read,\n";
+    assert_says(&format!("{rows}0,c,ok,read,1\n"), &[], 0, "`id` pairs the events");
+    assert_says(&format!("{rows}0,c,ok,read,3\n"), &[], 1, "log: invalid");
+}
+
+#[test]
+fn a_record_beyond_the_memory_limit_is_not_unpacked() {
+    let record = format!(r#"{{"client":0,"op":"read","start":1,"end":2,"value":[{}1]}}"#, "1,".repeat(500_000));
+    assert_says(&record, &["--max-memory", "10MiB"], 3, "log: unknown");
+}
+
+#[test]
+fn the_folder_of_an_etcd_report_is_one_history() {
+    let folder = tempfile::tempdir().expect("files can be written");
+    for (client, revision) in [(1, 3), (2, 2)] {
+        let range = serde_json::json!({
+            "ClientId": client,
+            "Input": {"Type": "range", "Range": {"Start": "k"}},
+            "Output": {"Range": {"KVs": [], "Count": 0}, "Revision": revision},
+            "Call": 10 * client,
+            "Return": 10 * client + 5,
+        });
+        let own = folder.path().join(format!("client-{client}"));
+        std::fs::create_dir(&own).expect("files can be written");
+        std::fs::write(own.join("operations.json"), format!("{range:#}")).expect("files can be written");
+        std::fs::write(own.join("watch.json"), "{}").expect("files can be written");
+    }
+
+    let checked = output(folder.path(), &["check", "."]);
+    assert_eq!(checked.status.code(), Some(1), "{}", text(&checked.stderr));
+    assert!(text(&checked.stdout).contains("the watches were not judged"));
+}

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Map, Value as Json};
 use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Operation, Outcome, Value};
-use shakedown_history::internal::printable;
+use shakedown_history::internal::{printable, store_words};
 
 /// Formats simulated nanoseconds as seconds, with millisecond precision.
 pub fn seconds(nanoseconds: u64) -> String {
@@ -103,6 +103,10 @@ pub const ECHOING: [&str; 21] = [
 /// The result of a transaction replaces its argument, which it repeats. `payload.js` must format operations in the same
 /// way.
 pub fn operation_words(operation: Operation<'_>) -> String {
+    if let Some(words) = store_words(operation) {
+        return words;
+    }
+
     let ok = operation.outcome() == Outcome::Ok;
     let (argument, result) = (operation.argument(), operation.result());
     let mut words = operation.function().to_owned();

@@ -64,6 +64,11 @@ impl Clock {
         self.late.is_some() && !self.is_disordered && self.awaited.is_none()
     }
 
+    pub fn has_serial_dates(&self) -> bool {
+        self.range
+            .is_some_and(|(_, least, greatest)| moment::are_serial_dates(least as f64 / 1e9, greatest as f64 / 1e9))
+    }
+
     pub fn mixes_units(&self) -> bool {
         self.range.is_some_and(|(_, least, greatest)| moment::mixes_units(least, greatest))
     }

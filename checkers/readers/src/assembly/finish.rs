@@ -5,14 +5,18 @@ use shakedown_history::{History, Place, ReadError};
 
 use super::indices::{duplicate_index, processes_count_their_events};
 use super::reorder::Order;
-use super::{Assembly, EventError, arguments, clock, gaps, zeros};
-use crate::account::Account;
+use super::results::Results;
+use super::{Assembly, EventError, arguments, clock, gaps, store_answers, zeros};
+use crate::account::{Account, BeyondPlain};
 use crate::formats::debug_output::notation_of;
 use crate::formats::layout::EXPECTED;
 use crate::origin::{Origin, START};
+use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
 use crate::records::{moment, unit_name};
+use crate::renaming::{Renaming, Target};
 use crate::settings::EventOrder;
 use crate::spelling;
+use crate::survey::Standing;
 use crate::times::with_times_like;
 
 const RENUMBERED: &str =
@@ -25,6 +29,8 @@ impl Assembly {
     /// Builds the history from all events.
     pub fn finish(mut self, origin: Origin<'_>) -> Result<(History, Account), ReadError> {
         let built = self.build().map_err(|(place, problem)| origin.malformed(place, problem));
+        // The user's own model gets its values as they are.
+        self.may_spell_numbers &= origin.reader.renaming.target != Target::Raw;
         let (mut history, unit) = self.completed(built.map_err(|error| self.account.first_error(error, origin))?);
         let order = origin.reader.order;
         let late = self.late_event().filter(|_| order.is_none() && history.has_real_time());
@@ -42,7 +48,7 @@ impl Assembly {
         }
         account.out_of_order = late.filter(|_| !shows_late_invocations).map(|place| place.line);
         account.unit = account.unit.or(unit);
-        Ok((history, account))
+        Ok((with_meanings(history, &mut account, &origin.reader.renaming), account))
     }
 
     fn build(&mut self) -> Result<History, EventError> {
@@ -65,6 +71,11 @@ impl Assembly {
         }
         if self.clock.mixes_units() && self.has_indices != Some(true) {
             return Err((self.clock.late.unwrap_or(START), moment::MIXED_UNITS.to_owned()));
+        }
+        if self.in_seconds && self.clock.has_serial_dates() {
+            let problem =
+                format!("the times have no unit{}, or give the unit: --rename time=time_s", moment::SERIAL_DATES);
+            return Err((START, problem));
         }
         if let (0, Some((place, line))) = (self.events(), &self.account.first_noise) {
             let expected = notation_of(line).unwrap_or(EXPECTED);
@@ -130,4 +141,54 @@ impl Assembly {
         };
         skipped.into_iter().chain(ignored)
     }
+}
+
+/// Decides the meanings that depend on the whole history, and lists those that stay open.
+fn with_meanings(mut history: History, account: &mut Account, renaming: &Renaming) -> History {
+    let survey = &mut account.survey;
+    if renaming.target == Target::Store {
+        history = store_answers::named_for_store(&history, renaming, survey);
+    }
+
+    let results = Results::of(&history);
+    let functions = results.functions();
+    survey.ask_about_fields(&functions);
+    if !results.has_read_value() {
+        for question in survey.questions.iter_mut().filter(|question| question.subject == NO_ANSWER) {
+            question.for_valid = Stake::Open;
+        }
+    }
+    if renaming.target != Target::Plain {
+        return history;
+    }
+
+    let beyond = &mut account.beyond_plain;
+    *beyond = BeyondPlain {
+        has_parts: store_answers::has_parts(&history),
+        has_fields: functions.all.iter().any(|name| renaming.within(name, "result").is_some_and(|new| new != IGNORED)),
+        results: results.of_writes(renaming),
+        ..BeyondPlain::default()
+    };
+    for (field, standing, matters) in survey.of_store(&functions) {
+        beyond.has_fields |= matters;
+        match standing {
+            _ if !matters => beyond.namesakes.push(field.to_owned()),
+            Standing::MaybeOfStore { name, is_in_reply } => {
+                let (owner, mut others) = match name {
+                    "version" if is_in_reply => ("key", Vec::new()),
+                    "version" => ("key", vec!["if_version"]),
+                    _ => ("whole store", vec!["version"]),
+                };
+                if !survey.changes_with_writes(field) {
+                    others.push(IGNORED);
+                }
+
+                let finding = format!("`{field}` was taken as the {name} of the {owner} after each operation");
+                beyond.assumptions.push(OpenQuestion::new(finding, field, name, &others));
+            }
+            _ => {}
+        }
+    }
+    beyond.functions = functions.all.into_iter().collect();
+    history
 }

@@ -32,7 +32,7 @@ use shakedown_history::internal::{OpenList, pack, pack_int, pack_text};
 use shakedown_history::{EventType, Value};
 
 use super::batch::{Batch, BatchedEvent, ParsedProcess};
-use super::notation::Problem;
+use crate::problem::Problem;
 
 pub(crate) use bracketed::Bracketed;
 pub(crate) use numbered::Numbered;

@@ -6,9 +6,9 @@
 use shakedown_history::internal::{hash_of_packed, pack};
 use shakedown_history::{EventType, Item, Value};
 
-use super::events::Field;
+use super::event_field::Field;
 use super::names::{Name, Names};
-use super::predictions::Predictions;
+use super::predictions::{Columns, Predictions};
 use crate::records::{Lexicon, Tally};
 use crate::renaming::Renaming;
 use crate::spelling::may_spell_number;
@@ -22,6 +22,8 @@ pub(crate) struct Batch {
     pub lists: Lists,
     pub tally: Tally,
     pub lexicon: Lexicon<Field>,
+    /// True for the first piece of a text.
+    pub is_first: bool,
     /// True if dates such as `31/12/2026` begin with the day.
     pub begins_with_day: bool,
     /// True if some time has no date.
@@ -32,6 +34,8 @@ pub(crate) struct Batch {
     pub time: Option<Box<str>>,
     /// New names for fields and functions.
     pub renaming: Renaming,
+    /// For a table, once its header was looked at.
+    pub usual_columns: Option<Option<Columns>>,
     pub json_predictions: Predictions,
     pub edn_predictions: Predictions,
 }

@@ -8,18 +8,19 @@
 //! ```
 
 use shakedown_history::Value;
+use shakedown_history::internal::StoreFunction;
 
 use super::column::Column;
 
 /// The number of arguments besides the key, for functions of registers. Others may take any number.
 fn arguments_besides_key(function: &str) -> Option<usize> {
-    let plain: String = function.chars().filter(char::is_ascii_alphanumeric).collect();
-    Some(match &*plain.to_ascii_lowercase() {
-        "read" | "get" | "load" | "delete" | "del" => 0,
-        "write" | "put" | "set" | "store" | "append" => 1,
-        "cas" | "compareandset" | "compareandswap" => 2,
-        _ => return None,
-    })
+    use StoreFunction::{Append, Cas, Delete, Exists, Get, Put, PutIfAbsent, Swap};
+    match StoreFunction::named(function).filter(|_| function != "remove")? {
+        Get | Exists | Delete => Some(0),
+        Put | Swap | PutIfAbsent | Append => Some(1),
+        Cas => Some(2),
+        _ => None,
+    }
 }
 
 /// Splits off the key if the arguments begin with one.

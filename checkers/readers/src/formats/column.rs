@@ -1,22 +1,6 @@
 //! The names and words by which the records of a history are recognised.
 
-use super::event_type;
-use super::first_object::FirstObject;
-use crate::records::outcome::{Answer, truth_of};
-use crate::records::{Moment, Remedy, Suspicion, Vocabulary};
-
-pub(crate) static VOCABULARY: Vocabulary = Vocabulary {
-    is_field: |name| Column::with_unit(name).is_some(),
-    is_time: |name| Column::of(name).is_some_and(Column::is_time),
-    is_word: |word| is_function(word) || event_type::spelled(word).is_some() && !word.eq_ignore_ascii_case("info"),
-    is_header: |names| has(names, Column::Function) && has(names, Column::Type) || has_operations(names),
-    is_record: |names| {
-        let object = FirstObject { names: names.to_vec(), ..FirstObject::default() };
-        object.is_event() || object.is_operation() || has(names, Column::Function) && has(names, Column::Type)
-    },
-    presets: &[],
-    is_ordered_by_time: false,
-};
+use shakedown_history::internal::StoreFunction;
 
 pub(crate) fn has(names: &[&str], column: Column) -> bool {
     names.iter().any(|name| Column::of(name) == Some(column))
@@ -26,82 +10,6 @@ pub(crate) fn has(names: &[&str], column: Column) -> bool {
 pub(crate) fn has_operations(names: &[&str]) -> bool {
     let times = [Column::Start, Column::End, Column::Duration];
     has(names, Column::Function) && times.into_iter().filter(|column| has(names, *column)).count() >= 2
-}
-
-/// The meanings that an unknown field may have, given the fields that state an outcome, a key and a time.
-pub(crate) const fn suspicions<F>(
-    outcome: &'static [F],
-    key: &'static [F],
-    (time, times): (&'static str, &'static [F]),
-) -> [Suspicion<F>; 6] {
-    const OUTCOME: &[&str] = &["state", "stat", "code", "res", "verdict", "=http"];
-    const TRUTH: &[&str] = &["ok", "succe", "commit", "ack", "done", "applied", "accept", "complete"];
-    const KEY: &[&str] = &["key", "item", "path", "row", "doc", "entity", "resource", "object", "slot", "cell", "var"];
-    const TIME: &[&str] = &[
-        "time", "stamp", "end", "done", "ack", "finish", "stop", "repl", "resp", "clock", "tick", "=nanos", "=millis",
-        "=t", "=t1",
-    ];
-    const FAILURE: &[&str] = &[
-        "=failed",
-        "=aborted",
-        "=rejected",
-        "=rc",
-        "errno",
-        "sqlstate",
-        "errcode",
-        "errorcode",
-        "exitcode",
-        "=ack",
-        "=verdict",
-        "=state",
-    ];
-    const VERSION: &[&str] = &["version", "ifmatch", "prevrev", "expectedrev"];
-    fn is_outcome(text: &str) -> bool {
-        Answer::named(text).is_some()
-    }
-    fn is_word(text: &str) -> bool {
-        is_outcome(text) && truth_of(text).is_none() && text.starts_with(char::is_alphabetic)
-    }
-    fn is_date(text: &str) -> bool {
-        Moment::of(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
-    }
-    [
-        Suspicion {
-            remedy: Remedy::Rename("status"),
-            lacks: outcome,
-            by_name: (OUTCOME, is_outcome),
-            by_content: Some(is_word),
-        },
-        Suspicion {
-            remedy: Remedy::Rename("success"),
-            lacks: outcome,
-            by_name: (TRUTH, |text| truth_of(text).is_some()),
-            by_content: None,
-        },
-        Suspicion {
-            remedy: Remedy::Advice(
-                "may say that an operation failed: translate it and its words, as in --rename rc=status,0=ok,1=fail",
-            ),
-            lacks: outcome,
-            by_name: (FAILURE, |_| true),
-            by_content: None,
-        },
-        Suspicion {
-            remedy: Remedy::Rename(time),
-            lacks: times,
-            by_name: (TIME, |text| Moment::of(text, None).is_some()),
-            by_content: Some(is_date),
-        },
-        Suspicion {
-            remedy: Remedy::Advice(
-                r#"may be a condition: record such a write with the value {"if-version":1,"value":7}"#,
-            ),
-            lacks: &[],
-            by_name: (VERSION, |text| text.parse::<u64>().is_ok()),
-            by_content: None,
-        },
-        Suspicion { remedy: Remedy::Rename("key"), lacks: key, by_name: (KEY, |_| true), by_content: Some(|_| true) },
-    ]
 }
 
 /// True for the name of a common function.
@@ -115,26 +23,11 @@ pub(crate) fn is_function(name: &str) -> bool {
 
 /// True if the operation returns something beyond its argument.
 pub(crate) fn has_result(function: &str) -> bool {
-    const BLIND: [&str; 17] = [
-        "write",
-        "put",
-        "set",
-        "append",
-        "cas",
-        "add",
-        "remove",
-        "delete",
-        "enqueue",
-        "push",
-        "insert",
-        "send",
-        "release",
-        "unlock",
-        "increment",
-        "decrement",
-        "transfer",
-    ];
-    !BLIND.iter().any(|name| name.eq_ignore_ascii_case(function))
+    const BLIND: [&str; 9] = ["enqueue", "enq", "offer", "push", "insert", "send", "release", "unlock", "transfer"];
+    match StoreFunction::named(function) {
+        Some(function) => function.is_read(),
+        None => !BLIND.iter().any(|name| name.eq_ignore_ascii_case(function)),
+    }
 }
 
 /// The meaning of a table column or of a record field.

@@ -9,18 +9,13 @@
 //! of the usual shape without tokens.
 
 mod event;
-mod number;
 mod plain;
 mod sequence;
-mod text;
-mod token;
-mod value;
 
 use super::batch::{Batch, BatchedEvent};
-use value::Depth;
+use crate::edn::value::{Depth, Forms};
 
 pub(crate) use sequence::Edn;
-pub(crate) use value::Forms;
 
 /// Reads an event that ends a line of a log, after any prefix.
 pub(crate) fn event_in(line: &str, batch: &mut Batch) -> Option<BatchedEvent> {

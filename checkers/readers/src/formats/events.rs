@@ -6,71 +6,28 @@
 //!   {"worker":0,"eventType":"OK","operation":{"type":"write","key":"x","value":7}}
 //! ```
 
+mod completion;
+
 use std::borrow::Cow;
 
+use shakedown_history::internal::StoreFunction;
 use shakedown_history::{EventType, Item, Value};
 
 use super::batch::{Batch, BatchedEvent, ParsedProcess, function_of, node_of};
 use super::call_arguments::key_and_value;
-use super::column::{Column, has_result, is_function, suspicions};
-use super::notation::{Notation, Progress};
+use super::column::{Column, is_function};
+use super::event_field::Field::{self, Of};
+use super::event_rest::Rest;
+use super::notation::Notation;
+use super::predictions::Columns;
 use super::rebalances::with_rebalances;
 use super::usual::json;
 use super::{edn, event_type, log};
 use crate::problem::Problem;
-use crate::records::outcome::Answer;
-use crate::records::{
-    self, Fields, Found, Meaning, Model, Record, Rejection, Scan, Scanner, State, Suspicion, Tally, moment,
-};
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Field {
-    Of(Column),
-    /// The outcome of an operation that has ended.
-    Status,
-    /// All arguments in one list or object.
-    Arguments,
-    Final,
-    Rebalances,
-    Node,
-}
-use Field::Of;
-
-impl records::Field for Field {
-    const SUSPICIONS: &'static [Suspicion<Field>] = &suspicions(
-        &[Field::Status, Of(Column::Success)],
-        &[Of(Column::Key), Field::Arguments],
-        ("time", &[Of(Column::Time), Of(Column::Index)]),
-    );
-
-    fn number(self) -> u32 {
-        match self {
-            Field::Status => 0,
-            Field::Arguments => 1,
-            Field::Final => 2,
-            Field::Rebalances => 3,
-            Field::Node => 4,
-            Of(column) => 5 + column as u32,
-        }
-    }
-
-    fn named(name: &str) -> Option<Meaning<Field>> {
-        let (field, unit) = match &*name.to_ascii_lowercase() {
-            "final?" | "final" => (Field::Final, None),
-            "node" => (Field::Node, None),
-            "rebalance-log" => (Field::Rebalances, None),
-            "args" | "arguments" | "params" => (Field::Arguments, None),
-            "status" | "outcome" => (Field::Status, None),
-            "kind" => (Of(Column::Type), None),
-            _ => match Column::with_unit(name)? {
-                (Column::Start | Column::End | Column::Duration, _) => return None,
-                (column, unit) => (Of(column), unit),
-            },
-        };
-        let is_usual = matches!(field, Of(column) if column.name().eq_ignore_ascii_case(name));
-        Some(Meaning { field, rank: usize::from(!is_usual), unit })
-    }
-}
+use crate::records::{self, Fields, Found, Model, Named, Record, Rejection, Scan, Scanner, State, Tally, moment};
+use crate::source::progress::Progress;
+use crate::survey::{Context, Survey};
+use completion::{Ended, best, error_in};
 
 /// A day in nanoseconds.
 pub(crate) const DAY: u64 = 24 * 3_600 * records::SECOND;
@@ -105,11 +62,6 @@ impl Model for Batch {
         });
         let event = self.event(&fields, record.at, tally)?;
         self.events.push(event);
-        let listed = tally.ignored.len();
-        fields.account(tally);
-        if tally.ignored.len() > listed && self.renaming.is_empty() {
-            self.json_predictions.harmless.extend(fields.harmless().map(Box::from));
-        }
         Ok(())
     }
 
@@ -126,6 +78,15 @@ impl Model for Batch {
     fn add_usual(&mut self, text: &str, at: usize) -> usize {
         json::events(text, at, self)
     }
+
+    fn add_usual_row(&mut self, names: &[String], row: &csv::StringRecord, at: usize) -> bool {
+        let Some(columns) = *self.usual_columns.get_or_insert_with(|| Columns::of(names)) else { return false };
+        // The first rows show the full parser how times and values are written.
+        let is_ready = self.has_bare_values && (self.time.is_some() || columns.time.is_none());
+        is_ready
+            && self.renaming.is_empty()
+            && columns.event(row, at, self).map(|event| self.events.push(event)).is_some()
+    }
 }
 
 /// The function of an event, with a key and a value that stand in the same object or among its arguments.
@@ -134,6 +95,25 @@ struct Call<'r> {
     function: Option<Cow<'r, str>>,
     key: Option<Value>,
     value: Option<Value>,
+}
+
+/// Adds the unknown fields, and those whose meaning another field has taken.
+fn add_unused<'r>(fields: &Fields<'r, Field>, rest: &mut Rest<'r>) {
+    fields.unknown().for_each(|named| rest.add(named));
+    if !fields.has_repetitions() {
+        return;
+    }
+
+    for column in [Column::Process, Column::Function, Column::Key, Column::Value, Column::Result, Column::Time] {
+        let Some(best) = best(fields, column) else { continue };
+        for other in fields.even_empty(Of(column)).filter(|found| found.name() != best.name()) {
+            // Loggers write the version of their format as `v`.
+            let is_label =
+                matches!(column, Column::Process | Column::Time) || other.name() == "v" || other.text == best.text;
+            let name = if is_label { "ignored" } else { "" };
+            rest.add(&Named { name: name.into(), old: Some(other.name().into()), cell: other.cell().clone() });
+        }
+    }
 }
 
 impl Batch {
@@ -147,53 +127,41 @@ impl Batch {
     }
 
     fn event(&mut self, fields: &Fields<'_, Field>, at: usize, tally: &mut Tally) -> Result<BatchedEvent, Rejection> {
-        let Some((event_type, is_end)) = self.event_type(fields) else { return Err(without_type(fields)) };
+        let Some((stated, is_end)) = self.event_type(fields) else { return Err(without_type(fields)) };
         fields.are_distinct()?;
-        let Call { function, key, value } = self.call(fields)?;
-        let of = |column| fields.even_empty(Of(column)).min_by_key(|found| found.rank);
-        let (argument, result) =
-            (of(Column::Value), fields.get(Of(Column::Result)).filter(|_| event_type != EventType::Invoke));
-        let is_written = |found: &&Found<'_, Field>| {
-            !found.text.is_empty()
-                && (found.rank <= 1 && !found.cell().is_bare()
-                    || function.as_deref().is_some_and(|name| !has_result(name)))
-        };
-        let mut value = match argument.filter(is_written).or(result).or(argument) {
-            Some(found) => self.value(found)?,
-            None => value.unwrap_or_default(),
-        };
-        let error = fields.get(Of(Column::Error)).filter(|found| records::outcome::is_error(&found.text));
-        let mut event_type = event_type;
-        let status = fields.get(Field::Status).or_else(|| fields.get(Of(Column::Success)));
-        if let Some(found) = status.filter(|_| !is_end && event_type == EventType::Ok)
-            && Answer::named(self.renaming.of(&found.text)) == Some(Answer::Failed)
-            && !has_result(function.as_deref().unwrap_or_default())
-        {
-            return Err(found
-                .wrong("no failure in an event of the type ok")
-                .or_rename([(found.name(), "ignored")])
-                .into());
-        }
-        if is_end {
-            let answer = self.answer(status, error, function.as_deref())?;
-            tally.has_stated |= status.is_some() && answer == Answer::Ok;
-            if status.is_none() && error.is_none() && (fields.has(Field::Status) || fields.has(Of(Column::Success))) {
-                tally.first_unstated.get_or_insert(at);
-            }
-            (event_type, value) = (answer.event_type(), if answer == Answer::NotFound { Value::Nil } else { value });
-        }
+
+        let mut rest = Rest::default();
+        let Call { function, key, value } = self.call(fields, &mut rest)?;
+        let name = function.as_deref().unwrap_or("txn");
+        let renamed = self.renaming.function(name).map(str::to_owned);
+        let name = renamed.as_deref().unwrap_or(name);
+
+        let mut ended = Ended { function: name, stated, is_end, answer: None, at };
+        let value = self.value_of_event(fields, &ended, &mut rest)?.or(value);
+        ended.answer = self.answer(fields, &ended, value.is_some(), tally)?;
+        let event_type = ended.event_type();
+
+        add_unused(fields, &mut rest);
+        let mut value = self.with_details(value.unwrap_or_default(), &ended, &mut rest)?;
         if let Some(found) = fields.get(Field::Rebalances) {
             value = with_rebalances(value, &self.value(found)?);
         }
+
         let value = self.lists.take(value);
         let Some(function) = function.as_deref().or_else(|| function_of(self.lists.item(value))) else {
             return Err(without(fields, "f"));
         };
         let function = self.names.id_of(function);
-        let key = match of(Column::Key) {
+
+        let mut key = match best(fields, Column::Key) {
             Some(found) if !found.text.is_empty() || !found.cell().is_bare() => Some(self.value(found)?),
             _ => key,
         };
+        for part in fields.all(Field::KeyPart) {
+            key = Some(key.into_iter().fold(self.value(part)?, Value::pair));
+        }
+        self.account(fields, &rest, &ended, &mut tally.survey);
+
         let time = fields.get(Of(Column::Time)).filter(|found| found.text != "-1");
         let (moment, in_seconds) = time.map(|found| self.time_in(found)).transpose()?.unzip();
         if let Some(found) = time.filter(|found| found.cell().is_bare() && self.time.is_none() && moment > Some(0)) {
@@ -213,8 +181,8 @@ impl Batch {
             function,
             key: key.map(|key| self.lists.take(key)),
             value,
-            error: error
-                .or(of(Column::Error).filter(|found| !found.cell().is_bare()))
+            error: error_in(fields)
+                .or(best(fields, Column::Error).filter(|found| !found.cell().is_bare()))
                 .map(|found| self.value(found).map(Box::new))
                 .transpose()?,
             is_final: fields.get(Field::Final).is_some_and(|found| found.text.eq_ignore_ascii_case("true")),
@@ -222,18 +190,33 @@ impl Batch {
         })
     }
 
-    /// The outcome of an event that says only that the operation ended.
-    fn answer(
-        &self,
-        status: Option<&Found<'_, Field>>,
-        error: Option<&Found<'_, Field>>,
-        function: Option<&str>,
-    ) -> Result<Answer, Problem> {
-        let word = status.map(|found| self.renaming.of(&found.text));
-        let is_truth = status.is_some_and(|found| found.field != Field::Status);
-        let answer =
-            Answer::of(word, is_truth, error.map(|found| &*found.text), has_result(function.unwrap_or_default()));
-        answer.ok_or_else(|| status.map_or(Problem::new(0, ""), |found| found.wrong(records::outcome::EXPECTED)))
+    fn account(&mut self, fields: &Fields<'_, Field>, rest: &Rest<'_>, ended: &Ended<'_>, survey: &mut Survey) {
+        if rest.is_empty() {
+            return;
+        }
+
+        let text = |column| fields.get(Of(column)).map_or("", |found| &found.text);
+        let context = Context {
+            at: ended.at,
+            function: ended.function,
+            event_type: ended.event_type(),
+            process: text(Column::Process),
+            key: text(Column::Key),
+            value: text(if fields.get(Of(Column::Value)).is_some() { Column::Value } else { Column::Result }),
+            states_outcome: !ended.is_end || fields.has(Field::Status) || fields.has(Of(Column::Success)),
+            lacks_time: !fields.has(Of(Column::Time)) && !fields.has(Of(Column::Index)),
+        };
+        rest.account(&context, &self.renaming, survey);
+
+        for name in rest.skippable() {
+            let unused = &mut self.json_predictions.unused;
+            if unused.len() < super::predictions::GAPS
+                && unused.iter().all(|known| **known != *name)
+                && <Field as records::Field>::named(name).is_none()
+            {
+                unused.push(name.into());
+            }
+        }
     }
 
     /// The type of the event. The flag is true if it says only that the operation ended.
@@ -260,7 +243,7 @@ impl Batch {
         }
     }
 
-    fn call<'r>(&mut self, fields: &'r Fields<'_, Field>) -> Result<Call<'r>, Problem> {
+    fn call<'f, 'r>(&mut self, fields: &'f Fields<'r, Field>, rest: &mut Rest<'r>) -> Result<Call<'f>, Problem> {
         let mut call = Call::default();
         let in_type = || fields.all(Of(Column::Type)).find(|found| is_function(&found.text));
         if let Some(found) = fields.get(Of(Column::Function)).or_else(in_type) {
@@ -271,8 +254,12 @@ impl Batch {
                         call.function = Some(part.cell.text().into_owned().into())
                     }
                     Some(Column::Key) => call.key = Some(part.cell.value()?),
-                    Some(Column::Value | Column::Result) => call.value = call.value.or(Some(part.cell.value()?)),
-                    _ => {}
+                    Some(Column::Value | Column::Result)
+                        if call.value.as_ref().is_none_or(|value| *value == Value::Nil) =>
+                    {
+                        call.value = Some(part.cell.value()?)
+                    }
+                    _ => rest.add_argument(found.name(), part, &self.renaming),
                 }
             }
             match found.text.as_bytes()[0] {
@@ -285,6 +272,16 @@ impl Batch {
         if let (Some(function), Some(arguments)) = (&call.function, fields.get(Field::Arguments)) {
             let (key, value) = key_and_value(function, self.value(arguments)?);
             (call.key, call.value) = (call.key.or(key), call.value.or(value));
+
+            // Without a value among them, the other arguments are the value.
+            let named = arguments.cell().fields().unwrap_or_default();
+            let is_of = |part: &Named<'_>, column| Column::named(&part.name) == Some(column);
+            if named.iter().any(|part| is_of(part, Column::Value))
+                || StoreFunction::named(function) == Some(StoreFunction::Get)
+            {
+                let others = named.into_iter().filter(|part| !is_of(part, Column::Key) && !is_of(part, Column::Value));
+                others.for_each(|part| rest.add_argument(arguments.name(), part, &self.renaming));
+            }
         }
         Ok(call)
     }

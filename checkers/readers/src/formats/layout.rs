@@ -6,10 +6,11 @@
 //!   a line      a log, which may contain events anywhere
 //! ```
 
-use super::column::{VOCABULARY, has_operations};
-use super::first_object::FirstObject;
+use super::column::has_operations;
+use super::vocabulary::VOCABULARY;
 use super::{log, missing_columns, sessions};
 use crate::problem::Problem;
+use crate::records::FirstObject;
 use crate::records::{Model, Record, Rejection, Scanner, Tally};
 use crate::renaming::Renaming;
 use crate::settings::Reader;

@@ -22,9 +22,11 @@ use memchr::memmem;
 use shakedown_history::{EventType, Value};
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess};
-use super::edn::Forms;
-use super::notation::{Notation, Problem, Progress, SUBSTITUTE, each_line};
+use super::notation::{Notation, SUBSTITUTE, each_line};
+use crate::edn::Forms;
+use crate::problem::Problem;
 use crate::records::{CUT_OFF, Scanner, without_colours};
+use crate::source::progress::Progress;
 
 pub(crate) const NO_EVENT: &str =
     "found a line that is not an event: expected `INFO  jepsen.util - PROCESS :TYPE :F VALUE`";

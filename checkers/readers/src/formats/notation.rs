@@ -5,14 +5,11 @@
 
 use std::fmt;
 
-use memchr::{memchr, memchr_iter, memrchr};
-use shakedown_history::Place;
+use memchr::{memchr, memrchr};
 
 use super::batch::Batch;
-pub(crate) use crate::problem::Problem;
-
-/// The maximum length in bytes of a line, or of an event in formats that are not line-based.
-pub(crate) const LONGEST: usize = if cfg!(test) { 1 << 20 } else { 32 << 20 };
+use crate::problem::Problem;
+use crate::source::progress::{Progress, Stop};
 
 /// The ASCII character that stands for a byte of another encoding.
 pub(crate) const SUBSTITUTE: u8 = 0x1a;
@@ -36,34 +33,6 @@ pub(crate) trait Notation: Sync {
     fn read(&self, text: &str, state: Self::State, more: bool, batch: &mut Batch) -> Progress<Self::State>;
 }
 
-/// The progress in a piece.
-pub(crate) struct Progress<S> {
-    /// The number of bytes parsed, at least up to the end of the last complete event.
-    pub consumed: usize,
-    /// The state after those bytes.
-    pub state: S,
-    /// The reason for stopping before the end of the text.
-    pub stopped: Option<Stop>,
-}
-
-/// An error in a piece, which may be due to missing text.
-#[derive(Debug)]
-pub(crate) struct Stop {
-    pub problem: Problem,
-    /// The number of bytes examined. If that is the whole text, more text may resolve the error.
-    pub seen: usize,
-}
-
-/// The number of bytes that a notation may examine beyond the reported ones.
-const LOOKAHEAD: usize = 16;
-
-impl Stop {
-    /// True if text that follows cannot resolve the error.
-    pub fn is_final(&self, length: usize) -> bool {
-        self.seen + LOOKAHEAD < length
-    }
-}
-
 /// Calls `read` for each non-blank line, without its line ending, and with its offset in the text. If `more` text
 /// follows, an unterminated last line is left for the next piece.
 pub(crate) fn each_line(
@@ -85,13 +54,4 @@ pub(crate) fn each_line(
         at = (end + 1).min(whole);
     }
     Progress { consumed: whole, state: (), stopped: None }
-}
-
-/// The place of a byte in a text that follows this many line ends, and this many bytes on the last line.
-pub(crate) fn place_after((lines, column): (usize, usize), text: &[u8], at: usize) -> Place {
-    let before = &text[..at.min(text.len())];
-    match memrchr(b'\n', before) {
-        None => Place { line: lines + 1, column: column + at + 1 },
-        Some(newline) => Place { line: lines + 1 + memchr_iter(b'\n', before).count(), column: at - newline },
-    }
 }

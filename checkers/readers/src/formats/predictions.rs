@@ -8,7 +8,12 @@
 //! A program writes all its events with the same fields, order and spaces. One comparison of 16 bytes then replaces the
 //! parsing of a comma, a name, a colon and spaces. Mison (Li et al., VLDB 2017) speculates on the order in a similar way.
 
+use rustc_hash::FxHashMap;
+
 use super::names::Name;
+
+/// The function and the type of an event, and two bits for each unused field: whether it is absent, empty, zero or set.
+pub type Shape = (u32, u8, u32);
 
 /// The fields of an event of the usual shape, each at most once.
 #[derive(Clone, Copy)]
@@ -23,11 +28,23 @@ pub enum Field {
     Node,
 }
 
+/// The position of each standard column in a table.
+#[derive(Clone, Copy)]
+pub struct Columns {
+    pub index: Option<usize>,
+    pub time: Option<usize>,
+    pub process: usize,
+    pub event_type: usize,
+    pub function: usize,
+    pub key: Option<usize>,
+    pub value: usize,
+}
+
 /// The most gaps in an event of the usual shape.
 pub const GAPS: usize = 16;
 
 impl Next {
-    pub fn named(name: &str, harmless: &[Box<str>]) -> Option<Next> {
+    pub fn named(name: &str, unused: &[Box<str>]) -> Option<Next> {
         Some(Next::Field(match name {
             "index" => Field::Index,
             "time" => Field::Time,
@@ -37,7 +54,7 @@ impl Next {
             "key" => Field::Key,
             "value" => Field::Value,
             "node" => Field::Node,
-            _ => return harmless.iter().any(|known| **known == *name).then_some(Next::Harmless),
+            _ => return unused.iter().position(|known| **known == *name).map(|nth| Next::Unused(nth as u8)),
         }))
     }
 }
@@ -46,8 +63,8 @@ impl Next {
 #[derive(Clone, Copy)]
 pub enum Next {
     Field(Field),
-    /// A field that cannot change the meaning of the event.
-    Harmless,
+    /// A field without a meaning, by its position in [`Predictions::unused`].
+    Unused(u8),
     End,
 }
 
@@ -62,8 +79,10 @@ pub struct Predictions {
     gaps: [Pattern<Next>; GAPS],
     /// The first functions of the batch, each with the byte after it, so that it does not match a longer keyword.
     functions: Vec<Pattern<Name>>,
-    /// The harmless fields that the batch has listed as ignored.
-    pub harmless: Vec<Box<str>>,
+    /// The unused fields that the survey knows. There are at most [`GAPS`].
+    pub unused: Vec<Box<str>>,
+    /// The number of events of each shape that were left to the survey.
+    surveyed: FxHashMap<Shape, u32>,
 }
 
 /// A text of at most 16 bytes, and its meaning.
@@ -104,7 +123,12 @@ fn words(window: &[u8; WINDOW]) -> [u64; 2] {
 impl Default for Predictions {
     fn default() -> Predictions {
         let matches_nothing = Pattern { bytes: [1; 2], mask: [0; 2], length: 0, meaning: Next::End };
-        Predictions { gaps: [matches_nothing; GAPS], functions: Vec::new(), harmless: Vec::new() }
+        Predictions {
+            gaps: [matches_nothing; GAPS],
+            functions: Vec::new(),
+            unused: Vec::new(),
+            surveyed: FxHashMap::default(),
+        }
     }
 }
 
@@ -116,6 +140,13 @@ impl Predictions {
         let length = gap.length_in(window)?;
         // With more spaces than last time, the known gap is only the beginning of this one.
         (window[length] != b' ' || matches!(gap.meaning, Next::End)).then(|| (&text[length..], gap.meaning))
+    }
+
+    /// True for the first events of a shape. The survey needs no others to see where a field occurs.
+    pub fn is_among_first(&mut self, shape: Shape, count: u32) -> bool {
+        let seen = self.surveyed.entry(shape).or_default();
+        *seen += 1;
+        *seen <= count
     }
 
     /// Remembers a gap, unless it is too long.

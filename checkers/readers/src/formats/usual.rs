@@ -4,16 +4,15 @@
 //! It rejects everything else without an error. The full parser of the notation then decides if the event is valid.
 //! Property tests check that both parsers agree.
 
-mod integer;
 pub mod json;
+pub mod row;
 
 use shakedown_history::{EventType, Item};
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
+use super::column::has_result;
 use super::names::{Name, Names};
 use super::predictions::{Field, GAPS, Next, Predictions};
-
-pub use integer::integer;
 
 /// The maximum nesting of lists in a value.
 const LISTS: usize = 4;
@@ -72,7 +71,7 @@ pub trait Grammar {
     fn predictions(batch: &mut Batch) -> &mut Predictions;
 
     /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, harmless: &[Box<str>]) -> Option<Next>;
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, unused: &[Box<str>]) -> Option<Next>;
 
     /// Parses an integer that is not negative.
     fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64>;
@@ -112,13 +111,19 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
     let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
     let (mut function, mut key, mut value, mut node) = (None, None, BatchedValue::Nil, None);
     let mut seen = 0_u32;
+    let mut unused = 0_u32;
     for position in 0..GAPS {
         let field = match gap::<G>(&mut cursor, position, G::predictions(batch))? {
             Next::End => break,
             _ if position + 1 == GAPS => return None,
             Next::Field(field) => field,
-            Next::Harmless => {
-                G::scalar(&mut cursor, &mut false)?;
+            Next::Unused(nth) => {
+                let content = match G::scalar(&mut cursor, &mut false)? {
+                    Item::Nil | Item::Text("") => 1,
+                    Item::Int(0) | Item::Bool(false) => 2,
+                    _ => 3,
+                };
+                unused |= content << (2 * nth);
                 continue;
             }
         };
@@ -141,6 +146,11 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
         Some(function) => function,
         None => batch.names.id_of(function_of(batch.lists.item(value))?),
     };
+    let lacks_value = seen & 1 << Field::Value as u32 == 0;
+    if (unused != 0 || lacks_value) && raises_doubts::<G>(batch, function, event_type?, unused, lacks_value) {
+        return None;
+    }
+
     let event = BatchedEvent {
         at,
         event_type: event_type?,
@@ -156,6 +166,20 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
         node,
     };
     Some((event, cursor))
+}
+
+/// True if the full parser must see an event: for its unused fields, or because an answer is missing.
+fn raises_doubts<G: Grammar>(
+    batch: &mut Batch,
+    function: Name,
+    event_type: EventType,
+    unused: u32,
+    lacks_value: bool,
+) -> bool {
+    // The first piece shows how the contents of a field follow each other.
+    let count = if batch.is_first { 64 } else { 1 };
+    lacks_value && event_type == EventType::Ok && has_result(batch.renaming.of(batch.names.get(function)))
+        || unused != 0 && G::predictions(batch).is_among_first((function.0, event_type as u8, unused), count)
 }
 
 #[inline(always)]
@@ -175,7 +199,7 @@ fn learn_gap<'a, G: Grammar>(
     predictions: &mut Predictions,
 ) -> Option<(&'a [u8], Next)> {
     let mut end = begin;
-    let next = G::gap(&mut end, position == 0, &predictions.harmless)?;
+    let next = G::gap(&mut end, position == 0, &predictions.unused)?;
     predictions.learn_gap(position, &begin.rest[..end.at() - begin.at()], next);
     Some((end.rest, next))
 }

@@ -1,7 +1,8 @@
 //! The names that logs give to the fields and events of a lock.
 
-use crate::records::outcome::{is_error, truth_of};
-use crate::records::{self, Meaning, Moment, OF_LOCKS, Remedy, Suspicion, Vocabulary, named_in, plain};
+use crate::records::outcome::is_error;
+use crate::records::{self, Meaning, Moment, OF_LOCKS, Suspicion, Vocabulary, named_in, plain};
+use crate::words::truth_of;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field {
@@ -81,13 +82,13 @@ const ENDS: &[Field] = &[Field::Released, Field::Expires, Field::Lasts];
 impl records::Field for Field {
     const SUSPICIONS: &'static [Suspicion<Field>] = &[
         Suspicion {
-            remedy: Remedy::Rename("event"),
+            meaning: "event",
             lacks: &[Field::Event, Field::Acquired],
             by_name: (&[""], |text| Kind::of(text).is_some()),
             by_content: None,
         },
         Suspicion {
-            remedy: Remedy::Rename("ttl"),
+            meaning: "ttl",
             lacks: ENDS,
             by_name: (&["ttl", "lease", "duration", "timeout", "held", "valid"], |text| {
                 text.starts_with(|first: char| first.is_ascii_digit())
@@ -95,13 +96,13 @@ impl records::Field for Field {
             by_content: Some(|text| records::moment::duration_of(text, None).is_some()),
         },
         Suspicion {
-            remedy: Remedy::Rename("token"),
+            meaning: "token",
             lacks: &[Field::Token],
             by_name: (&["token", "fenc", "epoch", "term", "version", "rev", "gen", "seq", "index"], is_number),
             by_content: None,
         },
         Suspicion {
-            remedy: Remedy::Rename("released"),
+            meaning: "released",
             lacks: ENDS,
             by_name: (&["releas", "until", "expir", "end", "stop", "free", "left", "deadline"], is_time),
             by_content: Some(|text| {
@@ -109,7 +110,7 @@ impl records::Field for Field {
             }),
         },
         Suspicion {
-            remedy: Remedy::Rename("lock"),
+            meaning: "lock",
             lacks: &[Field::Lock],
             by_name: (
                 &[
@@ -131,24 +132,14 @@ impl records::Field for Field {
             by_content: None,
         },
         Suspicion {
-            remedy: Remedy::Rename("mode"),
+            meaning: "mode",
             lacks: &[Field::Mode],
             by_name: (&[""], |text| is_shared(text) == Some(true) && text.len() > 1),
             by_content: None,
         },
-        Suspicion {
-            remedy: Remedy::Rename("token"),
-            lacks: &[Field::Token],
-            by_name: (&[], is_number),
-            by_content: Some(is_number),
-        },
+        Suspicion { meaning: "token", lacks: &[Field::Token], by_name: (&[], is_number), by_content: Some(is_number) },
         // `Names::finish` confirms or drops this one.
-        Suspicion {
-            remedy: Remedy::Rename("lock"),
-            lacks: &[Field::Lock],
-            by_name: (&[], |_| false),
-            by_content: Some(|_| true),
-        },
+        Suspicion { meaning: "lock", lacks: &[Field::Lock], by_name: (&[], |_| false), by_content: Some(|_| true) },
     ];
 
     fn number(self) -> u32 {

@@ -10,7 +10,7 @@ use super::fields::{Field, Kind};
 use super::rows::Row;
 use crate::account::{Account, Suspect};
 use crate::problem::Problem;
-use crate::records::{Found, Record, Remedy, plain};
+use crate::records::{Found, Record, plain};
 
 /// Fewer records need not show two holders of one lock.
 const FEW_RECORDS: u64 = 8;
@@ -92,10 +92,10 @@ impl Names {
         // Any contents raise the suspicion. It is likely if they behave like the names of locks, and dropped otherwise.
         let is_short = account.records < FEW_RECORDS;
         for ignored in &mut account.ignored {
-            let Some((true, rank, Remedy::Rename("lock"))) = ignored.suspected else { continue };
+            let Some((true, rank, "lock")) = ignored.suspected else { continue };
             let fits = |one: &Candidate| one.values.len() > 1 && (one.is_contended || is_short && one.is_repeated);
             let is_likely = self.candidates.iter().any(|one| one.name == ignored.name && fits(one));
-            ignored.suspected = is_likely.then_some((false, rank, Remedy::Rename("lock")));
+            ignored.suspected = is_likely.then_some((false, rank, "lock"));
         }
         Ok(())
     }

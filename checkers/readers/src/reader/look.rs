@@ -51,9 +51,9 @@ impl<'a> SoFar<'a> {
         &self.assembly.account
     }
 
-    /// True if the times of the events so far contradict the order of their lines.
+    /// True if the times of the events so far contradict the order of their lines, or if an index is missing or late.
     pub fn is_out_of_order(&self) -> bool {
-        self.assembly.late_event().is_some()
+        self.assembly.late_event().is_some() || self.assembly.awaits_events()
     }
 
     /// The current history, without removed operations. *Cost:* linear in its size.

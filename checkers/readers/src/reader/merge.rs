@@ -12,9 +12,11 @@ use shakedown_history::{Limit, Place, ReadError};
 use super::look::{Look, Next, SoFar};
 use crate::assembly::Assembly;
 use crate::formats::batch::Batch;
-use crate::formats::notation::{LONGEST, Notation, Problem, Progress, SUBSTITUTE, Stop, place_after};
+use crate::formats::notation::{Notation, SUBSTITUTE};
 use crate::origin::{Origin, ReadOptions};
+use crate::problem::Problem;
 use crate::source::pieces::{Following, Piece};
+use crate::source::progress::{EXPANSION, LONGEST, Progress, Stop, place_after};
 
 /// The history so far, and the position in the text.
 pub(crate) struct Merge<'a, N: Notation> {
@@ -146,7 +148,8 @@ impl<'a, N: Notation> Merge<'a, N> {
     }
 
     fn within_limits(&self) -> Result<(), ReadError> {
-        let allowed = self.options.max_bytes.filter(|&allowed| self.assembly.bytes() as u64 > allowed);
+        let needed = self.assembly.bytes() + EXPANSION * self.left_over.len();
+        let allowed = self.options.max_bytes.filter(|&allowed| needed as u64 > allowed);
         let memory = allowed.map(|allowed| Limit::Memory { allowed });
         let late = self.options.deadline.is_some_and(|deadline| Instant::now() > deadline);
         match memory.or(late.then_some(Limit::Time)) {

@@ -1,28 +1,31 @@
 //! Entry points for reading a history from a file or stream. They recognise the format and call its reader.
 
+use std::collections::HashSet;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use shakedown_history::{History, Place, ReadError};
 
+use super::etcd_report::EtcdReport;
 use super::look::Look;
 use super::turns;
 use crate::account::{Account, whole};
 use crate::assembly::{Assembly, FormatRules};
 use crate::formats::accesses::{Bracketed, Numbered, Ruled};
-use crate::formats::calls::{self, Converted};
-use crate::formats::column::VOCABULARY;
 use crate::formats::debug_output::notation_of;
 use crate::formats::edn::Edn;
 use crate::formats::layout::{Format, Layout, events_in_map};
 use crate::formats::log::LogLines;
-use crate::formats::notation::{LONGEST, place_after};
-use crate::formats::{export, sessions};
+use crate::formats::vocabulary::VOCABULARY;
+use crate::formats::{calls, export, sessions};
 use crate::origin::{Origin, ReadOptions, START, Whole};
-use crate::records::Scanner;
+use crate::problem::quoted;
+use crate::question::{IGNORED, NO_ANSWER, Stake};
+use crate::records::{FirstObject, Scanner};
 use crate::renaming::Renaming;
 use crate::settings::{EventOrder, Reader};
 use crate::source::pieces::{PIECE, Pieces};
+use crate::source::progress::{EXPANSION, LONGEST, place_after};
 use crate::source::text::{Text, open, valid_start};
 
 /// Reads the history in a file. `-` is standard input; for the directory of a run, reads the history in it. See
@@ -48,7 +51,7 @@ impl Renaming {
     /// # Errors
     /// The same as [`read_file_with`].
     pub fn read_file(&self, path: &Path, options: &ReadOptions) -> Result<History, ReadError> {
-        Reader::from(self).history(path, options).and_then(whole)
+        with_answers(&path.display().to_string(), Reader::from(self).history(path, options)?)
     }
 }
 
@@ -62,6 +65,11 @@ impl Reader {
         let origin = Origin { file: &name, reader: self, trial: None };
         if path.is_dir() {
             let found = history_in(path);
+            if let (Err(_), Some(report)) = (&found, EtcdReport::in_folder(path)) {
+                let (mut history, account) = read_in_pieces(origin, &mut report.operations()?, options, PIECE, None)?;
+                history.columns_mut().notes.extend(report.note());
+                return Ok((history, account));
+            }
             return match sessions::cobra_folder(path, &Whole { origin, options }) {
                 Ok(Some(events)) if found.is_err() => {
                     read_in_pieces(Origin::new(&name), &mut &*events?, options, PIECE, None)
@@ -70,6 +78,29 @@ impl Reader {
             };
         }
         read_in_pieces(origin, &mut *open(path, options.deadline)?, options, PIECE, None)
+    }
+
+    /// Finds a field of the first event that has another value for each operation. Taken as the process, it pairs the
+    /// events of clients that give up on a call without saying so.
+    #[doc(hidden)]
+    pub fn id_of_operations(&self, path: &Path, options: &ReadOptions) -> Option<String> {
+        const TRIED: usize = 6;
+        let mut source = open(path, options.deadline).ok()?;
+        let mut head = valid_start(&Text::of(&mut *source).ok()?.head).to_owned();
+        let table = Scanner::of(&mut head, &VOCABULARY, self, true).table;
+        let names: Vec<&str> = match &table {
+            Some(table) => table.names.iter().map(|name| &**name).collect(),
+            None => FirstObject::of(&head[head.find('{')?..], &self.renaming)?.names,
+        };
+
+        let pairs_events = |name: &String| {
+            let read = self.renaming(&[(name.clone(), "process".to_owned())]).history(path, options).and_then(whole);
+            let mut seen = HashSet::new();
+            read.is_ok_and(|history| {
+                history.has_real_time() && history.operations().all(|one| seen.insert(one.process()))
+            })
+        };
+        names.into_iter().filter(|name| !(VOCABULARY.is_field)(name)).take(TRIED).map(str::to_owned).find(pairs_events)
     }
 }
 
@@ -115,7 +146,22 @@ pub fn read(name: &str, source: impl Read + Send) -> Result<History, ReadError> 
 /// # Errors
 /// The same as [`read`], and [`ReadError::OverBudget`] if a limit is exceeded.
 pub fn read_with(name: &str, mut source: impl Read + Send, options: &ReadOptions) -> Result<History, ReadError> {
-    read_in_pieces(Origin::new(name), &mut source, options, PIECE, None).and_then(whole)
+    with_answers(name, read_in_pieces(Origin::new(name), &mut source, options, PIECE, None)?)
+}
+
+/// Callers without an account would not learn that the answers of all reads stand in an unknown field.
+fn with_answers(name: &str, (history, account): (History, Account)) -> Result<History, ReadError> {
+    let open = || account.questions().iter().filter(|question| question.for_valid == Stake::Open);
+    let fields: Vec<&str> =
+        open().filter(|question| question.assumed == IGNORED).map(|question| &*question.subject).collect();
+    if open().any(|question| question.subject == NO_ANSWER) && !fields.is_empty() {
+        let problem = format!(
+            "no read has an answer: of {}, rename the one with the answers to `result`",
+            quoted(fields.into_iter())
+        );
+        return Err(Origin::new(name).malformed(START, problem));
+    }
+    whole((history, account))
 }
 
 /// Not generic, so that the readers are compiled once, and not in every crate that calls them.
@@ -145,10 +191,13 @@ pub(crate) fn assemble(
     known: Option<Assembly>,
 ) -> Result<Assembly, ReadError> {
     let reader = origin.reader;
-    while text.head.len() < LONGEST
-        && Layout::is_undecided(&text.head, &reader.renaming)
-        && text.extend(text.head.len())
-    {}
+    while text.head.len() < LONGEST && Layout::is_undecided(&text.head, &reader.renaming) {
+        Whole { origin, options }.fits(EXPANSION * text.head.len())?;
+        if !text.extend(text.head.len()) {
+            break;
+        }
+    }
+
     let sample = text.sample();
     let origin = origin.trying(&sample, trial);
     let mut start = valid_start(&text.head).to_owned();
@@ -175,7 +224,7 @@ pub(crate) fn assemble(
         let problem = "found accesses without times: files can be joined only if their events have an index or a time";
         return Err(origin.malformed(START, problem));
     }
-    let keeps_lines = look.is_some() || reader.order == Some(EventOrder::Lines);
+    let keeps_lines = reader.order == Some(EventOrder::Lines);
     let assembly = known.unwrap_or_else(|| Assembly::new(rules).in_order_of_lines(keeps_lines));
     // Overwrites the text before the events with blanks, so that errors still report the right places.
     let in_map = events_in_map(&start);
@@ -201,33 +250,32 @@ pub(crate) fn assemble(
     read.and_then(error).map_err(|error| with_notation(error, notation, origin))
 }
 
-/// Converts a text to events in JSON Lines, and reads these.
+/// Reads a text that must be known as a whole before it becomes events.
 fn assemble_converted(
     layout: Layout,
     text: Text<'_>,
     whole: &Whole<'_>,
     size: usize,
-    mut known: Option<Assembly>,
+    known: Option<Assembly>,
 ) -> Result<Assembly, ReadError> {
-    let mut account = known.as_mut().map(|known| std::mem::take(&mut known.account)).unwrap_or_default();
-    let of = |lines| Converted { lines, ..Converted::default() };
-    let mut converted = match layout {
-        Layout::Sessions => of(sessions::json_events(&whole_text(text, whole)?, whole)?),
-        Layout::Bincode => of(sessions::bincode_events(&whole_text(text, whole)?, whole)?),
-        Layout::Cobra => of(sessions::cobra_events(&whole_text(text, whole)?, whole)?),
-        Layout::LogExport => of(export::entries(&whole_text(text, whole)?, whole)?),
-        _ => calls::events(text, whole, &mut account).map_err(|error| account.first_error(error, whole.origin))?,
+    let lines = match layout {
+        Layout::Sessions => sessions::json_events(&whole_text(text, whole)?, whole)?,
+        Layout::Bincode => sessions::bincode_events(&whole_text(text, whole)?, whole)?,
+        Layout::Cobra => sessions::cobra_events(&whole_text(text, whole)?, whole)?,
+        Layout::LogExport => export::entries(&whole_text(text, whole)?, whole)?,
+        _ => {
+            let mut assembly = known.unwrap_or_else(|| Assembly::new(FormatRules::KeysInPairs));
+            let account = &mut assembly.account;
+            let converted =
+                calls::events(text, whole, account).map_err(|error| account.first_error(error, whole.origin))?;
+            return assembly.add_operations(converted, whole).map(|()| assembly);
+        }
     };
-    let lines = std::mem::take(&mut converted.lines);
+
     let max_bytes = whole.options.max_bytes.map(|allowed| allowed.saturating_sub(lines.len() as u64));
     let left = ReadOptions { max_bytes, ..whole.options.clone() };
     // Events from a log export still need renaming. The other layouts were renamed during their conversion.
     let origin = if layout == Layout::LogExport { whole.origin } else { Origin::new(whole.origin.file) };
-    if layout == Layout::Operations {
-        let assembly = assemble(origin, origin.text(&mut &*lines)?, &left, size, None, known)?;
-        return Ok(assembly.converted(converted, account));
-    }
-    known.iter_mut().for_each(|known| known.account = std::mem::take(&mut account));
     assemble(origin, origin.text(&mut &*lines)?, &left, size, None, known)
 }
 

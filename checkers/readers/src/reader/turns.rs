@@ -13,7 +13,7 @@
 //! with a single thread.
 //!
 //! Memory holds two pieces and their events per thread, and the remaining text, which is limited to
-//! [`LONGEST`](crate::formats::notation::LONGEST).
+//! [`LONGEST`](crate::source::progress::LONGEST).
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -182,7 +182,7 @@ impl<S: Copy> Buffers<S> {
     }
 
     fn take(&mut self, pieces: &mut Pieces<impl Read>) -> Option<Piece> {
-        pieces.next(&mut self.bytes)
+        pieces.next(&mut self.bytes).inspect(|piece| self.batch.is_first = piece.number == 0)
     }
 
     fn read<N: Notation<State = S>>(&mut self, notation: &N, guess: S, piece: &Piece) {
@@ -220,7 +220,7 @@ mod tests {
     use super::super::read::read_in_pieces;
     use super::*;
     use crate::assembly::FormatRules;
-    use crate::formats::notation::Progress;
+    use crate::source::progress::Progress;
 
     /// The history or the error of a reader as text.
     fn outcome(text: &[u8], threads: usize, size: usize) -> String {

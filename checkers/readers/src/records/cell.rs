@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use serde::de::DeserializeSeed;
 use shakedown_history::Value;
-use shakedown_history::internal::{AValue, number_in, write_value};
+use shakedown_history::internal::{AValue, number_in};
 
 use super::json_error;
 use super::record::{Named, object_at};
-use crate::formats::edn::Forms;
+use crate::edn::Forms;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Cell<'a> {
@@ -47,6 +47,13 @@ impl<'a> Cell<'a> {
         }
     }
 
+    pub fn is_empty(&self) -> bool {
+        match self {
+            Cell::Json(json) => matches!(*json, "null" | "\"\""),
+            Cell::Bare(_) => self.text().is_empty(),
+        }
+    }
+
     pub fn is_quoted(&self) -> bool {
         matches!(self, Cell::Json(json) if json.starts_with('"'))
     }
@@ -68,6 +75,7 @@ impl<'a> Cell<'a> {
     pub fn value(&self) -> Result<Value, String> {
         match self {
             Cell::Json("null") => Ok(Value::Nil),
+            Cell::Json(json) if self.is_quoted() && !json.contains('\\') => Ok(Value::text(&self.text())),
             Cell::Json(json) => {
                 value_in(json).map_err(|error| json_error::sentence(&error, "", "the end of the value"))
             }
@@ -88,6 +96,11 @@ fn value_of(text: &str) -> Value {
     if text.is_empty() {
         return Value::Nil;
     }
+    // A failed attempt to parse JSON is slow.
+    if text.starts_with(char::is_alphabetic) && !matches!(text, "true" | "false" | "null" | "nil") {
+        return Value::text(text);
+    }
+
     match value_in(text) {
         // Data frames write whole numbers as `7.0` in columns that also have empty cells.
         Ok(Value::Int(_)) if number_in(text.strip_suffix(".0").unwrap_or(text)).is_none() => Value::text(text),
@@ -100,12 +113,6 @@ fn value_of(text: &str) -> Value {
         }
         Err(_) => Value::text(text),
     }
-}
-
-/// Converts a value to JSON, for use in a larger object.
-pub(crate) fn json_of(value: &Value) -> serde_json::Value {
-    let mut written = Vec::new();
-    write_value(value, &mut written).ok().and_then(|()| serde_json::from_slice(&written).ok()).unwrap_or_default()
 }
 
 #[cfg(test)]

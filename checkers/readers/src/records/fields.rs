@@ -10,11 +10,12 @@ use super::moment::duration_of;
 use super::record::{Named, Record};
 use super::tally::{Suspected, Tally};
 use crate::problem::Problem;
+use crate::words::{is_descriptive, plain};
 
 /// The meanings that a model gives to fields.
 pub(crate) trait Field: Copy + PartialEq + 'static {
-    /// The most specific ones first.
-    const SUSPICIONS: &'static [Suspicion<Self>];
+    /// The most specific ones first. Histories have a [survey](crate::survey) instead.
+    const SUSPICIONS: &'static [Suspicion<Self>] = &[];
 
     /// A number below 32 that no other field has.
     fn number(self) -> u32;
@@ -33,7 +34,8 @@ pub(crate) struct Meaning<F> {
 
 /// The signs by which an unknown field may have a meaning that changes the verdict.
 pub(crate) struct Suspicion<F: 'static> {
-    pub remedy: Remedy,
+    /// The name to try for the field.
+    pub meaning: &'static str,
     /// The record has none of these.
     pub lacks: &'static [F],
     /// Parts of a name that suggest the meaning (`=rc` is a whole name), and the contents that fit such a name.
@@ -41,21 +43,6 @@ pub(crate) struct Suspicion<F: 'static> {
     /// The contents that suggest the meaning under any name.
     pub by_content: Option<fn(&str) -> bool>,
 }
-
-/// What a user can do about a suspected field.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Remedy {
-    /// The name to try for the field.
-    Rename(&'static str),
-    /// A sentence of advice, if no name has the meaning of the field.
-    Advice(&'static str),
-}
-
-/// Parts of the names that loggers and tests give to fields which describe a record without changing its meaning.
-const HARMLESS: &str = "level severity logger msg message comment note caller source stream pid thread trace span \
-    node host server replica leader peer addr endpoint url port region zone pod container \
-    service attempt retr latency duration elapsed bytes size seq term revision version test seed \
-    run consistency";
 
 /// Endings of names that say the unit.
 const UNITS: [(&[&str], u64); 4] = [
@@ -75,11 +62,6 @@ pub(crate) fn named_in<F: Copy>(name: &str, names: &[(F, &[&str])], is_time: fn(
     let mut endings = UNITS.iter().flat_map(|(endings, unit)| endings.iter().map(move |ending| (ending, *unit)));
     let timed = |(ending, unit)| known(plain.strip_suffix(ending)?, Some(unit)).filter(|known| is_time(known.field));
     known(&plain, None).or_else(|| endings.find_map(timed))
-}
-
-/// A name or a word in lower case, without separators.
-pub(crate) fn plain(name: &str) -> String {
-    name.chars().filter(|char| char.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
 #[derive(Clone, Copy)]
@@ -113,7 +95,7 @@ impl<F: Field> Lexicon<F> {
         let bits = |is_set: &dyn Fn(&Suspicion<F>) -> bool| {
             F::SUSPICIONS.iter().rev().fold(0, |bits, suspicion| bits << 1 | u16::from(is_set(suspicion)))
         };
-        let is_harmless = plain == "ignored" || HARMLESS.split(' ').any(|part| is_in(&part));
+        let is_harmless = plain == "ignored" || is_descriptive(name);
         let by_content = bits(&|suspicion| !is_harmless && suspicion.by_content.is_some());
         let entry =
             Entry { meaning: F::named(name), by_name: bits(&|suspicion| has_any(suspicion.by_name.0)), by_content };
@@ -135,7 +117,7 @@ impl<F: Field> Lexicon<F> {
                 continue;
             }
             fields.unknown.push((named, by_name, by_content));
-            let is_open = record.preset.is_none() && named.old.is_none();
+            let is_open = record.preset.is_none() && named.old.is_none() && !F::SUSPICIONS.is_empty();
             for inner in is_open.then(|| named.cell.fields()).flatten().into_iter().flatten() {
                 let by_name = self.entry(&inner.name).by_name;
                 let path = || format!("{}.{}", named.name, inner.name);
@@ -205,10 +187,13 @@ impl<'r, F: Field> Fields<'r, F> {
         }
     }
 
-    /// The names that mean nothing, whatever their contents.
-    pub fn harmless(&self) -> impl Iterator<Item = &str> {
-        let unsuspected = self.unknown.iter().filter(|(_, by_name, by_content)| by_name | by_content == 0);
-        unsuspected.map(|(named, ..)| named.written()).filter(|name| F::named(name).is_none())
+    pub fn unknown(&self) -> impl Iterator<Item = &'r Named<'r>> {
+        self.unknown.iter().map(|(named, ..)| *named)
+    }
+
+    /// True if some field has several names.
+    pub fn has_repetitions(&self) -> bool {
+        self.repeated != 0
     }
 
     /// Refuses a name that occurs twice, as when two lines were joined.
@@ -242,7 +227,7 @@ impl<'r, F: Field> Fields<'r, F> {
             }
             let is_likely = by_name >> rank & 1 == 1 && suspicion.by_name.1(&text);
             let is_possible = || by_content >> rank & 1 == 1 && suspicion.by_content.is_some_and(|fits| fits(&text));
-            (is_likely || is_possible()).then_some((!is_likely, rank, suspicion.remedy))
+            (is_likely || is_possible()).then_some((!is_likely, rank, suspicion.meaning))
         })
     }
 }

@@ -19,10 +19,10 @@ use rustc_hash::FxBuildHasher;
 use serde_json::value::RawValue;
 
 use super::cell::Cell;
+use super::first_object::{FirstObject, SEVERAL_ARRAYS};
 use super::json_error;
 use super::record::{Named, object_at};
 use super::scan::{Rejection, Scan, State};
-use crate::formats::first_object::{FirstObject, SEVERAL_ARRAYS};
 use crate::problem::Problem;
 use crate::source::literals::{Literals, begins_with_literal};
 
@@ -222,6 +222,7 @@ impl Scan<'_> {
             Err(Rejection::Other) => return None,
             // A preset has said what the object is.
             Err(rejection) if record.preset.is_some() => return rejection.problem(),
+            Err(_) if scanner.is_unlike_records(&record) => None,
             Err(rejection) => rejection.problem(),
         };
         // Loggers stamp the outer object.

@@ -260,6 +260,14 @@ pub(crate) fn begins_with_day(text: &str) -> bool {
     })
 }
 
+/// True for numbers with fractions that fit one day from 2020 to 2039, counted in days as spreadsheets do.
+pub(crate) fn are_serial_dates(least: f64, greatest: f64) -> bool {
+    (43_831.0..51_136.0).contains(&least) && greatest - least < 1.0
+}
+
+pub(crate) const SERIAL_DATES: &str =
+    ", and may be the serial dates of a spreadsheet: save them as dates with milliseconds";
+
 #[cfg(test)]
 mod tests {
     use super::*;

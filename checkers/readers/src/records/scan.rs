@@ -2,16 +2,16 @@
 
 use memchr::memchr_iter;
 
+use super::first_object::FirstObject;
 use super::pattern::Pattern;
 use super::presets::Preset;
 use super::record::{Named, Record};
 use super::remains::{pairs, shape};
 use super::table::Table;
 use super::tally::Tally;
-use crate::formats::first_object::FirstObject;
-use crate::formats::notation::Progress;
 use crate::problem::Problem;
 use crate::settings::Reader;
+use crate::source::progress::Progress;
 
 /// A kind of log. It maps records to its events.
 pub(crate) trait Model {
@@ -25,6 +25,11 @@ pub(crate) trait Model {
     /// A fast path: adds the objects from this offset on that have a usual shape. Returns the offset after them.
     fn add_usual(&mut self, _text: &str, at: usize) -> usize {
         at
+    }
+
+    /// The same for a whole row of a table. Returns true if it was added.
+    fn add_usual_row(&mut self, _names: &[String], _row: &csv::StringRecord, _at: usize) -> bool {
+        false
     }
 
     /// The memory used so far, in bytes.
@@ -94,6 +99,8 @@ pub(crate) struct Scanner<'a> {
     pub(super) sample: String,
     /// The least number of `name=value` pairs in the first records.
     pub(super) least_pairs: usize,
+    /// The known names that the first records all have.
+    shared_names: Vec<String>,
     /// True if the text may end inside an array, because its writer was killed.
     pub(super) may_break_off: bool,
     beginning: State,
@@ -121,6 +128,7 @@ impl<'a> Scanner<'a> {
             _ => ["{\"", "{:", "] \""].iter().any(|sign| line.contains(sign)) || pairs(line) > 2,
         };
         Scanner {
+            shared_names: shared_names(lines(), vocabulary, reader),
             sample: lines().find(is_record).map(shape).unwrap_or_default(),
             least_pairs: head
                 .rsplit_once('\n')
@@ -141,10 +149,29 @@ impl<'a> Scanner<'a> {
         self.beginning
     }
 
+    /// True for an object that lacks half of the names of the records, and has none of their words.
+    pub(super) fn is_unlike_records(&self, object: &Record<'_>) -> bool {
+        let shared = self.shared_names.iter().filter(|name| object.fields.iter().any(|field| field.name == **name));
+        let names: Vec<&str> = object.fields.iter().map(|field| &*field.name).collect();
+        self.shared_names.len() > 2
+            && 2 * shared.count() <= self.shared_names.len()
+            && !(self.vocabulary.is_record)(&names)
+            && !object.fields.iter().any(|field| (self.vocabulary.is_word)(&field.cell.text()))
+    }
+
     /// Starts on a piece of text that follows this many lines.
     pub fn scan<'s>(&'s self, text: &'s str, lines: usize, model: &'s mut dyn Model, tally: &'s mut Tally) -> Scan<'s> {
         Scan { scanner: self, text, model, tally, at: 0, line: lines + 1, nested: Vec::new() }
     }
+}
+
+fn shared_names<'t>(lines: impl Iterator<Item = &'t str>, vocabulary: &Vocabulary, reader: &Reader) -> Vec<String> {
+    let objects = lines.filter_map(|line| FirstObject::of(&line[line.find('{')?..], &reader.renaming));
+    let mut records = objects.filter(|object| object.is_whole && (vocabulary.is_record)(&object.names));
+
+    let mut shared = records.next().map(|first| first.names).unwrap_or_default();
+    records.for_each(|record| shared.retain(|name| record.names.contains(name)));
+    shared.into_iter().filter(|name| (vocabulary.is_field)(name)).map(str::to_owned).collect()
 }
 
 /// The number of lines that show the layout.

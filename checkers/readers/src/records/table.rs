@@ -223,7 +223,9 @@ impl Scan<'_> {
             if more && end == text.len() && row.matches('"').count() % 2 == 1 {
                 return (at, state);
             }
-            if !table.is_frame(row) {
+            let is_whole = cells.len() == table.names.len() && end < text.len();
+            let is_added = is_whole && self.model.add_usual_row(&table.names, &cells, end - row.len());
+            if !is_added && !table.is_frame(row) {
                 self.row(table, end - row.len(), row.trim_end_matches(['\r', '\n']), Some(&cells));
             }
             at = end;

@@ -1,8 +1,8 @@
 //! Counts what became of the lines of one piece of text. An [`Account`](crate::Account) adds up the pieces.
 
-use super::fields::Remedy;
 use super::record::Named;
 use crate::problem::Problem;
+use crate::survey::Survey;
 
 #[derive(Default)]
 pub(crate) struct Tally {
@@ -14,7 +14,9 @@ pub(crate) struct Tally {
     /// Lines that were not understood, and the problem of the first.
     pub unreadable: u64,
     pub first_unreadable: Option<Problem>,
+    /// The unused fields of a log of locks or requests, and those of a history.
     pub ignored: Vec<Ignored>,
+    pub survey: Survey,
     /// True if a record says that it succeeded, and the offset of the first one with an empty outcome.
     pub has_stated: bool,
     pub first_unstated: Option<usize>,
@@ -46,7 +48,7 @@ impl Tally {
 }
 
 /// The meaning that a field may have: true if only contents suggest that, the rank of the suspicion, and its remedy.
-pub(crate) type Suspected = (bool, usize, Remedy);
+pub(crate) type Suspected = (bool, usize, &'static str);
 
 /// A field that was not used.
 #[derive(Clone, Debug)]

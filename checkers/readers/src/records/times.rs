@@ -112,6 +112,9 @@ impl Times {
             Some((least, greatest)) if moment::mixes_units(least as u64, greatest as u64) => {
                 Err(Problem::new(0, moment::MIXED_UNITS))
             }
+            Some((least, greatest)) if self.has_fractions && moment::are_serial_dates(least, greatest) => {
+                Err(self.lacks_unit(&format!("{}, unless they are seconds", moment::SERIAL_DATES), &["s"]))
+            }
             _ => Ok(()),
         }
     }

@@ -1,7 +1,7 @@
 //! The names that logs give to the fields of a request.
 
 use super::outcome;
-use crate::records::{self, Meaning, OF_REQUESTS, Remedy, SECOND, Suspicion, Vocabulary, named_in};
+use crate::records::{self, Meaning, OF_REQUESTS, SECOND, Suspicion, Vocabulary, named_in};
 
 /// A property of a request that a log can record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -96,7 +96,7 @@ const fn by_name(
     parts: &'static [&'static str],
     fits: fn(&str) -> bool,
 ) -> Suspicion<Field> {
-    Suspicion { remedy: Remedy::Rename(meaning), lacks, by_name: (parts, fits), by_content: None }
+    Suspicion { meaning, lacks, by_name: (parts, fits), by_content: None }
 }
 
 impl records::Field for Field {

@@ -19,6 +19,12 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
         let stays = self.timeline.must_stay(state, event.position);
         let mut blamed = self.blamed.max(stays.unwrap_or(0));
 
+        let seeks_enablers = if self.automaton.prefers_batches() {
+            self.prepare_branch(&taken, state, event.member)
+        } else {
+            !demanded.is_write()
+        };
+
         self.note_wanted(&taken);
         self.note_first_of_lanes(&taken, &absorbed);
         let nothing_to_absorb = self.cursor.writes.without(&absorbed).all(|slot| taken.has(slot));
@@ -46,7 +52,7 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
                 }
             }
             let choice = Choice { member: at, next };
-            if !demanded.is_write() && self.automaton.step(next, demanded.class).is_some() {
+            if seeks_enablers && self.automaton.step(next, demanded.class).is_some() {
                 enablers.push(choice);
             } else {
                 self.choices.push(choice);
@@ -70,6 +76,24 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
         let expires = may_expire.then_some(Choice { member: EXPIRES, next: state });
         self.push_closing(takes_effect, expires, &taken);
         self.frames.push(Frame { event: self.cursor.event as u32, taken, absorbed, state, choices, chosen: EXPIRES });
+    }
+
+    /// Announces the steps of the open operations. If the closing one is not legal yet, also announces it after each
+    /// other, and returns true.
+    fn prepare_branch(&mut self, taken: &S, state: State, closing: u32) -> bool {
+        self.prepare_open(taken, state);
+
+        let class = self.timeline.members[closing as usize].class;
+        if self.automaton.step(state, class).is_some() {
+            return false;
+        }
+
+        let others =
+            self.cursor.movers.without(taken).map(|slot| self.cursor.member(slot)).filter(|(at, _)| *at != closing);
+        let steps: Vec<_> =
+            others.filter_map(|(_, other)| Some((self.automaton.step(state, other.class)?, class))).collect();
+        self.automaton.prepare(&steps);
+        true
     }
 
     /// The state before the last choice, if that was an operation of unknown outcome which nothing has observed since.

@@ -11,17 +11,21 @@ mod follow;
 mod hints;
 mod initial;
 mod locks;
+mod mapping;
 mod memory;
 mod micro_operations;
 mod names;
 mod operation_counts;
 mod output;
+mod own_model;
 mod page;
+mod questions;
 mod reading;
 mod reduction;
 mod request;
 mod requests;
 mod rules;
+mod stores;
 mod stricter;
 mod typed_value;
 
@@ -54,6 +58,10 @@ pub(super) struct CheckArguments {
     /// The sequential specification [default: guessed from the history]
     #[arg(long)]
     pub(super) model: Option<String>,
+    /// Check linearizability under your own model: a program that computes the next states. `shakedown new --model`
+    /// writes one
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["model", "initial"])]
+    pub(super) model_command: Option<String>,
     /// The guarantee to check: a level of `shakedown list consistency`; `fingerprint` for the strongest levels that
     /// hold; `invariant` for the rule of a workload [default: linearizable; for transactions strict-serializable]
     #[arg(long)]
@@ -76,7 +84,7 @@ pub(super) struct CheckArguments {
     pub(super) at_least: Option<usize>,
     /// Rename fields, functions and outcomes to known names: who=client,reply.code=status,lock=acquire; the name
     /// `ignored` leaves a field out
-    #[arg(long, value_delimiter = ',', value_name = "OLD=NEW", value_parser = renamed)]
+    #[arg(long, value_delimiter = ',', value_name = "OLD=NEW", value_parser = mapping::renamed)]
     pub(super) rename: Vec<(String, String)>,
     #[command(flatten)]
     pub(super) reading: reading::ReadingArguments,
@@ -113,14 +121,6 @@ pub(super) struct CheckArguments {
 pub(super) use output::OutputArguments;
 pub(super) use request::InvariantArguments;
 pub(super) use requests::RequestArguments;
-
-/// Parses `OLD=NEW`.
-pub(super) fn renamed(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some((old, new)) if !old.is_empty() && !new.is_empty() => Ok((old.to_owned(), new.to_owned())),
-        _ => Err("expected OLD=NEW".to_owned()),
-    }
-}
 
 /// Parses a number of seconds.
 pub(super) fn seconds(text: &str) -> Result<Duration, String> {
@@ -171,7 +171,7 @@ pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Status, Cl
             if json {
                 print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
             }
-            warn(format_args!("error: {trouble}"));
+            super::output::print_error(&trouble);
             worst = Status::Bad;
         }
     };
@@ -209,6 +209,19 @@ fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileRe
     let again = |reader: &Reader| reader.history(file, &options);
     let read = again(request.reader());
     let is_repeatable = doubts::is_repeatable(file);
+    if is_repeatable
+        && matches!(read, Err(ReadError::Malformed { .. }))
+        && request.needs_no_processes()
+        && let Some(id) = request.reader().id_of_operations(file, &options)
+    {
+        let mut result = answer(&request.renaming(&[(id.clone(), "process".to_owned())]), limits, file)?;
+        result
+            .reading
+            .notes
+            .push(format!("the calls of a client overlap, so `{id}` pairs the events and names their processes"));
+        return Ok(result);
+    }
+
     let is_broken = match &read {
         Ok((_, account)) => account.unreadable > 0,
         Err(error) => matches!(error, ReadError::Malformed { .. } | ReadError::BrokenOff { .. }),

@@ -1,29 +1,49 @@
-//! `shakedown new`: writes a system file and a client to start from.
+//! `shakedown new`: writes a system file and a client, or a model, to start from.
 
 use std::fs::{self, File};
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clap::builder::ArgPredicate;
 use shakedown_engine::shell::quoted;
-use shakedown_processes::{LANGUAGES, starter_files};
+use shakedown_processes::{LANGUAGES, starter_files, starter_model};
 
 use super::{CliError, Status, print_line, program};
 
 #[derive(Args)]
 pub(super) struct NewArguments {
     /// The directory for the files. Its name is that of the system
-    #[arg(default_value = "my-store")]
+    #[arg(default_value = "my-store", default_value_if("model", ArgPredicate::IsPresent, "my-model"))]
     directory: PathBuf,
     /// The language of the client, and of the small server that stands in for yours
     #[arg(long, value_name = "LANGUAGE", default_value = LANGUAGES[0], value_parser = LANGUAGES)]
     client: String,
+    /// Write a model for `check --model-command` in this language instead, with a history to try it on
+    #[arg(long, value_name = "LANGUAGE", value_parser = LANGUAGES, conflicts_with = "client")]
+    model: Option<String>,
 }
 
-pub(super) fn new(NewArguments { directory, client }: &NewArguments) -> Result<Status, CliError> {
-    let whole = std::path::absolute(directory)?;
-    let files = starter_files(&whole.file_name().unwrap_or_default().to_string_lossy(), client)?;
-    let files = files.map(|(name, content)| (directory.join(name), content));
+pub(super) fn new(NewArguments { directory, client, model }: &NewArguments) -> Result<Status, CliError> {
+    let path = |name: &str| quoted(&directory.join(name).display().to_string()).to_string();
+    let command = if let Some(language) = model {
+        let (runs, files) = starter_model(language)?;
+        write(directory, &files)?;
+        print_line("The last line of the history is a violation.");
+        format!("check --model-command {} {}", quoted(&format!("{runs} {}", path(&files[0].0))), path(&files[1].0))
+    } else {
+        let whole = std::path::absolute(directory)?;
+        let files = starter_files(&whole.file_name().unwrap_or_default().to_string_lossy(), client)?;
+        write(directory, &files)?;
+        format!("run --system {}", path(&files[0].0))
+    };
+
+    print_line(format_args!("Run it: {} {command}", program()));
+    Ok(Status::Held)
+}
+
+fn write(directory: &Path, files: &[(String, String)]) -> Result<(), CliError> {
+    let files: Vec<_> = files.iter().map(|(name, content)| (directory.join(name), content)).collect();
     if let Some((file, _)) = files.iter().find(|(file, _)| file.symlink_metadata().is_ok()) {
         return Err(CliError(format!("{} exists already; name another directory", file.display())));
     }
@@ -33,6 +53,5 @@ pub(super) fn new(NewArguments { directory, client }: &NewArguments) -> Result<S
         written.map_err(|error| CliError(format!("{}: {error}", file.display())))?;
         print_line(format_args!("wrote {}", file.display()));
     }
-    print_line(format_args!("Run it: {} run --system {}", program(), quoted(&files[0].0.display().to_string())));
-    Ok(Status::Held)
+    Ok(())
 }

@@ -46,6 +46,15 @@ pub(super) fn warn(line: impl fmt::Display) {
     anstream::eprintln!("{}", inert(&visible(&line.to_string())));
 }
 
+/// Begins a further line of an error. Text from a file can imitate it, but gets no more than an item of the list.
+pub(super) const ITEM: &str = "\n  - ";
+
+pub(super) fn print_error(error: &str) {
+    for (nth, line) in error.split(ITEM).enumerate() {
+        warn(format_args!("{}{line}", if nth == 0 { "error: " } else { &ITEM[1..] }));
+    }
+}
+
 /// Prints a line without escaping, so that a CI system can interpret it as a command.
 pub(super) fn print_command(line: impl fmt::Display) {
     let written = writeln!(anstream::stdout(), "{line}");

@@ -3,7 +3,7 @@
 //! Only a process with one thread can create a user namespace. And when the run ends in any way, the keeper reads the end
 //! of its orders, and takes all its processes with it.
 
-mod family;
+pub mod family;
 pub mod protocol;
 
 use std::collections::BTreeMap;

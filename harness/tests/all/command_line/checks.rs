@@ -107,7 +107,7 @@ fn a_pass_that_tested_too_little_is_undecided_and_an_initial_value_is_suggested(
     let nothing = check(&read(r#""type":"info","f":"read","value":null"#), &named);
     assert_eq!(nothing.0, Some(3), "{}", nothing.1);
     let failed = check(&read(r#""type":"fail","f":"read","value":null"#), &named[..4]);
-    assert_eq!(failed.0, Some(0), "a failed read breaks nothing: {}", failed.1);
+    assert_eq!(failed.0, Some(3), "nothing succeeded: {}", failed.1);
     let both = [write, read(r#""type":"ok","f":"read","value":3"#)].concat();
     assert_eq!(check(&both, &[]).0, Some(0));
     let few = check(&both, &["--at-least", "9"]);

@@ -23,7 +23,8 @@ fn a_field_that_may_hide_a_violation_is_an_error() {
         ([r#""rc":0,"#, r#""rc":0,"#], 0),
         ([r#""meta":{"status":"fail"},"#, r#""meta":{"status":"ok"},"#], 2),
         ([r#""id":1,"item":"a","#, r#""id":2,"item":"b","#], 2),
-        ([r#""if_version":0,"#, ""], 2),
+        ([r#""if_version":0,"#, ""], 0),
+        ([r#""guard":0,"#, ""], 2),
         ([r#""v":7,"method":"GET","#, r#""v":8,"method":"GET","#], 0),
         (["", r#""error":"redis: nil","#], 1),
     ] {

@@ -3,8 +3,10 @@
 use shakedown_history::EventType;
 
 use super::super::batch::Batch;
-use super::super::notation::{Notation, Problem, Progress, each_line};
+use super::super::notation::{Notation, each_line};
 use super::{Access, Line, OpenTransaction, READ, WRITE};
+use crate::problem::Problem;
+use crate::source::progress::Progress;
 
 /// Transactions in brackets; a line of `-` separates sessions.
 pub(crate) struct Bracketed;

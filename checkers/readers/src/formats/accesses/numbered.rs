@@ -3,8 +3,10 @@
 use shakedown_history::EventType;
 
 use super::super::batch::Batch;
-use super::super::notation::{Notation, Problem, Progress, each_line};
+use super::super::notation::{Notation, each_line};
 use super::{ABORTED, Access, Line, OpenTransaction};
+use crate::problem::Problem;
+use crate::source::progress::Progress;
 
 /// One access per line, with the number of its transaction.
 pub(crate) struct Numbered;

@@ -3,8 +3,10 @@
 use shakedown_history::EventType;
 
 use super::super::batch::Batch;
-use super::super::notation::{Notation, Problem, Progress, each_line};
+use super::super::notation::{Notation, each_line};
 use super::{Access, Line, OpenTransaction};
+use crate::problem::Problem;
+use crate::source::progress::Progress;
 
 /// One access per line; a line of `-` separates transactions, a line of `=` sessions.
 pub(crate) struct Ruled;

@@ -2,16 +2,20 @@
 
 use std::borrow::Cow;
 
+use shakedown_history::internal::StoreFunction;
 use shakedown_history::{EventType, Item, Value};
 
-use super::super::batch::{Batch, BatchedEvent, BatchedValue, ParsedProcess, function_of, node_of};
+use super::super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
+use super::super::column::Column;
+use super::super::detail::Detail;
 use super::super::names::Names;
-use super::super::notation::Problem;
 use super::super::rebalances::with_rebalances;
-use super::number::number;
-use super::token::{Bracket, Token};
-use super::value::{Depth, Forms, unescape};
-use crate::records::{Ignored, moment};
+use crate::edn::number::number;
+use crate::edn::token::{Bracket, Token};
+use crate::edn::value::{Depth, Forms, unescape};
+use crate::problem::Problem;
+use crate::records::moment;
+use crate::survey::{Context, Standing};
 
 /// The fields of an event.
 #[derive(Clone, Copy, PartialEq)]
@@ -48,10 +52,57 @@ impl Field {
     }
 }
 
+/// Surveys the names and contents of unused fields. Jepsen's tests attach exceptions and debugging output to events, so
+/// only simple fields and those of a store can raise a question, in operations that began or succeeded.
+fn account(unused: &[(&str, &str)], event: &BatchedEvent, batch: &mut Batch) {
+    let is_of_operation = matches!(event.event_type, EventType::Invoke | EventType::Ok);
+    let context = Context {
+        at: event.at as usize,
+        function: batch.renaming.of(batch.names.get(event.function)),
+        event_type: event.event_type,
+        process: "",
+        key: "",
+        value: "",
+        states_outcome: true,
+        lacks_time: false,
+    };
+
+    for (name, content) in unused {
+        let standing = match batch.renaming.of(name) {
+            new if new == "ignored" || !is_of_operation => Standing::Dismissed,
+            new if (new == "result" || Detail::named(new).is_some())
+                && StoreFunction::named(context.function).is_some() =>
+            {
+                Standing::Beside
+            }
+            _ if content.starts_with(['{', '[', '(', '#']) => Standing::Dismissed,
+            _ => Standing::OfJepsen,
+        };
+        batch.tally.survey.add(name, standing, if *content == "nil" { "" } else { content }, &context);
+    }
+}
+
 impl<'a> Forms<'a> {
+    /// Parses the form that starts with this token and stores its value in the batch.
+    fn batched(
+        &mut self,
+        at: usize,
+        token: Token<'a>,
+        depth: Depth,
+        lists: &mut Lists,
+    ) -> Result<BatchedValue, Problem> {
+        let Token::Open(Bracket::Square | Bracket::Round) = token else {
+            return Ok(lists.take(self.value(at, token, depth)?));
+        };
+        let begin = lists.bytes.len();
+        self.pack(at, token, depth, &mut lists.bytes)?;
+        lists.may_spell_numbers |= self.may_spell_numbers;
+        Ok(lists.packed_since(begin))
+    }
+
     /// Reads the event that starts with this token.
     pub(super) fn event(&mut self, begin: usize, token: Token<'a>, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
-        let Batch { names, nodes, lists, renaming, tally, .. } = batch;
+        let Batch { names, nodes, lists, renaming, .. } = batch;
         let mut depth = Depth::TOP;
         let (mut at, mut token) = (begin, token);
         while let Token::Tag(_) = token {
@@ -66,14 +117,13 @@ impl<'a> Forms<'a> {
         let (mut function, mut key, mut value, mut error) = (None, None, None, None);
         let (mut tuple, mut in_seconds, mut is_final, mut rebalances) = (None, false, false, None);
         let (mut node, mut known) = (None, 0_u16);
+        let mut unused = Vec::new();
         while let Some((key_at, name)) = self.item(Bracket::Curly, depth)? {
             let field = match name {
                 Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => {
-                    let field = Field::named(renaming.of_field(name));
-                    if field.is_none() {
-                        Ignored::among(&mut tally.ignored, name, begin, None);
-                    }
-                    field
+                    let renamed =
+                        renaming.new_name(name).map(|new| Column::named(new).map_or(new, |column| column.name()));
+                    Field::named(renamed.unwrap_or(name))
                 }
                 _ => {
                     self.skip(key_at, name, depth)?;
@@ -83,6 +133,9 @@ impl<'a> Forms<'a> {
             let (at, token) = self.value_of_key(depth)?;
             let Some(field) = field else {
                 self.skip(at, token, depth)?;
+                if let Token::Keyword(name) | Token::Symbol(name) | Token::String(name) = name {
+                    unused.push((name, self.tokens.text(at, self.at())));
+                }
                 continue;
             };
             if known & (1 << field as u8) != 0 {
@@ -140,7 +193,7 @@ impl<'a> Forms<'a> {
         }
         let missing =
             |name| Problem::new(begin, format_args!("found no {name}: expected a map with :process, :type and :f"));
-        Ok(BatchedEvent {
+        let event = BatchedEvent {
             at: begin as u32,
             index,
             time,
@@ -155,7 +208,9 @@ impl<'a> Forms<'a> {
             error,
             is_final,
             node,
-        })
+        };
+        account(&unused, &event, batch);
+        Ok(event)
     }
 
     fn process(&mut self, at: usize, token: Token<'a>, names: &mut Names) -> Result<ParsedProcess, Problem> {

@@ -9,7 +9,7 @@ use super::super::batch::{Batch, Lists, ParsedProcess};
 use super::super::names::Names;
 use super::super::predictions::{Next, Predictions};
 use super::super::usual::{self, Cursor, Grammar};
-use super::token::digits;
+use crate::edn::token::digits;
 
 /// Adds consecutive events to a batch, from the one at this offset, as long as they have the usual shape. Returns the
 /// offset of the end of the last one, or `None` if the first has another shape.
@@ -41,13 +41,13 @@ impl Grammar for Edn {
         &mut batch.edn_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, harmless: &[Box<str>]) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, unused: &[Box<str>]) -> Option<Next> {
         (!is_first || cursor.skip("{")).then_some(())?;
         skip_blanks(cursor);
         if cursor.skip("}") {
             return Some(Next::End);
         }
-        let next = Next::named(Edn::name(cursor)?, harmless)?;
+        let next = Next::named(Edn::name(cursor)?, unused)?;
         // A blank must end the gap, or it would also match the beginning of a longer name.
         cursor.skip(" ").then_some(())?;
         skip_blanks(cursor);
@@ -119,8 +119,8 @@ mod tests {
     use proptest::prelude::*;
     use proptest::sample::{Index, select};
 
-    use super::super::value::{Depth, Forms};
     use super::*;
+    use crate::edn::value::{Depth, Forms};
     use crate::formats::batch::BatchedEvent;
 
     fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {

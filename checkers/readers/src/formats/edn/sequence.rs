@@ -1,12 +1,13 @@
 //! The events of a text in EDN: in a vector or list, or in sequence, with other lines between them.
 
 use super::plain;
-use super::token::{Bracket, Token};
-use super::value::{Depth, Forms};
+use crate::edn::token::{Bracket, Token};
+use crate::edn::value::{Depth, Forms};
 use crate::formats::batch::Batch;
-use crate::formats::notation::{Notation, Progress, Stop};
+use crate::formats::notation::Notation;
 use crate::problem::Problem;
 use crate::records::Scanner;
+use crate::source::progress::{Progress, Stop};
 
 /// A vector or list of maps, or a sequence of maps.
 pub(crate) struct Edn<'a> {

@@ -7,7 +7,8 @@ use shakedown_history::{EventType, Item};
 use super::super::batch::{Batch, Lists, ParsedProcess};
 use super::super::names::Names;
 use super::super::predictions::{Next, Predictions};
-use super::super::usual::{self, Cursor, Grammar, integer};
+use super::super::usual::{self, Cursor, Grammar};
+use crate::integer::integer;
 
 /// Adds the events from this offset on to a batch, while they have the usual shape. Returns the offset after them.
 pub fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
@@ -42,13 +43,13 @@ impl Grammar for Json {
         &mut batch.json_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, harmless: &[Box<str>]) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, unused: &[Box<str>]) -> Option<Next> {
         if !is_first && punctuation(cursor, "}") {
             return Some(Next::End);
         }
         cursor.skip(if is_first { "{" } else { "," }).then_some(())?;
         skip_spaces(cursor);
-        let next = Next::named(Json::name(cursor)?, harmless)?;
+        let next = Next::named(Json::name(cursor)?, unused)?;
         punctuation(cursor, ":").then_some(())?;
         skip_spaces(cursor);
         Some(next)
@@ -161,7 +162,7 @@ mod tests {
 
     use super::*;
     use crate::formats::batch::BatchedEvent;
-    use crate::formats::column::VOCABULARY;
+    use crate::formats::vocabulary::VOCABULARY;
     use crate::records::Scanner;
     use crate::settings::USUAL;
 
@@ -283,13 +284,12 @@ mod tests {
 
     #[test]
     fn consecutive_lines_are_parsed_up_to_an_unusual_or_unfinished_one() {
-        let usual =
-            "{\"type\":\"ok\",\"f\":\"a\"}\n  {\"type\": \"ok\", \"f\": \"b\"} \r\n{\"f\":\"c\",\"type\":\"ok\"}\n";
+        let usual = "{\"type\":\"ok\",\"f\":\"put\"}\n  {\"type\": \"ok\", \"f\": \"set\"} \r\n{\"f\":\"del\",\"type\":\"ok\"}\n";
         for rest in ["", "{}\n", r#"{"type":"ok","f":"d""#] {
             let mut batch = Batch::default();
             assert_eq!(events(&format!("{usual}{rest}"), 0, &mut batch), usual.len(), "{rest}");
             let events: Vec<_> = batch.events.iter().map(|event| (event.at, batch.names.get(event.function))).collect();
-            assert_eq!(events, [(0, "a"), (24, "b"), (51, "c")]);
+            assert_eq!(events, [(0, "put"), (26, "set"), (55, "del")]);
         }
     }
 }

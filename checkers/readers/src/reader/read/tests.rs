@@ -79,7 +79,7 @@ fn porcupine_operations_are_read() {
         "false",
     ];
     assert_eq!(told.map(outcome), [ok, fail, info, info, fail]);
-    let error = error_of("{\"Input\":{},\"Call\":1}\n{\"Input\":{}}");
+    let error = error_of("{\"Input\":{\"Op\":\"get\"},\"Call\":1}\n{\"Input\":{}}");
     assert!(error.starts_with("h:2:") && error.contains("expected an operation"), "{error}");
 }
 

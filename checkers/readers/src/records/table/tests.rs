@@ -51,7 +51,7 @@ fn a_column_of_outcomes_may_be_called_result() {
     assert_eq!(outcomes, ["Ok 1", "Info 2", "Ok 1", "Ok nil"]);
     let refused = "client,op,value,start,end,result\n0,cas,\"[1, 2]\",10,14,false\n";
     let history = read("h", refused.as_bytes()).unwrap();
-    assert_eq!(history.operations().next().unwrap().outcome(), shakedown_history::Outcome::Fail);
+    assert_eq!(history.operations().next().unwrap().result().to_string(), "false");
 }
 
 #[test]

@@ -3,18 +3,22 @@
 use std::path::Path;
 use std::time::Instant;
 
-use shakedown_checkers::history::{Account, ReadError, Reader};
+use shakedown_checkers::history::{Account, OpenQuestion, ReadError, Reader};
 use shakedown_checkers::{Answer, History};
 
 use super::doubts::{self, Judged};
 use super::file_result::FileResult;
 use super::operation_counts::OperationCounts;
+use super::questions::{Names, Settlement};
 use super::reading::Reading;
 use super::request::CheckRequest;
-use super::{Limits, judged};
+use super::{Limits, judged, stores};
 use crate::commands::{CliError, Status};
 
 pub(super) type Read = Result<(History, Account), ReadError>;
+
+/// Reads the same source with another reader. `None` for a pipe.
+type Again<'a> = Option<&'a dyn Fn(&Reader) -> Read>;
 
 /// The check of one history.
 #[derive(Clone, Copy)]
@@ -28,16 +32,68 @@ pub(super) struct Check<'a> {
 }
 
 impl Check<'_> {
-    /// Judges what was read. `again` reads the same source with another reader, if that is possible.
-    pub fn settled(self, read: Read, again: Option<&dyn Fn(&Reader) -> Read>) -> Result<FileResult, CliError> {
-        let quiet = self.request.without_output();
-        let trial = |reader: &Reader| {
-            Check { request: &quiet, ..self }
-                .in_both_orders(again.map_or_else(|| Ok(Default::default()), |again| again(reader)))
+    /// Judges what was read, unless the verdict depends on something that was not understood.
+    pub fn settled(self, read: Read, again: Again<'_>) -> Result<FileResult, CliError> {
+        let reader = self.request.reader();
+        let mut questions = Vec::new();
+        let mut result = match self.under_fitting_model(read, again, &mut questions) {
+            Ok(result) => doubts::with_lines_settled(result, self.file, reader)?,
+            Err(CliError(error)) => {
+                let settlement = Settlement::of(&questions, Status::Bad, None);
+                return Err(if settlement.is_open() { settlement.error(self.file, &error) } else { CliError(error) });
+            }
         };
-        let result = self.in_both_orders(read)?;
-        let mut result = doubts::settled(result, self.file, self.request.reader(), again.and(Some(&trial)))?;
+
+        let trial = |names: &Names| self.trial(names, again);
+        let mut settlement = Settlement::of(&questions, result.status(), again.and(Some(&trial)));
+        if settlement.is_open() && !reader.skips_unreadable {
+            return Err(settlement.error(self.file, &result.in_a_sentence()));
+        }
+        if self.request.is_strict {
+            doubts::refuse_unused(result.reading.account.as_ref(), self.file, reader)?;
+        }
+
+        result.reading.has_skipped |= settlement.is_open();
+        result.reading.notes.extend(settlement.sentences());
+        result.reading.notes.append(&mut settlement.notes);
         result.seconds = self.begun.elapsed().as_secs_f64();
+        Ok(result)
+    }
+
+    /// The status with further names, if the file is still understood with them.
+    fn trial(self, names: &Names, again: Again<'_>) -> Option<Status> {
+        let request = &self.request.without_output().renaming(names);
+        let result =
+            Check { request, ..self }.under_fitting_model(again?(request.reader()), again, &mut Vec::new()).ok()?;
+
+        let is_whole = result.reading.account.iter().all(|account| account.unreadable == 0);
+        (is_whole || request.reader().skips_unreadable).then(|| result.status())
+    }
+
+    /// Reads the source again as a store if its operations need that. Adds what had to be assumed to `questions`.
+    fn under_fitting_model(
+        self,
+        read: Read,
+        again: Again<'_>,
+        questions: &mut Vec<OpenQuestion>,
+    ) -> Result<FileResult, CliError> {
+        if let Ok((history, account)) = &read {
+            if let Some(request) = &self.request.for_store(history, account) {
+                let problem = "this history needs another model, and cannot be read twice: use --model store";
+                let read_again = again.ok_or_else(|| CliError(format!("{}: {problem}", self.file.display())))?;
+                questions.extend_from_slice(&account.beyond_plain().assumptions);
+                drop(read);
+                return Check { request, ..self }.under_fitting_model(read_again(request.reader()), again, questions);
+            }
+            questions.extend_from_slice(account.questions());
+        }
+
+        let result = self.in_both_orders(read)?;
+        if let (Some(account), Some(checked)) = (&result.reading.account, &result.question) {
+            let mut unused = stores::unused_results(account, &result.history, checked);
+            unused.retain(|one| questions.iter().all(|known| known.subject != one.subject));
+            questions.append(&mut unused);
+        }
         Ok(result)
     }
 

@@ -1,7 +1,8 @@
 //! The rule for every kind of file: what was not understood rules out `valid`.
 //!
-//! A line that was not understood leaves only violations that it cannot explain. A field that may have another meaning
-//! is tested: the file is judged again with that meaning, and the verdict stands if it is the same.
+//! A line that was not understood leaves only violations that it cannot explain. In a log of locks or requests, a
+//! field that may have another meaning is tested: the file is judged again with that meaning, and the verdict stands if
+//! it is the same. Histories have [questions](super::questions) for that.
 
 use std::path::Path;
 
@@ -33,13 +34,21 @@ pub(super) fn is_repeatable(file: &Path) -> bool {
     file != Path::new("-") && (file.is_file() || file.is_dir())
 }
 
-/// Returns the result if its verdict does not depend on anything that was not understood.
-pub(super) fn settled<R: Judged>(
-    mut result: R,
-    file: &Path,
-    reader: &Reader,
-    again: Option<Again<'_, R>>,
-) -> Result<R, CliError> {
+/// With `--strict`, refuses the unused fields that the user has not dismissed.
+pub(super) fn refuse_unused(account: Option<&Account>, file: &Path, reader: &Reader) -> Result<(), CliError> {
+    let unused = account.into_iter().flat_map(Account::ignored).filter(|field| !reader.dismisses(field));
+    let names: Vec<_> = unused.map(|field| (field.to_owned(), "ignored".to_owned())).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+
+    let option = shakedown_results::visible(&super::questions::option(&names));
+    let fields = plural(names.len(), "unused field");
+    Err(CliError(format!("{}: --strict refuses {fields}: rename each, or confirm with {option}", file.display())))
+}
+
+/// Returns the result if its verdict does not depend on a line that was not understood.
+pub(super) fn with_lines_settled<R: Judged>(mut result: R, file: &Path, reader: &Reader) -> Result<R, CliError> {
     let Some(account) = result.reading().account.clone() else { return Ok(result) };
     let status = result.status();
     if let Some(error) = account.error() {
@@ -61,6 +70,20 @@ pub(super) fn settled<R: Judged>(
         result.reading().has_skipped |= status == Status::Held;
         result.reading().notes.push(doubt.clone());
     }
+    Ok(result)
+}
+
+/// Returns the result for a log if its verdict depends neither on such a line nor on a field.
+pub(super) fn settled<R: Judged>(
+    result: R,
+    file: &Path,
+    reader: &Reader,
+    again: Option<Again<'_, R>>,
+) -> Result<R, CliError> {
+    let mut result = with_lines_settled(result, file, reader)?;
+    let Some(account) = result.reading().account.clone() else { return Ok(result) };
+    let status = result.status();
+
     let suspects = account.suspects().into_iter().enumerate().filter(|(rank, one)| *rank < TESTED || one.is_likely);
     for (rank, suspect) in suspects.filter(|_| status != Status::Undecided) {
         let Some((doubt, is_decisive)) = doubt(&suspect, status, reader, again.filter(|_| rank < TESTED)) else {
@@ -100,10 +123,7 @@ fn doubt<R: Judged>(
     let Suspect { field, meaning, understood, is_likely, .. } = suspect;
     let option = |new: &str| format!("--rename {}", quoted(&format!("{field}={new}")));
     let (is_valid, confirm) = (status == Status::Held, option(understood));
-    let Some(meaning) = meaning else {
-        let doubt = format!("the field `{field}` was ignored, but {understood}, or confirm with {}", option("ignored"));
-        return is_valid.then_some((doubt, true));
-    };
+    let meaning = meaning.as_ref()?;
     let found = match *understood {
         "ignored" => format!("the field `{field}` was ignored"),
         _ => format!(

@@ -60,6 +60,17 @@ impl FileResult {
         is_of_time && self.history.has_real_time()
     }
 
+    /// The verdict with its first reason.
+    pub fn in_a_sentence(&self) -> String {
+        match self.answer.verdict() {
+            Verdict::Invalid(anomalies) if let Some(first) = anomalies.first() => {
+                format!("invalid, because {:.300}", first.sentence)
+            }
+            Verdict::Unknown(Undecided { reason }) => format!("unknown, because {reason}"),
+            verdict => verdict.word().to_owned(),
+        }
+    }
+
     fn is_fingerprint(&self) -> bool {
         self.consistency == Consistency::Fingerprint
     }

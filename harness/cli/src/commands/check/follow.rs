@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use bytesize::ByteSize;
-use shakedown_checkers::history::{EventOrder, Next, ReadOptions, SoFar};
+use shakedown_checkers::history::{EventOrder, Next, ReadError, ReadOptions, SoFar};
+use shakedown_checkers::model::ModelSpec;
 use shakedown_checkers::{History, Level};
 
 use super::accounted::Check;
@@ -61,9 +62,15 @@ pub(super) fn follow(
     let Following { before, broken, .. } = following;
     let account = rest.as_ref().ok().map(|(_, account)| account.clone());
     // The complete file explains a violation better than the operations still in memory, and can settle doubts.
-    let is_complete = is_repeatable(file) && account.as_ref().is_some_and(|account| !account.was_rotated);
-    let is_in_doubt =
-        account.as_ref().is_some_and(|account| account.out_of_order.is_some() || !account.suspects().is_empty());
+    let is_complete = is_repeatable(file) && account.as_ref().is_none_or(|account| !account.was_rotated);
+    let is_in_doubt = match &rest {
+        Ok((history, account)) => {
+            account.out_of_order.is_some()
+                || !account.questions().is_empty()
+                || request.for_store(history, account).is_some()
+        }
+        Err(error) => matches!(error, ReadError::Malformed { .. }),
+    };
     let is_unreadable =
         !request.reader().skips_unreadable && account.as_ref().is_some_and(|account| account.unreadable > 0);
     // The writer may be in the middle of a line. A last line that was understood counts even without a line ending.
@@ -74,8 +81,10 @@ pub(super) fn follow(
         whole()?
     } else {
         let result = match broken {
-            Some(result) => Ok(FileResult { reading: account.map(Reading::of).unwrap_or_default(), ..result }),
-            None => Check { request, limits, file, begun: Instant::now(), before: &before }.settled(rest, None),
+            Some(result) if !is_in_doubt => {
+                Ok(FileResult { reading: account.map(Reading::of).unwrap_or_default(), ..result })
+            }
+            _ => Check { request, limits, file, begun: Instant::now(), before: &before }.settled(rest, None),
         };
         let needs_whole = result.as_ref().map_or(is_unreadable, |result| result.status() == Status::Broken);
         (is_complete && needs_whole).then(decided).flatten().map_or(result, Ok)?
@@ -135,6 +144,14 @@ impl Following<'_> {
         next
     }
 
+    /// True if the file has no violation once all its fields are understood.
+    fn is_explained(&self) -> bool {
+        let whole =
+            || super::answer(&self.request.without_output(), &Limits { partial: true, ..*self.limits }, self.file);
+        let is_store = |whole: &FileResult| whole.model == Some(ModelSpec::store().name);
+        is_repeatable(self.file) && whole().is_ok_and(|whole| is_store(&whole) && whole.status() != Status::Broken)
+    }
+
     /// Judges the events in memory. If some can be dropped, returns the number of events that remain.
     fn judge(&mut self, history: History) -> (Next, Option<u64>) {
         let droppable = self.request.droppable(&history);
@@ -144,7 +161,7 @@ impl Following<'_> {
             return (Next::GoOn, None);
         };
         match droppable {
-            _ if result.status() == Status::Broken && result.is_final() => {
+            _ if result.status() == Status::Broken && result.is_final() && !self.is_explained() => {
                 self.broken = Some(result);
                 (Next::Enough, None)
             }

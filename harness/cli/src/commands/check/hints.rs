@@ -113,6 +113,7 @@ fn beginnings(history: &History, question: &QuestionSpec) -> Vec<Value> {
         SubjectSpec::Objects(model) if model.kind == ModelKind::Counter => {
             return sum_before_first_read(history).into_iter().collect();
         }
+        SubjectSpec::Objects(model) if model.kind == ModelKind::Store => return vec![Value::Int(0)],
         SubjectSpec::Transactions(Workload::RwRegister) => of_transaction,
         _ => return Vec::new(),
     };

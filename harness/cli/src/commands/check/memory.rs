@@ -12,7 +12,9 @@ pub(super) fn usual() -> ByteSize {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let group = least_limit(&groups, Path::new("/sys/fs/cgroup")).unwrap_or(u64::MAX);
     let own = least_own_limit(&fs::read_to_string("/proc/self/limits").unwrap_or_default()).unwrap_or(u64::MAX);
-    ByteSize(installed.min(group).min(own) / 2)
+
+    // `ulimit` also counts the address space that growing tables and the allocator only reserve.
+    ByteSize(installed.min(group).min(own / 4) / 2)
 }
 
 /// The lower of the limits of `ulimit -v` and `ulimit -d`. `limits` is the content of `/proc/self/limits`.

@@ -155,12 +155,13 @@ pub(super) fn way_on(history: &History) -> String {
     }
     let known = "read, write, cas, add, enqueue, dequeue, push, pop, acquire, release, txn";
     format!(
-        "--rename OLD=NEW maps a function to one that means the same, such as {known}; `shakedown list models` has all"
+        "--rename OLD=NEW maps a function to one that means the same, such as {known}; `shakedown list models` has all, and \
+         --model-command takes a model of your own"
     )
 }
 
 /// True if some read returns a list of appended values.
-fn grows_lists(history: &History) -> bool {
+pub(super) fn grows_lists(history: &History) -> bool {
     let appended: BTreeSet<&Value> =
         history.operations().filter(|one| one.function() == "append").map(|one| one.argument()).collect();
     let is_list =

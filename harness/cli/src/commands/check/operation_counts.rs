@@ -67,19 +67,13 @@ impl OperationCounts {
     }
 
     /// Explains why a valid verdict would mean little. Returns `None` if enough operations were observed.
-    ///
-    /// If every operation is known to have failed, the history satisfies each guarantee by definition. Users who
-    /// `named` both the model and the guarantee get that verdict; otherwise the result says that no operation
-    /// succeeded.
-    pub fn missing(&self, at_least: usize, named: bool) -> Option<String> {
+    pub fn missing(&self, at_least: usize) -> Option<String> {
         let all = self.operations();
-        let failed: usize = self.0.values().map(|of| of.fail).sum();
         let ok: usize = self.0.values().map(|of| of.ok).sum();
         let unanswered = self.0.iter().find(|(name, of)| observes(name) && of.ok == of.unrecorded);
         let was_answered = self.0.iter().any(|(name, of)| observes(name) && of.ok > of.unrecorded);
         match unanswered {
             _ if all == 0 => Some("the history has no operations: nothing was checked".to_owned()),
-            _ if failed == all && named => None,
             _ if ok == 0 && all == 1 => Some("the only operation did not succeed: nothing was checked".to_owned()),
             _ if ok == 0 => Some(format!("none of {all} operations succeeded: nothing was checked")),
             _ if at_least == 0 => None,
@@ -123,6 +117,7 @@ fn observes(function: &str) -> bool {
         "read"
             | "r"
             | "get"
+            | "scan"
             | "poll"
             | "txn"
             | "cas"

@@ -76,7 +76,7 @@ impl OutputArguments {
         &self,
         history: &History,
         answer: &Answer,
-        anomalies_of: impl Fn(&History) -> Vec<&'static str>,
+        anomalies_of: impl Fn(&History) -> Vec<shakedown_checkers::Anomaly>,
     ) -> Result<Option<String>, CliError> {
         let Some(out) = &self.reduce else { return Ok(None) };
         let mut anomalies = answer.verdict().anomalies().iter();

@@ -24,6 +24,8 @@ pub(super) fn write(result: &FileResult, out: &Path) -> Result<PathBuf, CliError
     let notes = history.notes().iter().map(|note| format!("note: {note}"));
     let reading: Vec<String> = result.reading.sentences().chain(notes).collect();
     let page = page::render_answered(&page, result.question.as_ref(), &reading, result.reading.has_skipped);
+    result.question.iter().try_for_each(super::own_model::confirm)?;
+
     // File names often repeat in different folders, so the name includes the folder.
     let place = result.file.trim_start_matches(['.', '/', '-']);
     let file = format!("{}.html", place.replace(['/', '\\'], "-"));

@@ -6,10 +6,14 @@ use shakedown_checkers::history::{Account, EventOrder, Pattern, Reader};
 use shakedown_results::terminal;
 
 use super::CheckArguments;
+use super::mapping::Mapping;
 use super::output::Order;
 
 #[derive(Args)]
 pub(in crate::commands) struct ReadingArguments {
+    /// Read pairs for --rename from a file, one OLD=NEW in each line
+    #[arg(long, value_name = "FILE", value_parser = Mapping::read)]
+    mapping: Option<Mapping>,
     /// Read a text log with a regular expression, whose named groups are the fields: '(?P<time>\S+) (?P<event>\w+)'
     #[arg(long, value_name = "REGEX", value_parser = Pattern::new, allow_hyphen_values = true)]
     #[allow(rustdoc::invalid_html_tags, reason = "clap shows this text")]
@@ -17,11 +21,15 @@ pub(in crate::commands) struct ReadingArguments {
     /// Judge the rest if lines or fields are not understood, although they may hide a violation
     #[arg(long)]
     skip_unreadable: bool,
+    /// Refuse a file with any unused field, unless it is renamed to `ignored`
+    #[arg(long, conflicts_with = "skip_unreadable")]
+    pub(super) strict: bool,
 }
 
 /// The reader that the options describe.
 pub(super) fn reader(arguments: &CheckArguments) -> Reader {
-    let mut reader = Reader::new(&arguments.rename);
+    let mut reader =
+        Reader::new(arguments.reading.mapping.as_ref().map_or(&[], |file| &file.0)).renaming(&arguments.rename);
     reader.pattern.clone_from(&arguments.reading.pattern);
     reader.skips_unreadable = arguments.reading.skip_unreadable;
     reader.order = match arguments.output.order_by {

@@ -15,23 +15,19 @@ const SHORT: usize = 5_000;
 pub(super) fn proving(
     history: &History,
     anomaly: &Anomaly,
-    anomalies_of: impl Fn(&History) -> Vec<&'static str>,
+    anomalies_of: impl Fn(&History) -> Vec<Anomaly>,
 ) -> History {
     let proof = anomaly.operations();
     let is_broken = |part: &History| !anomalies_of(part).is_empty();
     // A single answer that no order explains, such as the sum of a counter, depends on all earlier operations.
-    if anomaly.name == "nonlinearizable" && proof.len() == 1 {
-        let last = history.operation(proof[0]);
-        let until = history.restricted_to(|id| {
-            let operation = history.operation(id);
-            operation.key_id() == last.key_id() && operation.invoked() <= last.completed()
-        });
-        if is_broken(&until) {
-            return until;
-        }
+    if let ("nonlinearizable", [wrong]) = (anomaly.name, &anomaly.proof[..])
+        && let Some(part) = with_earlier(history, history.operation(*wrong), &proof, &anomalies_of)
+    {
+        return part;
     }
+
     let alone = history.restricted_to(|id| proof.contains(&id));
-    if anomalies_of(&alone).first() == Some(&anomaly.name) {
+    if anomalies_of(&alone).first().is_some_and(|found| found.name == anomaly.name) {
         return alone;
     }
     let explained = with_writers(history, &proof);
@@ -48,6 +44,47 @@ pub(super) fn proving(
         }
     }
     alone
+}
+
+/// The operations up to a wrong one, as far as the others need them to be legal and to leave the same state.
+/// `shown` ones always stay.
+fn with_earlier(
+    history: &History,
+    wrong: Operation<'_>,
+    shown: &[OperationId],
+    anomalies_of: &dyn Fn(&History) -> Vec<Anomaly>,
+) -> Option<History> {
+    /// The number of operations that all trials together may have.
+    const BUDGET: usize = 500_000;
+
+    let part = |ids: &[OperationId]| history.restricted_to(|id| ids.binary_search(&id).is_ok());
+    let reason = |ids: &[OperationId]| Some(anomalies_of(&part(ids)).first()?.why.first().cloned());
+    let earlier = || history.operations().filter(|one| one.invoked() <= wrong.completed());
+    let has_one_key = shown.iter().all(|id| history.operation(*id).key_id() == wrong.key_id());
+    let of_key = earlier().filter(|one| !has_one_key || one.key_id() == wrong.key_id()).map(Operation::id).collect();
+    let choices: [Vec<OperationId>; 2] = [of_key, earlier().map(Operation::id).collect()];
+    let (first_reason, mut kept) = choices.into_iter().find_map(|ids| Some((reason(&ids)?, ids)))?;
+
+    // Alone, the wrong operation would be wrong for another reason.
+    if shown.len() == 1 {
+        return Some(part(&kept));
+    }
+
+    let mut left = BUDGET;
+    for chunk in std::iter::successors(Some(kept.len()), |chunk| (*chunk > 1).then(|| chunk.div_ceil(2))) {
+        for removed in kept.clone().chunks(chunk) {
+            let Some(rest) = left.checked_sub(kept.len()) else { return Some(part(&kept)) };
+            left = rest;
+
+            let fewer: Vec<_> =
+                kept.iter().copied().filter(|id| shown.contains(id) || removed.binary_search(id).is_err()).collect();
+            let others: Vec<_> = fewer.iter().copied().filter(|id| *id != wrong.id()).collect();
+            if fewer.len() < kept.len() && reason(&others).is_none() && reason(&fewer).as_ref() == Some(&first_reason) {
+                kept = fewer;
+            }
+        }
+    }
+    Some(part(&kept))
 }
 
 /// A value that an operation reads or writes, with its key.
@@ -125,9 +162,7 @@ mod tests {
         let judge = |part: &History| check(part, &question, &Budget::default()).expect("the history fits the model");
         let answer = judge(&history);
         let anomaly = answer.verdict().anomalies().first().expect("the history has an anomaly");
-        let part = proving(&history, anomaly, |part| {
-            judge(part).verdict().anomalies().iter().map(|anomaly| anomaly.name).collect()
-        });
+        let part = proving(&history, anomaly, |part| judge(part).verdict().anomalies().to_vec());
         assert!(!judge(&part).verdict().anomalies()[0].sentence.contains("although nobody"));
         part.operations().map(|operation| operation.index() / 2).collect()
     }

@@ -7,19 +7,20 @@ use clap::Args;
 use shakedown_checkers::check::{
     DoesNotFit, Misfit, QuestionSpec, SubjectSpec, Unclear, Unconfirmed, with_last_reads_only, wrong_operations,
 };
-use shakedown_checkers::history::Reader;
+use shakedown_checkers::history::{Account, Reader, Target};
 use shakedown_checkers::invariants::{self, Invariant};
-use shakedown_checkers::model::{Initial, ModelSpec};
+use shakedown_checkers::model::{Etcd, Initial, ModelKind, ModelName, ModelSpec};
 use shakedown_checkers::transactions::{self, Workload};
-use shakedown_checkers::{Answer, Budget, Consistency, History, Level, Value, Verdict};
+use shakedown_checkers::{Answer, Budget, Consistency, History, Level, Operation, Value, ValueId, Verdict};
 
 use super::file_result::FileResult;
 use super::hints::hints;
 use super::operation_counts::{OperationCounts, without_written_values};
 use super::output::{Order, OutputArguments};
+use super::questions::Names;
 use super::stricter;
 use super::typed_value::value;
-use super::{initial, micro_operations, names};
+use super::{initial, micro_operations, names, own_model, stores};
 use crate::commands::check::CheckArguments;
 use crate::commands::{CliError, unknown};
 
@@ -64,8 +65,11 @@ pub(super) struct CheckRequest {
     max_lost: Option<u64>,
     /// The least number of operations that must have succeeded for a valid verdict.
     at_least: usize,
-    /// True if the user gave both the model and the guarantee, and no `--at-least`.
-    is_named: bool,
+    /// The command that starts the user's own model.
+    model_command: Option<String>,
+    /// True if the model is `store` although the user did not say so.
+    has_become_store: bool,
+    pub is_strict: bool,
     /// True if only the last reads count, as for the counters of Maelstrom.
     converges: bool,
     reader: Reader,
@@ -80,16 +84,24 @@ impl CheckRequest {
         let rule = arguments.invariants.max_lost.map(|_| Consistency::Invariant);
         let consistency = arguments.consistency.as_deref().map(consistency).transpose()?.or(rule);
         let subject = arguments.model.as_deref().map(|name| subject(name, consistency)).transpose()?;
+        let (subject, target) = match subject.and_then(SubjectSpec::model_kind) {
+            _ if arguments.model_command.is_some() => (Some(SubjectSpec::Objects(ModelSpec::external())), Target::Raw),
+            Some(ModelKind::Store) => (subject, Target::Store),
+            _ => (subject, Target::Plain),
+        };
+
         let options = &arguments.invariants;
         let request = CheckRequest {
             subject,
             consistency,
             initial: arguments.initial.as_deref().map(value),
-            reader: super::reading::reader(arguments),
+            reader: super::reading::reader(arguments).with_target(target),
             renames: !arguments.rename.is_empty(),
             output: arguments.output.clone(),
             at_least: arguments.at_least.unwrap_or(1),
-            is_named: subject.is_some() && arguments.consistency.is_some() && arguments.at_least.is_none(),
+            model_command: arguments.model_command.clone(),
+            has_become_store: false,
+            is_strict: arguments.reading.strict,
             converges: arguments.model.as_deref().is_some_and(names::converges),
             max_lost: options.max_lost,
             transactions: transactions::Options {
@@ -122,6 +134,29 @@ impl CheckRequest {
         &self.reader
     }
 
+    pub fn renaming(&self, names: &Names) -> CheckRequest {
+        CheckRequest { reader: self.reader.renaming(names), ..self.clone() }
+    }
+
+    /// The same request under the model `store`, if a history needs that.
+    pub fn for_store(&self, history: &History, account: &Account) -> Option<CheckRequest> {
+        stores::is_needed(history, account, self.subject, self.consistency).then(|| {
+            let namesakes = account.beyond_plain().namesakes.iter().map(|field| (field.clone(), "ignored".to_owned()));
+            CheckRequest {
+                subject: Some(SubjectSpec::Objects(ModelSpec::store())),
+                has_become_store: true,
+                reader: self.reader.renaming(&namesakes.collect::<Vec<_>>()).with_target(Target::Store),
+                ..self.clone()
+            }
+        })
+    }
+
+    /// True if real time alone orders the operations, so that it does not matter which client made them.
+    pub fn needs_no_processes(&self) -> bool {
+        let has_owners = self.subject.is_some_and(|subject| subject.name().ends_with("-mutex"));
+        matches!(self.consistency(), Consistency::Level(Level::Linearizable | Level::StrictSerializable)) && !has_owners
+    }
+
     /// The same request for only a verdict.
     pub fn without_output(&self) -> CheckRequest {
         CheckRequest {
@@ -133,6 +168,8 @@ impl CheckRequest {
     /// Says which parts of the request had to be guessed.
     pub fn guessed(&self) -> Option<&'static str> {
         match (self.subject, self.consistency) {
+            _ if self.has_become_store => Some("its operations need that model"),
+            _ if self.model_command.is_some() => None,
             (None, None) => Some("guessed from the operations"),
             (None, Some(_)) => Some("the model is guessed from the operations"),
             (_, None) => Some("the consistency is guessed"),
@@ -234,7 +271,7 @@ impl CheckRequest {
         if let Some(most) = self.max_lost {
             answer = answer.with_losses_allowed(most);
         }
-        if let (Verdict::Valid, Some(missing)) = (answer.verdict(), counts.missing(self.at_least, self.is_named)) {
+        if let (Verdict::Valid, Some(missing)) = (answer.verdict(), counts.missing(self.at_least)) {
             answer = Answer::undecided(missing);
         }
         if self.guessed_all()
@@ -251,6 +288,16 @@ impl CheckRequest {
         Ok(answer.earliest_first(history, question, &brief))
     }
 
+    /// Also returns the subject, if the user or the original names imply one.
+    fn with_known_names(&self, history: History) -> (History, Option<SubjectSpec>) {
+        if self.subject.and_then(SubjectSpec::model_kind) == Some(ModelKind::Store) {
+            return (names::with_pairs(history), self.subject);
+        }
+
+        let (history, subject) = names::known(micro_operations::as_lists(history), self.subject, self.consistency);
+        (names::with_truths(names::with_pairs(history)), subject)
+    }
+
     /// Judges a history. `before` counts operations that were judged earlier and dropped.
     pub fn answer(
         &self,
@@ -261,9 +308,14 @@ impl CheckRequest {
     ) -> Result<FileResult, CliError> {
         let name = file.display();
         let trouble = |CliError(error)| CliError(format!("{name}: {error}"));
-        let history = micro_operations::as_lists(history);
-        let (history, subject) = names::known(history, self.subject, self.consistency);
-        let history = names::with_truths(names::with_pairs(history));
+        let (external, (history, subject)) = match &self.model_command {
+            Some(command) => {
+                let (model, history) = own_model::start(command, history).map_err(|error| trouble(CliError(error)))?;
+                (Some(model), (history, self.subject))
+            }
+            None => (None, self.with_known_names(history)),
+        };
+
         let guessed = || {
             let found = SubjectSpec::guess(&history, self.consistency);
             found.map_err(|error| trouble(unclear(&error, &names::way_on(&history))))
@@ -275,9 +327,13 @@ impl CheckRequest {
         let all = history.len();
         let history = if converges { with_last_reads_only(&history) } else { history };
         let mut question = self.about(subject, history.has_real_time());
+        question.external = external;
         question.initial = question.initial.map(|value| initial::spelled(&value, &history));
         let counts = OperationCounts::of(&history, subject, |_| true).and(before);
         let answer = self.decide(&history, &question, &counts, &budget).map_err(|error| trouble(misfit(&error)))?;
+        let confirm = || own_model::confirm(&question).map_err(trouble);
+        confirm()?;
+
         let mut hints = hints(&history, &question, &answer, &budget);
         // With `--follow`, the reads of a write may have been dropped.
         let unconfirmed = (before.operations() == 0).then(|| Unconfirmed::count(&history, &question, &answer));
@@ -293,11 +349,16 @@ impl CheckRequest {
             ));
         }
         let anomalies_of = |part: &History| match question.answer(part, &budget) {
-            Ok(again) => again.verdict().anomalies().iter().map(|anomaly| anomaly.name).collect(),
+            Ok(again) => again.verdict().anomalies().to_vec(),
             Err(_) => Vec::new(),
         };
         hints.extend(self.output.reduce(&history, &answer, anomalies_of)?);
         let all_wrong = self.output.all.then(|| wrong_operations(&history, &question, &answer, &budget));
+        if self.output.all || self.output.reduce.is_some() {
+            confirm()?;
+        }
+
+        let is_of_etcd = subject == SubjectSpec::Objects(ModelName::Etcd.spec());
         Ok(FileResult {
             counts,
             unconfirmed,
@@ -305,7 +366,7 @@ impl CheckRequest {
             all_wrong,
             converted: self.output.converted(&history)?,
             file: name.to_string(),
-            history,
+            history: if is_of_etcd { Etcd::readable(&history) } else { history },
             model: Some(subject.name()),
             consistency: question.consistency,
             question: Some(question),
@@ -322,6 +383,14 @@ impl CheckRequest {
     /// The operations that cannot affect later verdicts of a growing history, provided that it is valid so far, and
     /// their outcomes.
     pub fn droppable(&self, history: &History) -> Option<(Vec<bool>, OperationCounts)> {
+        // The last judgement must see the results of writes, to choose a model that uses them.
+        let has_result = |one: Operation<'_>| {
+            one.function() == "write" && ![one.argument_id(), ValueId::NIL].contains(&one.result_id())
+        };
+        if history.operations().any(has_result) {
+            return None;
+        }
+
         let subject = self.subject.map_or_else(|| SubjectSpec::guess(history, self.consistency).ok(), Some)?;
         let droppable = self.about(subject, true).settled(history)?;
         let counts = OperationCounts::of(history, subject, |id| droppable[id.row()]);

@@ -45,7 +45,13 @@ pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl R
         let again = |reader: &Reader| judge(reader, false);
         let again = doubts::is_repeatable(file).then_some(&again as _);
         let results = judge(&reader, converts).map(|results| results.at_least(arguments.at_least.unwrap_or(0)));
-        let status = match results.and_then(|results| doubts::settled(results, file, &reader, again)) {
+        let settled = results.and_then(|mut results| {
+            if arguments.reading.strict {
+                doubts::refuse_unused(results.reading().account.as_ref(), file, &reader)?;
+            }
+            doubts::settled(results, file, &reader, again)
+        });
+        let status = match settled {
             Ok(results) => {
                 match converts {
                     true => results.text(file).lines().for_each(warn),

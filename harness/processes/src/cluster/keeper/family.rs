@@ -14,7 +14,16 @@ pub fn adopt_orphans() -> io::Result<()> {
 
 /// Returns false if there are none.
 pub fn signal_descendants(signal: Signal) -> bool {
-    let mut family = vec![getpid().as_raw_pid()];
+    signal_below(getpid().as_raw_pid(), signal)
+}
+
+/// Kills what a child of this process has started.
+pub fn kill_descendants(child: u32) {
+    signal_below(child.cast_signed(), Signal::KILL);
+}
+
+fn signal_below(ancestor: i32, signal: Signal) -> bool {
+    let mut family = vec![ancestor];
     loop {
         let (all, known) = (parents(), family.len());
         while let Some((child, _)) =

@@ -3,7 +3,7 @@
 use shakedown_history::Value;
 
 /// Parses a token that starts like a number.
-pub(super) fn number(token: &str) -> Result<Value, String> {
+pub(crate) fn number(token: &str) -> Result<Value, String> {
     if let Some(number) = small(token.as_bytes()) {
         return Ok(Value::Int(number));
     }

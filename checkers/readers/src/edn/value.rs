@@ -6,26 +6,25 @@
 use shakedown_history::Value;
 use shakedown_history::internal::{KEY_NESTING, NESTING, OpenList, pack, pack_int, pack_text};
 
-use super::super::batch::{BatchedValue, Lists};
-use super::super::notation::Problem;
 use super::number::number;
 use super::text::{character, unescaped};
 use super::token::{Bracket, Token, Tokens};
+use crate::problem::Problem;
 
 pub(crate) struct Forms<'a> {
-    pub(super) tokens: Tokens<'a>,
+    pub(crate) tokens: Tokens<'a>,
     /// Items of the lists that are still open.
     items: Vec<Value>,
     /// True if a text in a list starts like a number.
-    may_spell_numbers: bool,
+    pub(crate) may_spell_numbers: bool,
 }
 
 /// A token with its offset.
-pub(super) type Placed<'a> = (usize, Token<'a>);
+pub(crate) type Placed<'a> = (usize, Token<'a>);
 
 /// The remaining nesting depth: of all forms, and of maps or sets inside keys.
 #[derive(Clone, Copy)]
-pub(super) struct Depth {
+pub(crate) struct Depth {
     forms: usize,
     keys: usize,
 }
@@ -77,7 +76,7 @@ impl<'a> Forms<'a> {
     }
 
     /// The first token of the next form, a closing bracket, or the end. Skips metadata and discarded forms.
-    pub(super) fn first_token(&mut self, depth: Depth) -> Result<Placed<'a>, Problem> {
+    pub(crate) fn first_token(&mut self, depth: Depth) -> Result<Placed<'a>, Problem> {
         let mut metadata = None;
         loop {
             match (self.tokens.next()?, metadata) {
@@ -93,7 +92,7 @@ impl<'a> Forms<'a> {
     }
 
     /// Parses the form that starts with this token.
-    pub(super) fn value(&mut self, at: usize, token: Token<'a>, depth: Depth) -> Result<Value, Problem> {
+    pub(crate) fn value(&mut self, at: usize, token: Token<'a>, depth: Depth) -> Result<Value, Problem> {
         Ok(match token {
             Token::Nil => Value::Nil,
             Token::True => Value::Bool(true),
@@ -123,25 +122,8 @@ impl<'a> Forms<'a> {
         })
     }
 
-    /// Parses the form that starts with this token and stores its value in the batch.
-    pub(super) fn batched(
-        &mut self,
-        at: usize,
-        token: Token<'a>,
-        depth: Depth,
-        lists: &mut Lists,
-    ) -> Result<BatchedValue, Problem> {
-        let Token::Open(Bracket::Square | Bracket::Round) = token else {
-            return Ok(lists.take(self.value(at, token, depth)?));
-        };
-        let begin = lists.bytes.len();
-        self.pack(at, token, depth, &mut lists.bytes)?;
-        lists.may_spell_numbers |= self.may_spell_numbers;
-        Ok(lists.packed_since(begin))
-    }
-
     /// Like [`Forms::value`], but appends the value in packed form, without building a tree.
-    fn pack(&mut self, at: usize, token: Token<'a>, depth: Depth, out: &mut Vec<u8>) -> Result<(), Problem> {
+    pub(crate) fn pack(&mut self, at: usize, token: Token<'a>, depth: Depth, out: &mut Vec<u8>) -> Result<(), Problem> {
         match token {
             Token::Int(number) => pack_int(number, out),
             Token::Keyword(text) | Token::Symbol(text) => pack_text(text, out),
@@ -165,7 +147,7 @@ impl<'a> Forms<'a> {
     }
 
     /// Skips the form that starts with this token, and checks its syntax.
-    pub(super) fn skip(&mut self, at: usize, token: Token<'a>, depth: Depth) -> Result<(), Problem> {
+    pub(crate) fn skip(&mut self, at: usize, token: Token<'a>, depth: Depth) -> Result<(), Problem> {
         match token {
             Token::Open(bracket) => {
                 let inner = depth.inside(at)?;
@@ -194,7 +176,7 @@ impl<'a> Forms<'a> {
     }
 
     /// The first token of the next form in a bracket, or `None` after the closing bracket.
-    pub(super) fn item(&mut self, bracket: Bracket, depth: Depth) -> Result<Option<Placed<'a>>, Problem> {
+    pub(crate) fn item(&mut self, bracket: Bracket, depth: Depth) -> Result<Option<Placed<'a>>, Problem> {
         let (at, token) = self.first_token(depth)?;
         match token {
             Token::Close(close) if close.closer() == bracket.closer() => Ok(None),
@@ -254,7 +236,7 @@ impl<'a> Forms<'a> {
     }
 
     /// The first token of the value that follows a key.
-    pub(super) fn value_of_key(&mut self, depth: Depth) -> Result<Placed<'a>, Problem> {
+    pub(crate) fn value_of_key(&mut self, depth: Depth) -> Result<Placed<'a>, Problem> {
         let found = self.first_token(depth)?;
         if let (at, Token::Close(Bracket::Curly)) = found { Err(no_value(at)) } else { Ok(found) }
     }
@@ -296,7 +278,7 @@ impl<'a> Forms<'a> {
 }
 
 /// Resolves the escapes of a string whose opening quote is at this offset.
-pub(super) fn unescape(at: usize, text: &str) -> Result<String, Problem> {
+pub(crate) fn unescape(at: usize, text: &str) -> Result<String, Problem> {
     unescaped(text).map_err(|problem| problem.shifted(at + 1))
 }
 

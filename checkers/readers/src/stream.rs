@@ -5,12 +5,11 @@ use std::time::Instant;
 use memchr::memchr_iter;
 use shakedown_history::{Limit, Place, ReadError};
 
-use super::scan::{Model, Scanner, Vocabulary};
-use super::tally::Tally;
 use crate::account::Account;
-use crate::formats::notation::{LONGEST, place_after};
 use crate::origin::{Origin, ReadOptions};
+use crate::records::{Model, Scanner, Tally, Vocabulary};
 use crate::source::pieces::{Following, PIECE, Pieces};
+use crate::source::progress::{EXPANSION, LONGEST, place_after};
 use crate::source::text::{Text, decode};
 
 /// Reads a source. Only one piece of its text is in memory at a time.
@@ -48,7 +47,7 @@ pub(crate) fn read_all(
         if tried > LONGEST {
             return Err(origin.malformed(place, format_args!("found a record of more than {} MiB", LONGEST >> 20)));
         }
-        let memory = options.max_bytes.filter(|allowed| model.bytes() as u64 > *allowed);
+        let memory = options.max_bytes.filter(|allowed| (model.bytes() + EXPANSION * text.len()) as u64 > *allowed);
         let is_late = options.deadline.is_some_and(|deadline| Instant::now() > deadline);
         if let Some(limit) = memory.map(|allowed| Limit::Memory { allowed }).or(is_late.then_some(Limit::Time)) {
             return Err(origin.over_budget(limit, account.records, read, place));

@@ -1,7 +1,5 @@
 //! The names of the fields of the first object in a text, which tell the formats in JSON apart.
 
-use super::calls::flattened::{holds_operations, holds_request, holds_times};
-use super::column::Column;
 use crate::renaming::Renaming;
 
 /// The field names of the first object in a text.
@@ -82,37 +80,6 @@ impl<'a> FirstObject<'a> {
 
     pub fn has(&self, name: &str) -> bool {
         self.names.iter().any(|known| known.eq_ignore_ascii_case(name))
-    }
-
-    pub fn has_column(&self, column: Column) -> bool {
-        super::column::has(&self.names, column)
-    }
-
-    pub fn is_event(&self) -> bool {
-        self.names.contains(&"type") && (self.names.contains(&"f") || self.names.contains(&"process"))
-    }
-
-    /// True for a transaction with its start and commit timestamps.
-    pub fn is_timestamped(&self) -> bool {
-        self.has("sts") && self.has("cts") && self.has("ops")
-    }
-
-    /// True if the object is an operation with its times.
-    pub fn is_operation(&self) -> bool {
-        let is_half = self.has("kind") && self.has("id") && self.has("value") && !self.has_column(Column::Function);
-        let is_call = self.has("input") && self.has("call") || is_half || self.is_timestamped();
-        let ends = || self.has_column(Column::End) && self.has_column(Column::Duration);
-        // The description of a test may have a start and operations, too, but no client.
-        let is_transaction =
-            || self.has_column(Column::Process) && self.names.iter().any(|name| holds_operations(name));
-        let has_function =
-            self.has_column(Column::Function) || self.names.iter().any(|name| holds_request(name)) || is_transaction();
-        let has_times = || self.has_column(Column::Start) || ends() || self.names.iter().any(|name| holds_times(name));
-        let is_record = has_function && has_times();
-        // A record that lacks only its function counts too, so that the error can name the missing field.
-        let lacks_function = self.has_column(Column::Start) && self.has_column(Column::End);
-        let lacks_function = lacks_function && self.has_column(Column::Value);
-        !self.is_event() && (is_call || is_record || lacks_function)
     }
 }
 

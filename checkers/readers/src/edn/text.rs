@@ -2,11 +2,11 @@
 
 use memchr::memchr2;
 
-use super::super::notation::Problem;
+use crate::problem::Problem;
 
 /// Finds the closing quote of a string, given the text after its opening quote. The flag is true if the string contains
 /// escapes. Returns `None` if the string does not end.
-pub(super) fn string_end(text: &[u8]) -> Option<(usize, bool)> {
+pub(crate) fn string_end(text: &[u8]) -> Option<(usize, bool)> {
     let mut at = 0;
     let mut escaped = false;
     loop {
@@ -23,7 +23,7 @@ pub(super) fn string_end(text: &[u8]) -> Option<(usize, bool)> {
 ///
 /// # Errors
 /// At the first unknown escape.
-pub(super) fn unescaped(text: &str) -> Result<String, Problem> {
+pub(crate) fn unescaped(text: &str) -> Result<String, Problem> {
     let mut unescaped = String::with_capacity(text.len());
     let mut at = 0;
     while let Some(length) = text[at..].find('\\') {
@@ -86,7 +86,7 @@ fn octal(digits: &str) -> Option<char> {
 }
 
 /// The character written as a backslash followed by `token`.
-pub(super) fn character(token: &str) -> Result<char, String> {
+pub(crate) fn character(token: &str) -> Result<char, String> {
     let mut chars = token.chars();
     if let (Some(char), None) = (chars.next(), chars.next()) {
         return Ok(char);

@@ -1,15 +1,15 @@
 //! Splits EDN text into tokens.
 
-use super::super::notation::Problem;
-use super::super::usual::integer;
 use super::text::string_end;
+use crate::integer::integer;
+use crate::problem::Problem;
 
 /// A token. Numbers, characters and escapes are parsed only when their value is requested.
 ///
 /// All payloads are word-sized, so that tokens are copied by word. Measurements show this to be twice as fast as
 /// copying odd sizes.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Token<'a> {
+pub(crate) enum Token<'a> {
     /// There is no more text.
     End,
     Nil,
@@ -114,12 +114,12 @@ const CLASSES: [Class; 256] = {
 
 /// The fast path for short decimal integers. Returns the number and its length.
 #[inline(always)]
-pub(super) fn digits(text: &[u8]) -> Option<(i64, usize)> {
+pub(crate) fn digits(text: &[u8]) -> Option<(i64, usize)> {
     let (number, length) = integer(text)?;
     matches!(CLASSES[usize::from(*text.get(length)?)], Class::Blank | Class::End).then_some((number as i64, length))
 }
 
-pub(super) struct Tokens<'a> {
+pub(crate) struct Tokens<'a> {
     text: &'a str,
     at: usize,
 }

@@ -1,0 +1,99 @@
+//! Finds the writes that returned something, which the plain models would not judge.
+
+use std::collections::BTreeMap;
+
+use rustc_hash::FxHashMap;
+use shakedown_history::internal::{StoreFunction, is_acknowledgement};
+use shakedown_history::{History, Item, Outcome, ValueId};
+
+use crate::formats::column::has_result;
+use crate::question::{IGNORED, OpenQuestion, Stake};
+use crate::renaming::Renaming;
+use crate::survey::Functions;
+
+/// What the successful operations of one function returned.
+#[derive(Default)]
+struct Returns {
+    is_blind: bool,
+    has_succeeded: bool,
+    has_value: bool,
+    /// The first operation that returned more than its argument or an acknowledgement, apart from truth values.
+    first_result: Option<u64>,
+    first_truth: Option<u64>,
+}
+
+/// The functions of a history, and what they returned.
+pub(crate) struct Results(BTreeMap<String, Returns>);
+
+impl Results {
+    pub fn of(history: &History) -> Results {
+        let mut all: FxHashMap<ValueId, (&str, Returns)> = FxHashMap::default();
+        for operation in history.operations() {
+            let first = || {
+                (operation.function(), Returns { is_blind: !has_result(operation.function()), ..Returns::default() })
+            };
+            let (function, returns) = match all.get_mut(&operation.function_id()) {
+                Some(known) => known,
+                None => all.entry(operation.function_id()).or_insert_with(first),
+            };
+            if operation.outcome() != Outcome::Ok {
+                continue;
+            }
+
+            let result = operation.result_id();
+            returns.has_succeeded = true;
+            returns.has_value |= result != ValueId::NIL;
+            if returns.is_blind && result != operation.argument_id() && returns.first_result.is_none() {
+                match (history.item(result), StoreFunction::named(function)) {
+                    (Item::Bool(false), _) | (Item::Bool(true), Some(StoreFunction::Delete)) => {
+                        _ = returns.first_truth.get_or_insert(operation.index())
+                    }
+                    // Sets may answer `[element true]`.
+                    (pair, _) if matches!(pair.as_pair(), Some((_, Item::Bool(_)))) && *function != "cas" => {
+                        _ = returns.first_truth.get_or_insert(operation.index())
+                    }
+                    (other, _) => {
+                        returns.first_result = (!is_acknowledgement(&other.to_value())).then(|| operation.index())
+                    }
+                }
+            }
+        }
+        Results(all.into_values().map(|(name, returns)| (name.to_owned(), returns)).collect())
+    }
+
+    pub fn functions(&self) -> Functions {
+        let succeeded = self.0.iter().filter(|(_, returns)| returns.has_succeeded);
+        let has_answer = |(name, returns): (&String, &Returns)| {
+            !returns.is_blind
+                || returns.first_result.is_some()
+                || StoreFunction::named(name) == Some(StoreFunction::Cas)
+        };
+        Functions {
+            all: self.0.keys().cloned().collect(),
+            succeeded: succeeded.map(|(name, _)| name.clone()).collect(),
+            have_answers: self.0.iter().any(has_answer),
+        }
+    }
+
+    pub fn has_read_value(&self) -> bool {
+        self.0.values().any(|returns| !returns.is_blind && returns.has_value)
+    }
+
+    /// A question for each write with results. The flag is true if those are all truth values.
+    pub fn of_writes(&self, renaming: &Renaming) -> Vec<(OpenQuestion, bool)> {
+        let question = |(function, returns): (&String, &Returns)| {
+            let is_refusal = StoreFunction::named(function) == Some(StoreFunction::Cas)
+                || ["release", "unlock"].contains(&&**function);
+            let index = returns.first_result.or(returns.first_truth.filter(|_| !is_refusal))?;
+            let finding = format!("the {function} #{index} has a result that this check does not use");
+            let question = OpenQuestion::new(finding, &format!("{function}:result"), IGNORED, &[]);
+            let for_invalid = if returns.first_truth.is_some() { Stake::Open } else { Stake::None };
+            Some((question.at_stake(Stake::Open, for_invalid), returns.first_result.is_none()))
+        };
+        self.0
+            .iter()
+            .filter(|(function, _)| renaming.within(function, "result") != Some(IGNORED))
+            .filter_map(question)
+            .collect()
+    }
+}

@@ -1,0 +1,259 @@
+//! Gives the arguments and answers of a store the names that its model has for them. One `put` that returns `a` may
+//! repeat its argument or name the previous value, so all operations of a function decide together.
+
+use std::collections::BTreeMap;
+
+use rustc_hash::FxHashSet;
+use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
+use shakedown_history::{History, Item, Operation, Outcome, Value};
+
+use crate::formats::column::has_result;
+use crate::formats::detail::{Detail, RESULT, map_of, returns_data, truth_in};
+use crate::question::{IGNORED, OpenQuestion};
+use crate::renaming::Renaming;
+use crate::survey::Survey;
+
+/// The meaning of a result that is nil if the write was not applied.
+const OK_OR_NIL: &str = "ok-or-nil";
+
+/// The answer of a write: its bare result, and its named parts.
+struct Answer<'a> {
+    result: Option<&'a Value>,
+    /// True if the result stood in a field of its own, and not in the place of the argument.
+    is_explicit: bool,
+    parts: Vec<(Value, Value)>,
+}
+
+pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &mut Survey) -> History {
+    // The written values that could be mistaken for the parts of an answer, or for no value.
+    let is_ambiguous = |value: &&Value| matches!(value, Value::Map(_)) || is_zero(value) && **value != Value::Nil;
+    let ambiguous: FxHashSet<&Value> = history.operations().map(written).filter(is_ambiguous).collect();
+    let is_answered_write = |one: &Operation<'_>| one.outcome() == Outcome::Ok && !has_result(one.function());
+
+    let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    let mut refusals_show_value = false;
+    for operation in history.operations().filter(is_answered_write) {
+        let answer @ Answer { result, is_explicit, .. } = Answer::of(operation, &ambiguous);
+        refusals_show_value |= answer.previous_of_refusal().is_some_and(|at| !is_zero(&answer.parts[at].1));
+        let is_echo = result.is_some_and(|result| result == written(operation) || result == operation.argument());
+        results.entry(operation.function()).or_default().extend(result.map(|value| Returned {
+            value,
+            is_echo,
+            is_explicit,
+        }));
+    }
+    let meanings: BTreeMap<&str, _> =
+        results.iter().map(|(function, results)| (*function, meaning(function, results, renaming, survey))).collect();
+
+    history.rewritten(|operation| {
+        let result = match StoreFunction::named(operation.function()) {
+            Some(function) if is_answered_write(&operation) => {
+                let mut answer = Answer::of(operation, &ambiguous);
+                if !refusals_show_value && let Some(padding) = answer.previous_of_refusal() {
+                    answer.parts.remove(padding);
+                }
+                answer.of_write(operation, function, meanings[operation.function()], &ambiguous)
+            }
+            Some(StoreFunction::Get) => Answer::of(operation, &ambiguous).of_read(),
+            _ => operation.result().clone(),
+        };
+        (operation.key().cloned(), [with_conditions_named(operation), result])
+    })
+}
+
+fn detail_named(name: &Value) -> Option<Detail> {
+    let Value::Text(name) = name else { return None };
+    match &**name {
+        "result" | "value" | "Value" => Some(RESULT),
+        name => Detail::named(name),
+    }
+}
+
+/// A document may have a field such as `expected` too, so that name needs a value beside it.
+fn has_conditions(fields: &[(Value, Value)]) -> bool {
+    let names =
+        || fields.iter().filter_map(|(name, _)| if let Value::Text(name) = name { Some(&**name) } else { None });
+    let has_value = names().any(|name| matches!(name, "value" | "Value" | "new"));
+    names()
+        .any(|name| (has_value || name.starts_with("if")) && matches!(Detail::named(name), Some(Detail::Condition(_))))
+}
+
+/// True if a write has conditions in its argument, or a read has parts in its answer although no document is written.
+pub(super) fn has_parts(history: &History) -> bool {
+    const SAMPLE: usize = 1_000;
+    let mut writes_maps = false;
+    let mut reads_parts = false;
+
+    for operation in history.operations().take(SAMPLE) {
+        let Some(function) = StoreFunction::named(operation.function()).filter(|one| *one != StoreFunction::Cas) else {
+            continue;
+        };
+        let item = history.item(if function.is_read() { operation.result_id() } else { operation.argument_id() });
+        let Some(Value::Map(fields)) = matches!(item, Item::Map(_)).then(|| item.to_value()) else { continue };
+
+        if function.is_read() {
+            reads_parts |= fields.iter().any(|(name, _)| detail_named(name) == Some(RESULT));
+        } else if has_conditions(&fields) {
+            return true;
+        } else {
+            writes_maps = true;
+        }
+    }
+    reads_parts && !writes_maps
+}
+
+fn with_conditions_named(operation: Operation<'_>) -> Value {
+    match operation.argument() {
+        Value::Map(fields)
+            if has_conditions(fields)
+                && StoreFunction::named(operation.function()).is_some_and(StoreFunction::has_one_key) =>
+        {
+            map_of(
+                fields
+                    .iter()
+                    .map(|(name, value)| match detail_named(name) {
+                        Some(Detail::Condition(name)) => (Value::text(name), value.clone()),
+                        _ if *name == Value::text("new") => (Value::text("value"), value.clone()),
+                        _ => (name.clone(), value.clone()),
+                    })
+                    .collect(),
+            )
+        }
+        other => other.clone(),
+    }
+}
+
+fn written(operation: Operation<'_>) -> &Value {
+    match operation.argument() {
+        Value::Map(fields) if has_conditions(fields) => {
+            fields.iter().find(|(name, _)| detail_named(name) == Some(RESULT)).map_or(&Value::Nil, |(_, value)| value)
+        }
+        other => other,
+    }
+}
+
+impl<'a> Answer<'a> {
+    fn of(operation: Operation<'a>, ambiguous: &FxHashSet<&Value>) -> Answer<'a> {
+        let whole = operation.result();
+        let bare = Answer { result: Some(whole), is_explicit: false, parts: Vec::new() };
+        let Value::Map(fields) = whole else { return bare };
+        if whole == operation.argument() || ambiguous.contains(whole) {
+            return bare;
+        }
+
+        let mut answer = Answer { result: None, ..bare };
+        for (name, value) in fields {
+            match detail_named(name) {
+                Some(RESULT) if answer.result.is_none() => {
+                    answer.result = Some(value);
+                    answer.is_explicit = matches!(name, Value::Text(name) if **name == *RESULT.name());
+                }
+                Some(Detail::Answer(name)) => answer.parts.push((Value::text(name), value.clone())),
+                // A completion may repeat the conditions of its invocation. The model refuses any other.
+                Some(Detail::Condition(_)) if matches!(operation.argument(), Value::Map(asked) if asked.iter().any(|(_, asked)| asked == value)) =>
+                    {}
+                _ => answer.parts.push((name.clone(), value.clone())),
+            }
+        }
+        answer
+    }
+
+    /// The position of the part `previous`, if the write was not applied.
+    fn previous_of_refusal(&self) -> Option<usize> {
+        let position = |wanted: &str| {
+            self.parts.iter().position(|(name, _)| matches!(name, Value::Text(name) if **name == *wanted))
+        };
+        if self.parts[position("applied")?].1 == Value::Bool(false) { position("previous") } else { None }
+    }
+
+    fn of_read(mut self) -> Value {
+        if self.parts.is_empty() {
+            return self.result.cloned().unwrap_or_default();
+        }
+        self.parts.extend(self.result.map(|value| (Value::text("value"), value.clone())));
+        map_of(self.parts)
+    }
+
+    fn of_write(
+        mut self,
+        operation: Operation<'_>,
+        function: StoreFunction,
+        meaning: Option<&str>,
+        ambiguous: &FxHashSet<&Value>,
+    ) -> Value {
+        let is_missing = |value: &Value| is_zero(value) && !ambiguous.contains(value);
+        let is_refused = self.parts.contains(&(Value::text("applied"), Value::Bool(false)));
+        let mut add = |name: &str, value: Value| self.parts.push((Value::text(name), value));
+        match (meaning, self.result) {
+            (Some(name @ ("applied" | "existed")), Some(result)) => {
+                truth_in(result).into_iter().for_each(|truth| add(name, Value::Bool(truth)))
+            }
+            (Some(OK_OR_NIL), Some(result)) => add("applied", Value::Bool(!is_zero(result))),
+            (_, Some(result)) if is_refused && is_missing(result) => {}
+            (_, Some(result @ Value::Bool(false)))
+                if is_missing(result) && !matches!(function, StoreFunction::Delete | StoreFunction::Swap) =>
+            {
+                add("applied", Value::Bool(false))
+            }
+            (Some("value"), Some(Value::Nil)) => {}
+            (Some(name), Some(result)) => {
+                // A conditional write that returns the value which it found has applied if that is the expected one.
+                match (name, function, operation.argument().as_pair()) {
+                    ("previous", StoreFunction::PutIfAbsent, _) => add("applied", Value::Bool(is_missing(result))),
+                    ("previous", StoreFunction::Cas, Some((expected, _))) => {
+                        add("applied", Value::Bool(expected == result))
+                    }
+                    _ => {}
+                }
+                add(name, result.clone());
+            }
+            _ => {}
+        }
+        if self.parts.is_empty() { Value::Nil } else { map_of(self.parts) }
+    }
+}
+
+struct Returned<'a> {
+    value: &'a Value,
+    is_echo: bool,
+    is_explicit: bool,
+}
+
+/// The name for the results of a function. `None` if they say nothing.
+fn meaning<'a>(name: &str, results: &[Returned<'_>], renaming: &'a Renaming, survey: &mut Survey) -> Option<&'a str> {
+    use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, PutIfAbsent, Swap};
+    if let Some(new) = renaming.within(name, "result") {
+        return (new != IGNORED).then(|| Detail::named(new).map_or(new, |detail| detail.name()));
+    }
+
+    let function = StoreFunction::named(name)?;
+    let all = |holds: &dyn Fn(&Returned<'_>) -> bool| results.iter().all(holds);
+    let is_echo = |one: &Returned<'_>| one.is_echo && !(one.is_explicit && returns_data(function));
+    let are_empty = all(&|one| is_echo(one) || is_acknowledgement(one.value) || *one.value == Value::Bool(false));
+    let are_truths = all(&|one| {
+        one.is_echo && !one.is_explicit || matches!(one.value, Value::Nil | Value::Bool(_) | Value::Int(0 | 1))
+    });
+    let has_nil = results.iter().any(|one| one.is_explicit && is_zero(one.value) && is_acknowledgement(one.value));
+    let has_ok = results
+        .iter()
+        .any(|one| !one.is_echo && matches!(one.value, Value::Text(text) if text.eq_ignore_ascii_case("ok")));
+
+    let (assumed, others): (_, &[_]) = match function {
+        Swap => return (!all(&is_echo)).then_some("previous"),
+        // If all deletes answer alike, they may only say that they succeeded.
+        Delete if are_truths && !all(&|one| one.value == results[0].value) => return Some("existed"),
+        Delete if are_truths && !all(&|one| *one.value == Value::Nil) => ("existed", &[IGNORED]),
+        Increment | Decrement if !are_empty && all(&|one| is_zero(one.value)) => ("value", &["previous", IGNORED]),
+        _ if are_empty && has_ok && has_nil => (OK_OR_NIL, &[IGNORED]),
+        _ if are_empty => return None,
+        Batch => return Some("value"),
+        Increment | Decrement => ("value", &["previous"]),
+        Cas | PutIfAbsent if are_truths && !has_nil => ("applied", &["previous"]),
+        Append => ("value", &["previous", IGNORED]),
+        _ => ("previous", &["value", IGNORED]),
+    };
+
+    let finding = format!("the result of {name} was taken as `{assumed}`");
+    survey.ask(0, OpenQuestion::new(finding, &format!("{name}:result"), assumed, others));
+    Some(assumed)
+}

@@ -1,0 +1,131 @@
+//! Finds the fields that a function does not use, in records that all have the same fields.
+//!
+//! ```text
+//!   put    {"Value":"","Found":false}      a put finds nothing: both are padding
+//!   get    {"Value":"","Found":false}      an answer
+//! ```
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use shakedown_history::internal::{StoreFunction, is_zero};
+
+use super::record::{Parser, Record};
+use super::role::{Place, Role};
+use crate::formats::column::{Column, has_result};
+use crate::formats::detail::{APPLIED, Detail, EXISTED};
+
+/// How a field occurs in the records of one function.
+#[derive(Clone, Copy)]
+struct Use {
+    function: usize,
+    role: Role,
+    is_ever_set: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Padding {
+    /// Pairs of a field and a function.
+    unused: FxHashSet<(u32, usize)>,
+    /// The fields that the records of several functions have, and whether any sets them.
+    shared: FxHashMap<u32, bool>,
+}
+
+impl Padding {
+    pub fn of(records: &[Record], parser: &Parser) -> Padding {
+        let mut uses: Vec<FxHashMap<usize, Use>> = vec![FxHashMap::default(); parser.catalogue.fields.len()];
+        for Record { function, parts, .. } in records {
+            for part in parts {
+                let first = Use { function: *function, role: part.role, is_ever_set: false };
+                uses[part.field as usize].entry(*function).or_insert(first).is_ever_set |= !is_zero(&part.value);
+            }
+        }
+
+        let mut padding = Padding::default();
+        for (field, uses) in (0..).zip(&uses).filter(|(_, uses)| uses.len() > 1 && uses.len() == parser.functions.len())
+        {
+            let functions = |wanted: fn(&Use) -> bool| {
+                uses.values().filter(|one| wanted(one)).map(|one| parser.functions[one.function].of_store).collect()
+            };
+            let shared = Shared {
+                place: parser.catalogue.fields[field as usize].place,
+                setters: functions(|one| one.is_ever_set),
+                has_conditional: parser.functions.iter().any(|function| is_conditional(function.of_store)),
+                has_delete: parser.functions.iter().any(|function| function.of_store == Some(StoreFunction::Delete)),
+                has_meaning: uses.values().any(|one| !matches!(one.role, Role::None | Role::Old | Role::Id)),
+            };
+
+            let unused = uses.values().filter(|one| {
+                let name = &parser.functions[one.function].name;
+                let is_named = |path: &str| parser.renaming.within(name, path).is_some();
+                let is_explained = is_named(&parser.catalogue.fields[field as usize].path)
+                    || one.role == Role::Of(Column::Result) && is_named("result");
+                !one.is_ever_set && !is_explained && shared.pads(one.role, name)
+            });
+            padding.unused.extend(unused.map(|one| (field, one.function)));
+            padding.shared.insert(field, !shared.setters.is_empty());
+        }
+        padding
+    }
+
+    pub fn is_unused(&self, field: u32, function: usize) -> bool {
+        self.unused.contains(&(field, function))
+    }
+
+    pub fn is_shared(&self, field: u32) -> bool {
+        self.shared.contains_key(&field)
+    }
+
+    pub fn is_never_set(&self, field: u32) -> bool {
+        self.shared.get(&field) == Some(&false)
+    }
+}
+
+/// A field that the records of all functions have.
+struct Shared {
+    place: Place,
+    /// The functions in which it is ever more than zero.
+    setters: Vec<Option<StoreFunction>>,
+    /// True if some function always has a condition.
+    has_conditional: bool,
+    has_delete: bool,
+    /// True if some function has a use for it.
+    has_meaning: bool,
+}
+
+fn is_conditional(function: Option<StoreFunction>) -> bool {
+    matches!(function, Some(StoreFunction::Cas | StoreFunction::PutIfAbsent))
+}
+
+impl Shared {
+    /// True if the field means nothing in a function in which it is always zero.
+    fn pads(&self, role: Role, name: &str) -> bool {
+        use StoreFunction::{Cas, Delete, Exists, Get, Swap};
+        let function = StoreFunction::named(name);
+        let is_of_conditions = self.has_conditional && self.setters.iter().all(|setter| is_conditional(*setter));
+
+        match role {
+            Role::Of(Column::Success) => self.place == Place::Reply && is_of_conditions && !is_conditional(function),
+            Role::Detail(APPLIED) => is_of_conditions && !is_conditional(function),
+            Role::Detail(EXISTED) if function == Some(Delete) => !self.setters.is_empty(),
+            Role::Detail(EXISTED) if function == Some(Get) => self.setters.is_empty() && self.has_delete,
+            Role::Detail(EXISTED) => function != Some(Exists),
+            Role::Detail(Detail::Condition(_)) => {
+                (self.has_conditional || !self.setters.is_empty()) && function != Some(Cas)
+            }
+            Role::Detail(Detail::Answer("previous")) => !self.setters.is_empty() && function != Some(Swap),
+            Role::Detail(Detail::Answer(_)) => !self.setters.is_empty() && function != Some(Get),
+            Role::Of(Column::Result) if self.place == Place::Top && function == Some(StoreFunction::PutIfAbsent) => {
+                false
+            }
+            Role::Of(Column::Result) => {
+                !has_result(name) && !function.is_some_and(|one| one == Swap || one.is_counting())
+            }
+            Role::Of(Column::Value) if self.place == Place::Request => {
+                function.is_some_and(|one| one.is_read() || one.is_counting() || one == Delete && name != "remove")
+            }
+            Role::Of(Column::Value) => function == Some(Delete) && name != "remove",
+            Role::New => function != Some(Cas),
+            Role::None | Role::Old | Role::Steps => self.has_meaning,
+            _ => false,
+        }
+    }
+}

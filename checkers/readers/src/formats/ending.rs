@@ -1,0 +1,119 @@
+//! Decides from its status and its error how an operation ended.
+//!
+//! A failure is certain only if its cause is known or nothing contradicts it. An error that is not known may be an
+//! answer, so it rules out that the history is valid.
+
+use shakedown_history::internal::StoreFunction;
+
+use super::column::has_result;
+use crate::question::{OpenQuestion, Stake};
+use crate::renaming::{Renaming, Target};
+use crate::words::{Answer, is_no_answer, plain, truth_of};
+
+pub(crate) const EXPECTED: &str =
+    "an outcome: ok, fail, info, not-found or not-applied, to which --rename translates other words";
+
+/// What a record says about the end of its operation.
+pub(crate) struct Ending<'a> {
+    pub function: &'a str,
+    pub status: Option<&'a str>,
+    /// True for a status such as `success`, in which 0 is a failure.
+    pub is_truth: bool,
+    pub error: Option<&'a str>,
+}
+
+impl Ending<'_> {
+    /// Returns `None` for an unknown status.
+    pub fn answer(&self, renaming: &Renaming) -> Option<(Answer, Option<OpenQuestion>)> {
+        if self.status.is_none() && self.error.is_none() {
+            return Some((Answer::Ok, None));
+        }
+
+        let word = self.status.map(|word| match truth_of(word).filter(|_| self.is_truth) {
+            _ if let Some(new) = renaming.outcome(word) => new,
+            Some(truth) => {
+                if truth {
+                    "true"
+                } else {
+                    "false"
+                }
+            }
+            None => word,
+        });
+        let stated = word.map_or(Some(Answer::Ok), Answer::named)?;
+
+        // These words give no cause, so an error beside them decides. The documented `fail` and `info` are certain.
+        let is_vague = || {
+            stated == Answer::Ok
+                || word.is_some_and(|word| ["false", "failed", "failure", "error"].contains(&&*plain(word)))
+        };
+        let (answer, word) = match self.error.map(|error| (error, cause(error, renaming))) {
+            Some((error, None)) if is_vague() => return Some((Answer::Unknown, Some(unexplained(error)))),
+            Some((error, Some(cause))) if is_vague() => {
+                (cause, Some(error).filter(|_| renaming.error(error).is_none()))
+            }
+            Some((error, Some(Answer::NotFound))) if stated == Answer::Failed && self.is_get() => {
+                let finding = format!("a read failed with `{error:.80}`, and was taken to have found no key");
+                let question = OpenQuestion::new(finding, telling_part(error), "not-found", &["fail"]);
+                return Some((Answer::NotFound, renaming.error(error).is_none().then_some(question)));
+            }
+            _ => (stated, self.status.filter(|word| *word != "fail" && renaming.outcome(word).is_none())),
+        };
+        Some(self.for_function(answer, word, renaming.target))
+    }
+
+    fn is_get(&self) -> bool {
+        StoreFunction::named(self.function) == Some(StoreFunction::Get)
+    }
+
+    /// `word` is the reason for a failure, unless the user has said what it means.
+    fn for_function(&self, answer: Answer, word: Option<&str>, target: Target) -> (Answer, Option<OpenQuestion>) {
+        let function = StoreFunction::named(self.function);
+        let may_have_condition =
+            function.is_some_and(|one| one == StoreFunction::Cas || target == Target::Store && !one.is_read());
+        let is_refusal = |word: &&str| {
+            truth_of(word) == Some(false)
+                || ["409", "conflict", "rejected", "fail"].iter().any(|known| plain(word).starts_with(known))
+        };
+
+        match answer {
+            Answer::Failed if may_have_condition && let Some(word) = word.filter(is_refusal) => {
+                let finding =
+                    format!("`{word}` was taken to say that the condition of a {} did not hold", self.function);
+                (Answer::NotApplied, Some(OpenQuestion::new(finding, word, "not-applied", &["fail"])))
+            }
+            Answer::NotFound if has_result(self.function) || function == Some(StoreFunction::Delete) => (answer, None),
+            Answer::NotFound | Answer::NotApplied if !may_have_condition => (Answer::Failed, None),
+            _ => (answer, None),
+        }
+    }
+}
+
+fn cause(error: &str, renaming: &Renaming) -> Option<Answer> {
+    match Answer::named(error) {
+        _ if let Some(new) = renaming.error(error) => Answer::named(new),
+        Some(Answer::NotFound) => Some(Answer::NotFound),
+        _ if is_no_answer(error) => Some(Answer::Unknown),
+        _ if ["true", "error", "fail", "failed", "failure"].contains(&&*plain(error)) => None,
+        named => named,
+    }
+}
+
+fn unexplained(error: &str) -> OpenQuestion {
+    let finding =
+        format!("the error `{error:.80}` was taken as no answer, but it is not a known timeout or broken connection");
+    OpenQuestion::new(finding, telling_part(error), "info", &["fail", "not-found", "not-applied"])
+        .at_stake(Stake::Open, Stake::None)
+}
+
+/// The beginning of an error, without the keys and numbers in which its occurrences differ.
+fn telling_part(error: &str) -> &str {
+    const LEAST: usize = 12;
+    const MOST: usize = 60;
+    let ends = |(at, char): &(usize, char)| {
+        *at > 0 && (*char == ',' || char.is_control())
+            || *at >= MOST
+            || *at >= LEAST && (char.is_ascii_digit() || "\"'".contains(*char))
+    };
+    error[..error.char_indices().find(ends).map_or(error.len(), |(at, _)| at)].trim_end()
+}

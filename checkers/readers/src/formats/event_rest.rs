@@ -1,0 +1,143 @@
+//! The fields of an event beyond Jepsen's. Each becomes a detail of a store, or goes to the survey.
+
+use std::borrow::Cow;
+
+use shakedown_history::EventType;
+use shakedown_history::internal::StoreFunction;
+
+use super::detail::{ARGUMENT, Detail, Details, IF_VALUE, RESULT, names_argument};
+use crate::problem::Problem;
+use crate::question::IGNORED;
+use crate::records::{Cell, Named};
+use crate::renaming::{Renaming, Target};
+use crate::survey::{Context, Standing, Survey};
+use crate::words::truth_of;
+
+/// The number of objects around a field. Deeper ones count as one field.
+const DEPTH: usize = 4;
+
+struct Spare<'r> {
+    /// As the source writes it.
+    path: Cow<'r, str>,
+    /// The name that gives it a meaning, if any.
+    name: Cow<'r, str>,
+    is_renamed: bool,
+    cell: Cell<'r>,
+    standing: Standing,
+}
+
+#[derive(Default)]
+pub(super) struct Rest<'r>(Vec<Spare<'r>>);
+
+impl<'r> Rest<'r> {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn add(&mut self, named: &Named<'r>) {
+        let path = named.old.as_ref().unwrap_or(&named.name).clone();
+        let standing = if named.name == IGNORED { Standing::Dismissed } else { Standing::Beside };
+        self.0.push(Spare {
+            path,
+            name: named.name.clone(),
+            is_renamed: named.old.is_some(),
+            cell: named.cell.clone(),
+            standing,
+        });
+    }
+
+    pub fn add_argument(&mut self, outer: &str, Named { name, cell, .. }: Named<'r>, renaming: &Renaming) {
+        // A field that is renamed by its path is among the outer ones.
+        let path = format!("{outer}.{name}");
+        if renaming.new_name(&path).is_none() {
+            self.0.push(Spare { path: path.into(), name, is_renamed: false, cell, standing: Standing::InRequest });
+        }
+    }
+
+    /// Takes the details that say nothing here, and for a store the others too.
+    pub fn details(&mut self, name: &str, event_type: EventType, renaming: &Renaming) -> Result<Details, Problem> {
+        let mut details = Details::default();
+        for mut spare in std::mem::take(&mut self.0) {
+            let new = renaming.within(name, &spare.path).filter(|new| spare.path != "result" || *new == IGNORED);
+            if new == Some(IGNORED) {
+                spare.standing = Standing::Dismissed;
+            }
+
+            let function = StoreFunction::named(name);
+            let Some((function, detail)) =
+                function.and_then(|function| Some((function, detail_of(new.unwrap_or(&spare.name), function)?)))
+            else {
+                self.0.push(spare);
+                continue;
+            };
+
+            let text = spare.cell.text();
+            let is_unset = text.is_empty() || truth_of(&text) == Some(false);
+            let says_nothing = match detail {
+                _ if !detail.suits(function) => is_unset,
+                Detail::Answer(_) if event_type != EventType::Ok => is_unset || event_type != EventType::Invoke,
+                Detail::Answer("previous" | "result") => false,
+                Detail::Condition("if_absent" | "if_present") => is_unset,
+                IF_VALUE => text.is_empty() && spare.cell.is_bare() && function != StoreFunction::Cas,
+                _ => text.is_empty(),
+            };
+            let fits = detail.suits(function) && (event_type == EventType::Ok || !matches!(detail, Detail::Answer(_)));
+            if says_nothing || fits && renaming.target == Target::Store && details.add(detail, spare.cell.value()?) {
+                continue;
+            }
+
+            if fits && renaming.target == Target::Plain {
+                spare.standing = detail.standing(spare.standing, spare.is_renamed);
+            }
+            if detail == RESULT {
+                spare.path = format!("{name}:{}", spare.path).into();
+            }
+            self.0.push(spare);
+        }
+        Ok(details)
+    }
+
+    /// The names that the fast parser may skip, once it has seen some events like this one.
+    pub fn skippable(&self) -> impl Iterator<Item = &str> {
+        let is_plain = |spare: &&Spare<'_>| spare.standing <= Standing::Beside && Detail::named(&spare.name).is_none();
+        self.0.iter().filter(is_plain).map(|spare| &*spare.path)
+    }
+
+    pub fn account(&self, context: &Context<'_>, renaming: &Renaming, survey: &mut Survey) {
+        for Spare { path, cell, standing, .. } in &self.0 {
+            let standing = if context.process == "nemesis" { Standing::Dismissed } else { *standing };
+            add_leaves(path, cell, standing, context, renaming, survey);
+        }
+    }
+}
+
+fn detail_of(name: &str, function: StoreFunction) -> Option<Detail> {
+    match (name, function) {
+        ("result", _) if !function.is_read() => Some(RESULT),
+        ("old" | "from", StoreFunction::Cas) => Some(IF_VALUE),
+        ("new" | "to", StoreFunction::Cas) => Some(ARGUMENT),
+        _ if names_argument(name, function) => Some(ARGUMENT),
+        _ => Detail::named(name),
+    }
+}
+
+fn add_leaves(
+    path: &str,
+    cell: &Cell<'_>,
+    standing: Standing,
+    context: &Context<'_>,
+    renaming: &Renaming,
+    survey: &mut Survey,
+) {
+    let may_open = matches!(standing, Standing::Beside | Standing::InRequest) && path.matches('.').count() < DEPTH;
+    let Some(inner) = cell.fields().filter(|inner| may_open && !inner.is_empty()) else {
+        return survey.add(path, standing, &cell.text(), context);
+    };
+
+    for Named { name, cell, .. } in inner {
+        let path = format!("{path}.{name}");
+        if renaming.new_name(&path).is_none() {
+            add_leaves(&path, &cell, standing, context, renaming, survey);
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The outcome and the value of an event, from all its fields that say something about them.
+
+use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
+use shakedown_history::{EventType, Value};
+
+use crate::formats::batch::Batch;
+use crate::formats::column::{Column, has_result};
+use crate::formats::detail::{RESULT, returns_data};
+use crate::formats::ending::{EXPECTED, Ending};
+use crate::formats::event_field::Field::{self, Of};
+use crate::formats::event_rest::Rest;
+use crate::formats::event_type;
+use crate::problem::Problem;
+use crate::question::{NO_ANSWER, OpenQuestion, Stake};
+use crate::records::{self, Fields, Found, Named, Tally};
+use crate::renaming::Target;
+use crate::words::{Answer, is_no_answer};
+
+/// The type of an event, and how its operation ended.
+pub(super) struct Ended<'a> {
+    /// After renaming.
+    pub function: &'a str,
+    pub stated: EventType,
+    /// True if the type says only that the operation ended.
+    pub is_end: bool,
+    pub answer: Option<Answer>,
+    pub at: usize,
+}
+
+impl Ended<'_> {
+    pub fn event_type(&self) -> EventType {
+        self.answer.map_or(self.stated, Answer::event_type)
+    }
+}
+
+/// The name of a column that counts, even without a value.
+pub(super) fn best<'f, 'r>(fields: &'f Fields<'r, Field>, column: Column) -> Option<&'f Found<'r, Field>> {
+    fields.even_empty(Of(column)).min_by_key(|found| found.rank)
+}
+
+pub(super) fn error_in<'f, 'r>(fields: &'f Fields<'r, Field>) -> Option<&'f Found<'r, Field>> {
+    fields.all(Of(Column::Error)).find(|found| records::outcome::is_error(&found.text))
+}
+
+/// Asks about a field that may contradict the type of its event.
+fn doubt_outcome(found: &Found<'_, Field>, at: usize, tally: &mut Tally) {
+    let finding = format!("the field `{}` was ignored, but its `{:.40}` may be an outcome", found.name(), found.text);
+    tally.survey.dismiss(found.name(), at);
+
+    // A history that is valid with a success is also valid with a timeout in its place.
+    let for_valid = if is_no_answer(&found.text) { Stake::None } else { Stake::Open };
+    let for_invalid = if found.field == Of(Column::Error) { Stake::Open } else { Stake::None };
+    tally.survey.ask(at, OpenQuestion::new(finding, found.name(), "ignored", &[]).at_stake(for_valid, for_invalid));
+}
+
+impl Batch {
+    /// The argument of an invocation or of a write, and otherwise the result. The other of the two joins the rest.
+    pub(super) fn value_of_event<'r>(
+        &mut self,
+        fields: &Fields<'r, Field>,
+        ended: &Ended<'_>,
+        rest: &mut Rest<'r>,
+    ) -> Result<Option<Value>, Problem> {
+        let argument = best(fields, Column::Value);
+        let Some(result) = best(fields, Column::Result).filter(|_| ended.stated != EventType::Invoke) else {
+            return argument.map(|found| self.value(found)).transpose();
+        };
+        let function = StoreFunction::named(ended.function);
+        let is_read = has_result(ended.function);
+        let is_get = function == Some(StoreFunction::Get);
+        let is_of_store = function.is_some() && !is_read && self.renaming.target == Target::Store;
+        let is_data = function.is_some_and(returns_data);
+        let returned = self.value(result)?;
+        let spare =
+            || Named { name: RESULT.name().into(), old: Some(result.name().into()), cell: result.cell().clone() };
+
+        let Some(argument) = argument.filter(|found| !found.text.is_empty()) else {
+            let is_simple = matches!(returned, Value::Int(_) | Value::Text(_)) && !is_acknowledgement(&returned);
+            if is_of_store && !matches!(returned, Value::Map(_)) || is_data && is_simple {
+                rest.add(&spare());
+            }
+            return Ok(Some(returned));
+        };
+
+        let is_echo = result.text == argument.text && !is_data;
+        let says_nothing = is_echo || is_acknowledgement(&returned) || ended.stated != EventType::Ok;
+        if is_read
+            && !result.text.is_empty()
+            && !result.text.eq_ignore_ascii_case("ok")
+            && (!is_get || argument.rank > 1 || argument.cell().is_bare())
+        {
+            return Ok(Some(returned));
+        }
+
+        if !says_nothing || is_of_store {
+            rest.add(&spare());
+        }
+        self.value(argument).map(Some)
+    }
+
+    /// The outcome, if other fields say more than the type of the event.
+    pub(super) fn answer(
+        &self,
+        fields: &Fields<'_, Field>,
+        ended: &Ended<'_>,
+        has_value: bool,
+        tally: &mut Tally,
+    ) -> Result<Option<Answer>, Problem> {
+        let Ended { function, stated, is_end, at, .. } = *ended;
+        let has_status = fields.has(Field::Status) || fields.has(Of(Column::Success));
+        if matches!(stated, EventType::Invoke | EventType::Info)
+            || has_value && !has_status && !fields.has(Of(Column::Error))
+        {
+            return Ok(None);
+        }
+
+        let mut error = error_in(fields);
+        if let Some(found) = error.take_if(|_| !is_end && stated == EventType::Ok)
+            && (Answer::named(&found.text) != Some(Answer::NotFound) || !has_result(function))
+        {
+            doubt_outcome(found, at, tally);
+        }
+
+        let error = error.map(|found| &*found.text);
+        let plain = Ending { function, status: (stated == EventType::Fail).then_some("fail"), is_truth: false, error };
+        let mut worst = None;
+        for found in fields.all(Field::Status).chain(fields.all(Of(Column::Success))) {
+            let ending = Ending { status: Some(&found.text), is_truth: found.field != Field::Status, ..plain };
+            match (ending.answer(&self.renaming), stated) {
+                (Some((Answer::Ok, _)) | None, EventType::Fail) => {}
+                (Some((Answer::Unknown, _)), _) if !is_end => {}
+                (None, _) if event_type::is_end(&found.text) => {}
+                (None, _) if is_end => return Err(found.wrong(EXPECTED)),
+                (None, _) => doubt_outcome(found, at, tally),
+                (Some((Answer::Failed, _)), EventType::Ok) if !is_end && has_result(function) => {}
+                (Some((Answer::Failed, _)), EventType::Ok) if !is_end => {
+                    return Err(found
+                        .wrong("no failure in an event of the type ok")
+                        .or_rename([(found.name(), "ignored")]));
+                }
+                (ending, _) => worst = worst.into_iter().chain(ending).max_by_key(|(answer, _)| *answer),
+            }
+        }
+
+        if is_end && has_status && worst.is_none() && error.is_none() {
+            tally.first_unstated.get_or_insert(at);
+        }
+        tally.has_stated |= is_end && matches!(worst, Some((Answer::Ok, _)));
+        let Some((mut answer, mut question)) = worst.or_else(|| plain.answer(&self.renaming)) else { return Ok(None) };
+
+        if answer == Answer::Ok && !has_value && StoreFunction::named(function) == Some(StoreFunction::Get) {
+            match self.renaming.new_name(NO_ANSWER) {
+                None => question = Some(OpenQuestion::of_missing_answer(function)),
+                Some(new) => answer = Answer::named(new).unwrap_or(answer),
+            }
+        }
+        question.into_iter().for_each(|question| tally.survey.ask(at, question));
+        Ok(Some(answer))
+    }
+
+    /// The value together with the conditions, or with all that the answer says.
+    pub(super) fn with_details(&self, value: Value, ended: &Ended<'_>, rest: &mut Rest<'_>) -> Result<Value, Problem> {
+        if rest.is_empty() && ended.answer.is_none() {
+            return Ok(value);
+        }
+
+        let mut details = rest.details(ended.function, ended.event_type(), &self.renaming)?;
+        let value = match (ended.answer, StoreFunction::named(ended.function)) {
+            _ if ended.stated == EventType::Invoke => return Ok(details.argument(value)),
+            (Some(Answer::NotFound), _) if has_result(ended.function) => {
+                let is_stated_result = ended.stated == EventType::Ok && !ended.is_end && !is_zero(&value);
+                if is_stated_result { value } else { Value::Nil }
+            }
+            (Some(answer), Some(function)) if self.renaming.target == Target::Store => {
+                details.add_outcome(answer, function);
+                value
+            }
+            (Some(Answer::NotFound | Answer::NotApplied), _) => Value::Bool(false),
+            _ => value,
+        };
+        Ok(details.of_completion(value))
+    }
+}

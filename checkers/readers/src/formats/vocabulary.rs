@@ -1,0 +1,66 @@
+//! Tells the records of a history from other objects and lines, by the names of their fields.
+
+use super::column::{Column, has, has_operations, is_function};
+use super::event_type;
+use crate::records::{FirstObject, Vocabulary};
+
+pub(crate) static VOCABULARY: Vocabulary = Vocabulary {
+    is_field: |name| Column::with_unit(name).is_some(),
+    is_time: |name| Column::of(name).is_some_and(Column::is_time),
+    is_word: |word| is_function(word) || event_type::spelled(word).is_some() && !word.eq_ignore_ascii_case("info"),
+    is_header: |names| has(names, Column::Function) && has(names, Column::Type) || has_operations(names),
+    is_record: |names| {
+        let object = FirstObject { names: names.to_vec(), ..FirstObject::default() };
+        object.is_event() || object.is_operation() || has(names, Column::Function) && has(names, Column::Type)
+    },
+    presets: &[],
+    is_ordered_by_time: false,
+};
+
+/// True for an object with the start and the end of an operation.
+pub(crate) fn holds_times(name: &str) -> bool {
+    ["times", "timing", "timings", "timestamps"].iter().any(|known| name.eq_ignore_ascii_case(known))
+}
+
+/// True for an object that describes a request.
+pub(crate) fn holds_request(name: &str) -> bool {
+    ["request", "req"].iter().any(|known| name.eq_ignore_ascii_case(known))
+}
+
+/// The operations of a transaction, in a record that names no function: `{"session":0,"ops":[…],"start":10,"end":20}`.
+pub(crate) fn holds_operations(name: &str) -> bool {
+    name.eq_ignore_ascii_case("ops") || name.eq_ignore_ascii_case("operations")
+}
+
+impl FirstObject<'_> {
+    pub fn has_column(&self, column: Column) -> bool {
+        has(&self.names, column)
+    }
+
+    pub fn is_event(&self) -> bool {
+        self.names.contains(&"type") && (self.names.contains(&"f") || self.names.contains(&"process"))
+    }
+
+    /// True for a transaction with its start and commit timestamps.
+    pub fn is_timestamped(&self) -> bool {
+        self.has("sts") && self.has("cts") && self.has("ops")
+    }
+
+    /// True if the object is an operation with its times.
+    pub fn is_operation(&self) -> bool {
+        let is_half = self.has("kind") && self.has("id") && self.has("value") && !self.has_column(Column::Function);
+        let is_call = self.has("input") && self.has("call") || is_half || self.is_timestamped();
+        let ends = || self.has_column(Column::End) && self.has_column(Column::Duration);
+        // The description of a test may have a start and operations, too, but no client.
+        let is_transaction =
+            || self.has_column(Column::Process) && self.names.iter().any(|name| holds_operations(name));
+        let has_function =
+            self.has_column(Column::Function) || self.names.iter().any(|name| holds_request(name)) || is_transaction();
+        let has_times = || self.has_column(Column::Start) || ends() || self.names.iter().any(|name| holds_times(name));
+        let is_record = has_function && has_times();
+        // A record that lacks only its function counts too, so that the error can name the missing field.
+        let lacks_function = self.has_column(Column::Start) && self.has_column(Column::End);
+        let lacks_function = lacks_function && self.has_column(Column::Value);
+        !self.is_event() && (is_call || is_record || lacks_function)
+    }
+}

@@ -1,0 +1,66 @@
+//! What a reader had to assume about a history, and the renamings by which the user can settle it.
+
+use shakedown_history::internal::printable;
+
+/// A field or a word whose meaning is not certain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OpenQuestion {
+    /// The first line that raises it, or 0. In a tally, an offset.
+    pub line: usize,
+    /// What was found and assumed, as a sentence.
+    pub finding: String,
+    /// The old name in a renaming.
+    pub subject: String,
+    /// The new name that confirms how the subject was read.
+    pub assumed: &'static str,
+    /// Other new names that it may need.
+    pub others: Vec<&'static str>,
+    /// The effect on the verdict `valid`.
+    pub for_valid: Stake,
+    /// The effect on the verdict `invalid`.
+    pub for_invalid: Stake,
+}
+
+/// The effect of a question on a verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stake {
+    /// The verdict stands.
+    None,
+    /// The verdict stands, with a note if another meaning changes it.
+    Noted,
+    /// The verdict stands unless another meaning changes it.
+    Tried,
+    /// The verdict does not stand.
+    Open,
+}
+
+/// The subject for the reads whose record has no answer.
+pub(crate) const NO_ANSWER: &str = "no-answer";
+/// The new name of a field that tells objects with the same key apart.
+pub(crate) const KEY_PART: &str = "key-part";
+pub(crate) const IGNORED: &str = "ignored";
+
+impl OpenQuestion {
+    /// A question about the strictest meaning: a pass stands, and a violation is tried with the others.
+    pub(crate) fn new(finding: String, subject: &str, assumed: &'static str, others: &[&'static str]) -> OpenQuestion {
+        OpenQuestion {
+            line: 0,
+            finding: printable(&finding).to_string(),
+            subject: subject.to_owned(),
+            assumed,
+            others: others.to_vec(),
+            for_valid: Stake::None,
+            for_invalid: Stake::Tried,
+        }
+    }
+
+    pub(crate) fn at_stake(self, for_valid: Stake, for_invalid: Stake) -> OpenQuestion {
+        OpenQuestion { for_valid, for_invalid, ..self }
+    }
+
+    pub(crate) fn of_missing_answer(function: &str) -> OpenQuestion {
+        let finding = format!("a {function} has no field with its answer, and was taken to return nil");
+        OpenQuestion::new(finding, NO_ANSWER, "nil", &["info"])
+    }
+}

@@ -1,0 +1,302 @@
+//! Tells fields that may carry meaning from trace ids, levels and host names, by where they occur and what they hold.
+//!
+//! A name never raises a doubt. It only decides cases that have no structure to go by: a host that answers with an old
+//! value looks exactly like a second bucket, and a count of retries like an exit code.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_history::EventType;
+use shakedown_history::internal::StoreFunction;
+
+use super::{Kind, MOST_CONTENTS, MOST_FIELDS, Sample, Standing, Survey, UnusedField, is_set};
+use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
+use crate::words::{Answer, is_descriptive, is_no_answer, plain, truth_of};
+
+/// The functions of a history.
+#[derive(Debug, Default)]
+pub(crate) struct Functions {
+    pub all: BTreeSet<String>,
+    pub succeeded: BTreeSet<String>,
+    /// False if no function returns anything.
+    pub have_answers: bool,
+}
+
+/// A pattern with a lower probability than this is not taken for chance.
+const CHANCE: f64 = 0.01;
+/// The share of its records in which a field must repeat something.
+const MOSTLY: f64 = 0.75;
+
+impl Survey {
+    /// The fields that the model `store` knows, and whether each has the structure of a field that matters.
+    pub fn of_store(&self, functions: &Functions) -> impl Iterator<Item = (&str, Standing, bool)> {
+        let fields = self.fields.iter().filter(|field| field.standing > Standing::InReply);
+        fields.map(|field| (&*field.name, field.standing, field.matters_to_store(functions)))
+    }
+
+    /// True if a field changes too regularly for the version of a program.
+    pub fn changes_with_writes(&self, name: &str) -> bool {
+        self.fields
+            .iter()
+            .any(|field| field.name == name && (field.contents.len() == MOST_CONTENTS || field.follows_values()))
+    }
+
+    pub fn ask_about_fields(&mut self, functions: &Functions) {
+        let mut questions = Vec::new();
+        for (place, field) in self.fields.iter().enumerate().filter(|(_, field)| field.standing != Standing::Dismissed)
+        {
+            let question = match field.sign(functions, &self.fields) {
+                _ if place == MOST_FIELDS => {
+                    Some(field.open(&format!("it is one of more than {MOST_FIELDS}, which are too many to tell apart")))
+                }
+                Some(sign) => Some(field.open(&sign)),
+                None if field.standing == Standing::OfJepsen => None,
+                None => field.as_outcome().or_else(|| field.as_time()).or_else(|| field.as_key()),
+            };
+            questions.extend(question.map(|question| (field.at, question)));
+        }
+        questions.into_iter().for_each(|(at, question)| self.ask(at, question));
+    }
+}
+
+impl Sample {
+    fn is_of_get(&self) -> bool {
+        StoreFunction::named(&self.function) == Some(StoreFunction::Get)
+    }
+}
+
+impl UnusedField {
+    fn question(&self, sign: &str, others: &[&'static str]) -> OpenQuestion {
+        OpenQuestion::new(format!("the field `{}` was ignored, but {sign}", self.name), &self.name, IGNORED, others)
+    }
+
+    fn open(&self, sign: &str) -> OpenQuestion {
+        // Nothing that an operation without an answer has can explain a violation.
+        let may_explain = self.kinds.iter().any(|kind| kind.filled > 0 && kind.event_type != EventType::Info);
+        // Nor can a flag beside a value that was read, unless that may stand for a missing key.
+        let is_remark = self.has_truths()
+            && !self.has_numbers()
+            && self.samples.iter().all(|one| one.is_of_get() && one.value != "0");
+        let for_invalid =
+            if may_explain && !is_remark && self.standing != Standing::OfJepsen && !is_descriptive(&self.name) {
+                Stake::Open
+            } else {
+                Stake::None
+            };
+        let others = self.as_key().map(|question| question.others).unwrap_or_default();
+        self.question(sign, &others).at_stake(Stake::Open, for_invalid)
+    }
+
+    fn varies(&self) -> bool {
+        self.contents.len() > 1
+    }
+
+    fn has_numbers(&self) -> bool {
+        self.contents.iter().all(|(content, _)| content.parse::<f64>().is_ok())
+    }
+
+    fn has_truths(&self) -> bool {
+        self.contents.iter().all(|(content, _)| truth_of(content).is_some())
+    }
+
+    /// True if the first of each pair decides the second, in all completions, and some first occurs twice.
+    fn decides<'a, A: Ord, B: PartialEq + Copy>(&'a self, pair: impl Fn(&'a Sample) -> Option<(A, B)>) -> bool {
+        let mut pairs = self.samples.iter().filter(|sample| !sample.is_invocation).filter_map(&pair);
+        let count = pairs.clone().count();
+        let mut known = BTreeMap::new();
+        pairs.all(|(first, second)| *known.entry(first).or_insert(second) == second) && known.len() < count
+    }
+
+    /// True if it only describes the key or the client, as a shard does.
+    fn is_derived(&self) -> bool {
+        self.decides(|one| Some((&one.key, &one.content))) || self.decides(|one| Some((&one.process, &one.content)))
+    }
+
+    /// True if each value of a key has a content of its own, as it has an etag.
+    fn follows_values(&self) -> bool {
+        self.decides(|one| is_set(&one.value).then_some(((&one.key, &one.value), &one.content)))
+            && self.decides(|one| is_set(&one.value).then_some(((&one.key, &one.content), &one.value)))
+            && !self.decides(|one| is_set(&one.value).then_some((&one.key, &one.content)))
+            && !self.is_derived()
+    }
+
+    /// True if each function has a few contents of its own, as it has codes.
+    fn has_codes_by_function(&self, functions: &Functions) -> bool {
+        let is_few = (functions.all.len() + 1..MOST_CONTENTS).contains(&self.contents.len());
+        is_few
+            && functions.all.len() > 1
+            && self.samples.len() >= 3 * self.contents.len()
+            && self.decides(|one| Some((&one.content, &one.function)))
+            && !self.decides(|one| Some(((&one.function, &one.key), &one.content)))
+            && !self.is_derived()
+    }
+
+    fn matters_to_store(&self, functions: &Functions) -> bool {
+        let is_counter = self.contents.iter().all(|(content, _)| content.parse::<u64>().is_ok());
+        // A logger writes its own version at the top of a record.
+        let is_of_answer =
+            self.name.contains('.') || matches!(self.standing, Standing::MaybeOfStore { name: "revision", .. });
+        self.standing == Standing::OfStore
+            || is_counter && is_of_answer && self.kinds.iter().any(|kind| kind.set > 0)
+            || is_counter && (self.varies() || self.with_some_functions(functions).is_some())
+    }
+
+    /// The reason why the field may carry meaning, whatever that is.
+    fn sign(&self, functions: &Functions, others: &[UnusedField]) -> Option<String> {
+        if self.standing > Standing::InReply && self.matters_to_store(functions) {
+            return Some("it is a condition or a result, which `--model store` judges".to_owned());
+        }
+
+        (self.with_some_functions(functions))
+            .or_else(|| self.with_failures())
+            .or_else(|| self.repeats_values().then(|| "it repeats values of the history".to_owned()))
+            .or_else(|| {
+                others.iter().find(|other| self.repeats(other)).map(|other| format!("it repeats `{}`", other.name))
+            })
+            .or_else(|| self.as_argument(functions))
+    }
+
+    fn with_some_functions(&self, functions: &Functions) -> Option<String> {
+        let sides = [(EventType::Invoke, &functions.all), (EventType::Ok, &functions.succeeded)];
+        sides.into_iter().find_map(|(event_type, all)| {
+            let kinds =
+                || self.kinds.iter().filter(|kind| kind.event_type == event_type && all.contains(&kind.function));
+            let only = |has: fn(&Kind) -> bool| {
+                let some: Vec<&str> = kinds().filter(|kind| has(kind)).map(|kind| &*kind.function).collect();
+                (1..all.len()).contains(&some.len()).then(|| some.join(", "))
+            };
+            if let Some(some) = only(|_| true).or_else(|| only(|kind| kind.filled > 0)) {
+                return Some(format!("it occurs only with {some}"));
+            }
+
+            let some = only(|kind| kind.set > 0)?;
+            let filled =
+                |is_set: bool| kinds().filter(|kind| (kind.set > 0) == is_set).map(|kind| kind.filled).sum::<u64>();
+            let rate = kinds().map(|kind| kind.set).sum::<u64>() as f64 / filled(true) as f64;
+            let is_chance = self.standing <= Standing::Beside && (1.0 - rate).powf(filled(false) as f64) > CHANCE;
+            (!is_chance).then(|| format!("it is set only for {some}"))
+        })
+    }
+
+    fn with_failures(&self) -> Option<String> {
+        let mut filled = self.kinds.iter().filter(|kind| kind.filled > 0).map(|kind| kind.event_type);
+        let is_timeout = filled.clone().all(|outcome| outcome == EventType::Info)
+            && self.contents.iter().all(|(content, _)| is_no_answer(content));
+        let is_of_failures = filled.all(|outcome| matches!(outcome, EventType::Fail | EventType::Info));
+        (is_of_failures && !is_timeout).then(|| "it occurs only with operations that did not succeed".to_owned())
+    }
+
+    /// True if the contents are recent values of their keys. Small numbers and truth values are that by chance.
+    fn repeats_values(&self) -> bool {
+        let distinct = self.contents.iter().filter(|(content, _)| is_set(content) && content != "true").count();
+        let least = if self.has_numbers() { 3 } else { 1 };
+        distinct >= least && self.mostly_repeats(|nth| &self.samples[nth].value, true)
+    }
+
+    /// True if the contents are recent ones of another field. A few names of hosts are that by chance.
+    fn repeats(&self, other: &UnusedField) -> bool {
+        let distinct = BTreeSet::from_iter(self.samples.iter().map(|sample| &sample.content)).len();
+        let is_comparable = other.name != self.name && other.samples.len() == self.samples.len();
+        let is_label = self.has_numbers() || is_descriptive(&self.name) || 4 * distinct < self.samples.len();
+        is_comparable && distinct >= 3 && !is_label && self.mostly_repeats(|nth| &other.samples[nth].content, false)
+    }
+
+    fn mostly_repeats<'a>(&'a self, source: impl Fn(usize) -> &'a str, counts_own: bool) -> bool {
+        let mut recent: BTreeMap<&str, [&str; 2]> = BTreeMap::new();
+        let mut compared = 0;
+        let mut repeated = 0;
+
+        for (nth, Sample { content, key, .. }) in self.samples.iter().enumerate() {
+            let last = recent.entry(key).or_default();
+            if is_set(content) && !last[0].is_empty() {
+                compared += 1;
+                repeated += u32::from(if source(nth) == content { counts_own } else { last.contains(&&**content) });
+            }
+            if !source(nth).is_empty() && source(nth) != last[0] {
+                *last = [source(nth), last[0]];
+            }
+        }
+        repeated > 0 && f64::from(repeated) >= MOSTLY * f64::from(compared)
+    }
+
+    /// True if several operations share a content, as they do with a key, and unlike with an id.
+    fn forms_groups(&self) -> bool {
+        let mut seen = BTreeSet::new();
+        self.varies() && !self.samples.iter().all(|sample| seen.insert((&sample.content, sample.is_invocation)))
+    }
+
+    fn as_argument(&self, functions: &Functions) -> Option<String> {
+        let has_words = self.contents.iter().all(|(content, _)| !content.contains(|char: char| char.is_ascii_digit()));
+        let is_data = self.forms_groups()
+            || self.has_truths()
+            || (self.has_numbers() || has_words) && self.standing != Standing::InRequest;
+        let sign = match self.standing {
+            _ if is_descriptive(&self.name) => return None,
+            _ if !functions.have_answers && self.samples.first().is_some_and(|first| !first.is_invocation) => {
+                "nothing else could make this history wrong"
+            }
+            Standing::InRequest if self.varies() && is_data => "it is a part of the request",
+            Standing::InReply if self.varies() && is_data => "it is a part of the answer",
+            Standing::OfJepsen => return None,
+            _ if self.follows_values() => "it changes with the value of its key, as a version does",
+            _ if self.has_codes_by_function(functions) => "each function has contents of its own in it",
+            _ => return None,
+        };
+        Some(sign.to_owned())
+    }
+
+    fn as_outcome(&self) -> Option<OpenQuestion> {
+        let contents = || self.contents.iter().map(|(content, _)| &**content);
+        let words = || contents().filter(|word| truth_of(word).is_none() && word.starts_with(char::is_alphabetic));
+        let says = |answer| words().any(|word| Answer::named(word) == Some(answer));
+        let is_code = |content: &str| content.len() == 3 && Answer::named(content).is_some();
+        let zeros: u64 = self.contents.iter().filter(|(content, _)| !is_set(content)).map(|(_, count)| count).sum();
+        let all: u64 = self.kinds.iter().map(|kind| kind.filled).sum();
+
+        let has_negation =
+            words().any(|word| words().any(|other| plain(word).strip_prefix("not") == Some(&plain(other))));
+        let has_words =
+            has_negation || says(Answer::Failed) || says(Answer::NotFound) || says(Answer::Ok) && self.varies();
+        let has_codes = contents().all(is_code) && contents().any(|code| code.starts_with("20")) || 2 * zeros >= all;
+        let is_few = (2..MOST_CONTENTS).contains(&self.contents.len());
+
+        // Reads that returned a value have all succeeded.
+        let answered = self.samples.iter().filter(|one| one.is_of_get() && is_set(&one.value));
+        let varies_among_successes = BTreeSet::from_iter(answered.map(|one| &one.content)).len() > 1;
+        let is_label =
+            varies_among_successes || is_descriptive(&self.name) || self.decides(|one| Some((&one.key, &one.content)));
+
+        let fits = has_words || is_few && (has_codes || self.has_truths()) && !is_label;
+        let question =
+            self.question("it looks like an outcome, which the records lack", &["status", "success", "error"]);
+        let for_invalid = if has_negation { Stake::Open } else { Stake::Tried };
+        (self.may_be_outcome && fits || has_negation).then(|| question.at_stake(Stake::Open, for_invalid))
+    }
+
+    /// The times of one process never decrease.
+    fn as_time(&self) -> Option<OpenQuestion> {
+        let mut last: BTreeMap<&str, (Option<f64>, &str)> = BTreeMap::new();
+        let grows = self.samples.iter().all(|Sample { content, process, .. }| {
+            let time = (content.parse().ok(), &**content);
+            let is_date = content.starts_with(|first: char| first.is_ascii_digit()) && content.matches(':').count() > 1;
+            (time.0.is_some() || is_date) && last.insert(process, time).is_none_or(|before| before <= time)
+        });
+
+        let distinct = BTreeSet::from_iter(self.samples.iter().map(|sample| &sample.content)).len();
+        let fits = self.may_be_time && grows && 2 * distinct > self.samples.len() + 1 && !is_descriptive(&self.name);
+        let name = if self.samples.iter().any(|sample| sample.is_invocation) { "time" } else { "end" };
+        fits.then(|| self.question("it looks like a time", &[name]).at_stake(Stake::Tried, Stake::Noted))
+    }
+
+    fn as_key(&self) -> Option<OpenQuestion> {
+        let has_keys = self.samples.iter().any(|sample| !sample.key.is_empty());
+        let has_truths = self.contents.iter().all(|(content, _)| content == "true" || content == "false");
+        let is_label = is_descriptive(&self.name) || has_truths;
+        let for_valid = if has_keys || is_label { Stake::None } else { Stake::Tried };
+        let for_invalid = if is_label { Stake::Noted } else { Stake::Tried };
+
+        // Two operations form no groups.
+        let fits = self.forms_groups() || self.varies() && self.samples.len() <= 4 && !is_label;
+        let question = self.question("it may tell objects apart", &[if has_keys { KEY_PART } else { "key" }]);
+        fits.then(|| question.at_stake(for_valid, for_invalid))
+    }
+}

@@ -1,0 +1,150 @@
+//! Explains a violation by the place at which all orders end. Use it for models whose state depends on many earlier
+//! operations, where no small set of them is a proof by itself.
+//!
+//! ```text
+//!   A increment → 1     the last state in which C is legal
+//!   B increment → 2     the last change before C ends
+//!   C increment → 2     the first completion that no order reaches
+//! ```
+//!
+//! *Cost:* one more search, and at most [`LOOK_BACK`] further steps.
+
+use shakedown_history::internal::store_words;
+
+use crate::History;
+use crate::history::{EventPosition, Operation, Value};
+use crate::model::Etcd;
+use crate::verdict::{Anomaly, Budget};
+
+use super::Finding;
+use super::automaton::{Automaton, Call, Class, State};
+use super::explain::calls_until;
+use super::search::{Found, search};
+
+/// The number of earlier states in which the wrong operation is tried.
+const LOOK_BACK: usize = 200;
+/// The number of running operations to show. One of them may have the wrong answer instead.
+const MOST_RUNNING: usize = 3;
+
+/// An automaton whose operations may concern only a part of its state.
+pub(super) trait Focused: Automaton {
+    fn affects(&self, _change: Class, _other: Class) -> bool {
+        true
+    }
+
+    /// Describes the part of a state that an operation concerns.
+    fn describe_for(&self, state: State, _class: Class) -> String {
+        self.describe(state)
+    }
+}
+
+pub(super) fn judge(history: &History, calls: &[Call], automaton: &mut dyn Focused, budget: &Budget) -> Finding {
+    match search(calls, &[automaton.initial()], automaton as &mut dyn Automaton, budget).found {
+        Found::Order => Finding::Legal,
+        Found::NoOrder { deepest } => Finding::Illegal(vec![explain(history, calls, deepest, automaton, budget)]),
+        Found::GaveUp { deepest, spent } => Finding::Undecided { deepest, spent },
+    }
+}
+
+fn explain(
+    history: &History,
+    calls: &[Call],
+    end: EventPosition,
+    automaton: &mut dyn Focused,
+    budget: &Budget,
+) -> Anomaly {
+    let wrong = *calls.iter().find(|call| call.closed == end).expect("a search ends at a completion");
+    let operation = history.operation(wrong.operation);
+    let mut anomaly = Anomaly {
+        name: "nonlinearizable",
+        proof: vec![wrong.operation],
+        sentence: format!("{}, which no order of the other operations explains", did(operation)),
+        impossible_by: Some(end),
+        ..Anomaly::default()
+    };
+
+    let mut others = calls_until(calls, end);
+    others.retain(|call| call.operation != wrong.operation);
+    let Some(changes) = changes_in_order(&others, automaton, budget) else { return anomaly };
+
+    // Each place is the number of changes that have happened.
+    let initial = automaton.initial();
+    let state_at = |place: usize| place.checked_sub(1).map_or(initial, |last| changes[last].1);
+    let mut recent = (0..=changes.len()).rev().take(LOOK_BACK);
+    let legal = recent.find(|place| automaton.step(state_at(*place), wrong.class).is_some());
+    let last_affecting = |place: usize| (0..place).rfind(|at| automaton.affects(changes[*at].0.class, wrong.class));
+    let index = |at: usize| history.operation(changes[at].0.operation).index();
+
+    let state = automaton.describe_for(state_at(changes.len()), wrong.class);
+    anomaly.why.push(format!("until #{} ends, the others have a legal order that leaves {state}", operation.index()));
+    let mut shown = Vec::from_iter(last_affecting(changes.len()).or(changes.len().checked_sub(1)));
+    if let Some(place) = legal.filter(|place| *place < changes.len()) {
+        let state = automaton.describe_for(state_at(place), wrong.class);
+        anomaly.why.push(format!("in that order, its answer last fits before #{}, with {state}", index(place)));
+        shown.extend(last_affecting(place).into_iter().chain([place]));
+    }
+
+    anomaly.sources = shown.into_iter().map(|at| changes[at].0.operation).collect();
+    if legal.is_none() {
+        let is_running = |call: &&Call| call.must && (call.invoked..call.closed).contains(&end);
+        let running = calls
+            .iter()
+            .filter(is_running)
+            .filter(|call| changes.iter().all(|(change, _)| change.operation != call.operation));
+        let misfits = running.filter(|call| {
+            let may_matter = !automaton.observes(call.class) && automaton.affects(call.class, wrong.class);
+            may_matter && automaton.step(state_at(changes.len()), call.class).is_none()
+        });
+        for call in misfits.take(MOST_RUNNING) {
+            let index = history.operation(call.operation).index();
+            anomaly.why.push(format!("#{index} is still running, and its answer does not fit that state either"));
+            anomaly.sources.push(call.operation);
+        }
+    }
+
+    anomaly.sources.sort_unstable();
+    anomaly.sources.dedup();
+    anomaly
+}
+
+/// The calls that change the state in one legal order, each with the state after it.
+fn changes_in_order(calls: &[Call], automaton: &mut dyn Automaton, budget: &Budget) -> Option<Vec<(Call, State)>> {
+    let mut state = automaton.initial();
+    let searched = search(calls, &[state], automaton, budget);
+    if searched.found != Found::Order {
+        return None;
+    }
+
+    let mut changes = Vec::new();
+    for call in searched.decided.iter().map(|at| calls[*at as usize]) {
+        let next = automaton.step(state, call.class)?;
+        changes.extend((next != state).then_some((call, next)));
+        state = next;
+    }
+    Some(changes)
+}
+
+/// `process 2 did increment 1 on key hits and got 2 at 0.060 s`.
+fn did(operation: Operation<'_>) -> String {
+    if let Some(words) = store_words(operation) {
+        return format!("process {} did `{words:.400}` {}", operation.client(), operation.ended());
+    }
+
+    let function = operation.function();
+    let [argument, result] = match function {
+        "etcd" => Etcd::words(operation.argument(), operation.result()),
+        _ => [operation.argument().clone(), operation.result().clone()],
+    };
+
+    let mut words = format!("process {} did {function}", operation.client());
+    if argument != Value::Nil {
+        words += &format!(" {:.200}", argument.to_string());
+    }
+    if let Some(key) = operation.key() {
+        words += &format!(" on key {key}");
+    }
+    if argument == Value::Nil || ![&argument, &Value::Nil].contains(&&result) {
+        words += &format!(" and got {:.200}", result.to_string());
+    }
+    format!("{words} {}", operation.ended())
+}

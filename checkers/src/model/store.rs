@@ -1,0 +1,164 @@
+//! A key-value store as servers offer it: writes with conditions and results, etags, versions, revisions, batches and
+//! scans. The models `store` and `etcd` are two notations for it.
+//!
+//! ```text
+//!   operation ──notation, etcd──► Request ──┐
+//!                                           ├─► Rules::step(State) ──► State, or None
+//!   all requests ──tags, revisions──► Rules ┘
+//! ```
+//!
+//! A [`Request`] includes what its answer showed, so a step only compares.
+
+mod notation;
+mod request;
+mod revisions;
+mod state;
+mod tags;
+mod tree;
+mod word;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::History;
+use crate::history::{Operation, Outcome, Value};
+use crate::model::ModelMismatch;
+
+pub(crate) use notation::FUNCTIONS;
+pub(crate) use request::{Access, Action, Change, Request, Scan, Seen};
+pub(crate) use revisions::Revisions;
+pub(crate) use state::{Entry, Rules, State};
+pub(crate) use tags::Tag;
+use tags::Tags;
+pub(crate) use word::Word;
+
+/// A history as requests to a store.
+#[derive(Clone, Debug)]
+pub(crate) struct Store {
+    /// One for each operation. That of a failed operation is empty.
+    pub requests: Vec<Request>,
+    pub rules: Rules,
+    pub first: State,
+}
+
+impl Store {
+    /// Reads a history in the notation of the model `store`.
+    pub fn of(history: &History, initial: Option<&Value>) -> Result<Store, ModelMismatch> {
+        let notation = notation::Notation::of(history);
+        let mut requests = requests_of(history, "store", |operation| notation.request(operation))?;
+
+        let (content, blank) = match initial {
+            Some(Value::Map(entries)) => (&**entries, None),
+            _ => (&[][..], initial),
+        };
+        let fill = content.iter().map(|(key, value)| Access::new(notation.key(key), Change::to(value)).into());
+        requests.push(Request { actions: fill.collect(), ..Request::default() });
+
+        let tags = Tags::of(&mut requests).map_err(|(row, problem)| {
+            mismatch(history.operations().nth(row).expect("the filling shows no tag"), "store", problem)
+        })?;
+        let fill = requests.pop().unwrap_or_default();
+        let mut rules = Rules { blanks: blanks(&requests, blank), tags, revisions: Revisions::default() };
+        let first = rules.step(&State::default(), &fill).expect("blind writes are legal");
+
+        rules.revisions = Revisions::with_gaps(history, &mut requests);
+        Ok(Store { requests, rules, first })
+    }
+
+    /// True if the operations on each key can be ordered alone.
+    pub fn has_independent_keys(&self, history: &History) -> bool {
+        let is_single = |one: Operation<'_>| notation::has_one_key(one.function());
+        !self.rules.revisions.are_used() && history.operations().all(is_single)
+    }
+
+    /// For each request, what an answer may have noticed of it.
+    pub fn traces(&self) -> Vec<Trace> {
+        let mut values = FxHashSet::default();
+        let mut probed_keys = FxHashSet::default();
+        for request in &self.requests {
+            for (key, seen) in request.observations() {
+                values.extend(seen.value.as_ref().map(|value| (key, value)));
+                let is_vague = seen.value.is_none() && seen.exists != Some(false) && *seen != Seen::default();
+                probed_keys.extend((is_vague || request.applied == Some(false)).then_some(key));
+            }
+            probed_keys.extend(request.accesses().filter(|one| one.change.is_relative()).map(|one| &one.key));
+        }
+
+        let of_access = |access: &Access| match &access.change {
+            Change::None => Trace::None,
+            Change::Put(value) if !values.contains(&(&access.key, value)) => {
+                if probed_keys.contains(&access.key) {
+                    Trace::Indirect
+                } else {
+                    Trace::None
+                }
+            }
+            _ => Trace::Direct,
+        };
+        let of_request = |request: &Request| {
+            if self.rules.revisions.are_consecutive() {
+                return Trace::Direct;
+            }
+            request.accesses().map(of_access).max().unwrap_or(Trace::None)
+        };
+        self.requests.iter().map(of_request).collect()
+    }
+}
+
+/// The way in which a write may show in the answers of others.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Trace {
+    None,
+    /// Nothing shows its value, but it may be the reason why a condition failed or a key existed.
+    Indirect,
+    Direct,
+}
+
+pub(crate) fn requests_of(
+    history: &History,
+    model: &str,
+    decode: impl Fn(Operation<'_>) -> Result<Request, String>,
+) -> Result<Vec<Request>, ModelMismatch> {
+    let request = |operation: Operation<'_>| match operation.outcome() {
+        Outcome::Fail => Ok(Request::default()),
+        Outcome::Ok | Outcome::Info => decode(operation).map_err(|problem| mismatch(operation, model, problem)),
+    };
+    history.operations().map(request).collect()
+}
+
+fn mismatch(operation: Operation<'_>, model: &str, problem: String) -> ModelMismatch {
+    let function = operation.function().to_owned();
+    ModelMismatch { index: operation.index(), function, model: model.to_owned(), problem }
+}
+
+/// The values besides nil that a missing key reads as.
+fn blanks(requests: &[Request], initial: Option<&Value>) -> Vec<Word> {
+    if let Some(initial) = initial {
+        return vec![initial.into()];
+    }
+
+    let changes = || requests.iter().flat_map(Request::accesses).map(|access| &access.change);
+    let empty = Word::from(Value::text(""));
+    let mut blanks = Vec::new();
+    if changes().any(|change| matches!(change, Change::Add(_))) {
+        blanks.push(0.into());
+    }
+    if !changes().any(|change| matches!(change, Change::Put(value) if *value == empty)) {
+        blanks.push(empty);
+    }
+    blanks
+}
+
+/// The keys and values that only one write can have produced.
+fn written_once(requests: &[Request]) -> FxHashSet<(Word, Word)> {
+    let mut counts: FxHashMap<(&Word, &Word), usize> = FxHashMap::default();
+    let mut computed_keys = FxHashSet::default();
+    for access in requests.iter().flat_map(Request::accesses) {
+        match &access.change {
+            Change::Put(value) => *counts.entry((&access.key, value)).or_default() += 1,
+            change => computed_keys.extend(change.is_relative().then_some(&access.key)),
+        }
+    }
+
+    counts.retain(|(key, _), count| *count == 1 && !computed_keys.contains(key));
+    counts.into_keys().map(|(key, value)| (key.clone(), value.clone())).collect()
+}

@@ -1,0 +1,138 @@
+//! Decides whether the verdict on a history depends on what had to be assumed about its fields and words.
+
+use std::path::Path;
+
+use shakedown_checkers::history::{OpenQuestion, Stake};
+use shakedown_engine::shell::quoted;
+use shakedown_results::{plural, visible};
+
+use crate::commands::output::ITEM;
+use crate::commands::{CliError, Status};
+
+/// Pairs of an old and a new name.
+pub(super) type Names = [(String, String)];
+
+/// Judges the same file with further names. `None` if that gives no verdict.
+pub(super) type Trial<'a> = &'a dyn Fn(&Names) -> Option<Status>;
+
+/// The number of questions that are tried only for a note.
+const MOST_NOTED: usize = 4;
+
+#[derive(Default)]
+pub(super) struct Settlement<'q> {
+    /// The questions on which the verdict depends, each with a sentence.
+    open: Vec<(&'q OpenQuestion, String)>,
+    pub notes: Vec<String>,
+}
+
+impl<'q> Settlement<'q> {
+    pub fn of(questions: &'q [OpenQuestion], status: Status, trial: Option<Trial<'_>>) -> Settlement<'q> {
+        let with_stake = |wanted| questions.iter().filter(move |question| stake(question, status) == wanted);
+        let mut settlement = Settlement::default();
+        settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));
+
+        let Some(trial) = trial else {
+            let untried = with_stake(Stake::Tried)
+                .map(|question| format!("{}; a pipe cannot be judged twice", with_choices(question)));
+            settlement.notes.extend(untried);
+            return settlement;
+        };
+
+        let change = |question: &OpenQuestion| {
+            question.others.iter().find_map(|new| {
+                let other = trial(&[pair(question, new)]).filter(|other| *other != status)?;
+                Some(format!(
+                    "{}; the verdict is {} with {}",
+                    question.finding,
+                    word(other),
+                    option(&[pair(question, new)])
+                ))
+            })
+        };
+        if status == Status::Broken {
+            for (question, sentence) in settlement.open.iter_mut().take(MOST_NOTED) {
+                *sentence = change(question).unwrap_or_else(|| with_choices(question));
+            }
+        }
+        settlement.open.extend(with_stake(Stake::Tried).filter_map(|question| Some((question, change(question)?))));
+        if !settlement.open.is_empty() {
+            return settlement;
+        }
+
+        // A key may have several parts, and several words may have been read too strictly at once.
+        let (fields, words) = with_stake(Stake::Tried).partition::<Vec<_>, _>(|question| question.assumed == "ignored");
+        for group in [fields, words].into_iter().filter(|group| group.len() > 1 && status == Status::Broken) {
+            let names: Vec<_> =
+                group.iter().filter_map(|question| Some(pair(question, question.others.last()?))).collect();
+            if trial(&names) == Some(Status::Held) {
+                settlement.open.extend(group.into_iter().map(|question| (question, with_choices(question))));
+            }
+        }
+
+        settlement.notes.extend(with_stake(Stake::Noted).take(MOST_NOTED).filter_map(change));
+        settlement
+    }
+
+    pub fn is_open(&self) -> bool {
+        !self.open.is_empty()
+    }
+
+    pub fn sentences(&self) -> impl Iterator<Item = String> {
+        self.open.iter().map(|(question, sentence)| match question.line {
+            0 => visible(sentence),
+            line => format!("line {line}: {}", visible(sentence)),
+        })
+    }
+
+    /// One message with all open questions. `outcome` says what the file gave as it was read.
+    pub fn error(&self, file: &Path, outcome: &str) -> CliError {
+        let confirmation: Vec<_> = self.open.iter().map(|(question, _)| pair(question, question.assumed)).collect();
+
+        let mut lines =
+            vec![format!("{}: the verdict depends on {}", file.display(), plural(self.open.len(), "open question"))];
+        lines.extend(self.sentences());
+        lines
+            .push(format!("As it was read: {}", visible(outcome.trim_start_matches(&format!("{}: ", file.display())))));
+        lines.push(format!("If it was read correctly: {}", visible(&option(&confirmation))));
+        lines.push(
+            "Otherwise give other names, such as key, value, result, status, error, if_value or previous".to_owned(),
+        );
+        lines.push("--mapping FILE keeps such pairs, one in each line".to_owned());
+        CliError(lines.join(ITEM))
+    }
+}
+
+fn stake(question: &OpenQuestion, status: Status) -> Stake {
+    match status {
+        Status::Held => question.for_valid,
+        Status::Broken => question.for_invalid,
+        // Without a verdict, a field that was not understood is the likely reason.
+        _ if question.for_invalid == Stake::Open => Stake::Open,
+        _ => Stake::None,
+    }
+}
+
+fn pair(question: &OpenQuestion, new: &str) -> (String, String) {
+    (question.subject.clone(), new.to_owned())
+}
+
+fn with_choices(question: &OpenQuestion) -> String {
+    match &question.others[..] {
+        [] => question.finding.clone(),
+        others => format!("{} (other names for it: {})", question.finding, others.join(", ")),
+    }
+}
+
+pub(super) fn option(names: &Names) -> String {
+    let names: Vec<String> = names.iter().map(|(old, new)| format!("{old}={new}")).collect();
+    let names = names.join(",");
+    format!("--rename{}{}", if names.starts_with('-') { '=' } else { ' ' }, quoted(&names))
+}
+
+fn word(status: Status) -> &'static str {
+    match status {
+        Status::Held => "valid",
+        Status::Broken => "invalid",
+        _ => "unknown",
+    }
+}

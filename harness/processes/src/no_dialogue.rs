@@ -1,0 +1,24 @@
+//! The interface of `dialogue.rs`, on platforms other than Unix.
+
+use std::io;
+use std::time::Duration;
+
+/// No program runs on this platform.
+pub enum Dialogue {}
+
+impl Dialogue {
+    /// Always fails.
+    pub fn start(_: &str) -> io::Result<Dialogue> {
+        Err(io::Error::other("that needs Linux or macOS"))
+    }
+
+    /// Cannot be called.
+    pub fn ask(
+        &mut self,
+        _: &[String],
+        _: Duration,
+        _: &mut dyn FnMut(&[u8]) -> Result<(), String>,
+    ) -> Result<(), String> {
+        match *self {}
+    }
+}

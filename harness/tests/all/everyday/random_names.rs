@@ -1,0 +1,101 @@
+//! A violation that shows only in one field is never `valid`, whatever that field and the others are called.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fastrand::Rng;
+use serde_json::{Map, Value, json};
+
+use super::{seeds, verdicts};
+
+/// Operations one after the other: `function arguments > answer`.
+const VIOLATIONS: [&str; 17] = [
+    "put value=false >; swap value=true > result=false; swap value=true > result=false; get > result=true",
+    "put value=pending >; swap value=a > result=pending; swap value=b > result=pending; get > result=b",
+    "put value=a > version=5; put value=b >; put value=c > version=2; get > result=c version=2",
+    "setnx value=1 > result=1; setnx value=1 > result=1; get > result=1",
+    "put value=a >; put value=b >; get > result=a",
+    "increment value=1 > result=1; increment value=1 > result=1; get > result=2",
+    "put value=a >; delete > existed=true; delete > existed=true; get > result=null",
+    "put value=a if_absent=true >; put value=b if_absent=true >; get > result=b",
+    "put value=a >; put value=b if_value=a >; put value=c if_value=a >; get > result=c",
+    "put value=a > etag=e1; put value=b if_etag=e1 > etag=e2; put value=c if_etag=e1 > etag=e3; get > result=c etag=e3",
+    "put value=a >; put value=b > previous=a; put value=c > previous=a; get > result=c",
+    "put value=a > applied=true; put value=b > applied=false; get > result=b",
+    "put value=a > status=ok; put value=b > status=fail; get > result=b status=ok",
+    "put value=a >; get > error=not-found; get > result=a",
+    "put value=a >; cas if_value=a value=b > applied=false; get > result=b",
+    "put value=a > revision=5; get > result=a revision=5; put value=b > revision=4; get > result=b revision=4",
+    "put key=x value=a >; put key=y value=b >; get key=x > result=b; get key=y > result=b",
+];
+
+type Fields = Map<String, Value>;
+
+/// The request and the answer of each operation. `name` renames their fields.
+fn operations(violation: &str, name: &mut dyn FnMut(&str) -> String) -> Vec<[Fields; 2]> {
+    let mut fields = |text: &str| {
+        let pairs = text.split_whitespace().map(|word| word.split_once('=').unwrap_or(("op", word)));
+        pairs.map(|(old, value)| (name(old), value.parse().unwrap_or_else(|_| json!(value)))).collect()
+    };
+    let sides = violation.split(';').filter_map(|operation| operation.split_once('>'));
+    sides.map(|(request, answer)| [fields(request), fields(answer)]).collect()
+}
+
+fn joined(mut record: Value, parts: &[&Fields]) -> Value {
+    parts.iter().copied().flatten().for_each(|(name, value)| record[name] = value.clone());
+    record
+}
+
+fn lines(records: &[Value]) -> String {
+    records.iter().map(|record| format!("{record}\n")).collect()
+}
+
+fn table(records: &[Value]) -> String {
+    let names: BTreeSet<&String> = records.iter().filter_map(Value::as_object).flat_map(Fields::keys).collect();
+    let row = |cell: &dyn Fn(&str) -> String| Vec::from_iter(names.iter().map(|name| cell(name))).join(",") + "\n";
+    let rows = records.iter().map(|record| row(&|name| record[name].to_string().replace("null", "").replace('"', "")));
+    row(&str::to_owned) + &rows.collect::<String>()
+}
+
+/// The same history as Porcupine's operations, flat records, a table and events.
+fn layouts(operations: &[[Fields; 2]]) -> [String; 4] {
+    let [mut nested, mut flat, mut events] = [vec![], vec![], vec![]];
+    for (start, [request, answer]) in (10..).step_by(10).zip(operations) {
+        nested.push(json!({"ClientId": 0, "Input": request, "Call": start, "Output": answer, "Return": start + 5}));
+        flat.push(joined(json!({"client": 0, "start": start, "end": start + 5}), &[request, answer]));
+        events.push(joined(json!({"process": 0, "type": "call"}), &[request]));
+        events.push(joined(json!({"process": 0, "type": "return"}), &[request, answer]));
+    }
+    [lines(&nested), lines(&flat), table(&flat), lines(&events)]
+}
+
+fn judged(files: &[String], is_wrong: fn(&str) -> bool) -> Vec<&str> {
+    let files: Vec<&str> = files.iter().map(String::as_str).collect();
+    let verdicts = verdicts(&[], &files);
+    files.into_iter().zip(verdicts).filter(|(_, verdict)| is_wrong(verdict)).map(|(file, _)| file).collect()
+}
+
+#[test]
+fn with_their_own_names_all_violations_are_found() {
+    let files = VIOLATIONS.map(|violation| layouts(&operations(violation, &mut str::to_owned))).concat();
+    let missed = judged(&files, |verdict| verdict != "invalid");
+    assert!(missed.is_empty(), "{}", missed.join("\n"));
+}
+
+#[test]
+fn with_random_names_no_violation_is_valid() {
+    let files = |seed: u64| {
+        let mut rng = Rng::with_seed(seed);
+        let mut draw = |old: &str| match rng.u8(..3) {
+            0 => (0..rng.u8(5..10)).map(|_| rng.lowercase()).collect(),
+            _ => old.to_owned(),
+        };
+
+        let mut names: BTreeMap<String, String> = BTreeMap::new();
+        let mut name = |old: &str| names.entry(old.to_owned()).or_insert_with(|| draw(old)).clone();
+        layouts(&operations(VIOLATIONS[seed as usize % VIOLATIONS.len()], &mut name))
+    };
+
+    let files: Vec<String> = seeds().flat_map(files).collect();
+    let passed = judged(&files, |verdict| verdict == "valid");
+    assert!(passed.is_empty(), "{} are valid:\n{}", passed.len(), passed[..passed.len().min(20)].join("\n"));
+}
