@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: |
           if [ "$GITHUB_EVENT_NAME" = schedule ]; then
-            SHAKEDOWN_SEEDS=$((GITHUB_RUN_NUMBER * @SEEDS@))..$(((GITHUB_RUN_NUMBER + 1) * @SEEDS@))
+            export SHAKEDOWN_SEEDS=$((GITHUB_RUN_NUMBER * @SEEDS@))..$(((GITHUB_RUN_NUMBER + 1) * @SEEDS@))
           fi
           cargo test --release @RUN@
       - uses: actions/upload-artifact@v4

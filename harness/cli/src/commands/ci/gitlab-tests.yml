@@ -9,7 +9,7 @@ test:
     - export SHAKEDOWN_SHARD=$CI_NODE_INDEX/$CI_NODE_TOTAL
     - |
       if [ "$CI_PIPELINE_SOURCE" = schedule ]; then
-        SHAKEDOWN_SEEDS=$((CI_PIPELINE_IID * @SEEDS@))..$(((CI_PIPELINE_IID + 1) * @SEEDS@))
+        export SHAKEDOWN_SEEDS=$((CI_PIPELINE_IID * @SEEDS@))..$(((CI_PIPELINE_IID + 1) * @SEEDS@))
       fi
       cargo test --release @RUN@
   artifacts:
