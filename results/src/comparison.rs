@@ -8,6 +8,7 @@ mod choice;
 mod conditions;
 mod costs;
 mod holding;
+mod lead;
 mod matrix;
 mod overload;
 mod own;
@@ -18,6 +19,7 @@ mod rollouts;
 mod service;
 mod situation;
 mod study;
+mod sweep;
 mod table;
 mod text;
 mod timeline;
@@ -31,12 +33,17 @@ use serde::{Deserialize, Serialize};
 use crate::page::text::{counted, visible};
 use crate::record::ONLY_MODE;
 
-#[doc(hidden)]
-pub use report::{Report, Section};
 pub use rollouts::RolloutRecord;
 pub use situation::{Course, Figure, Group, Interval, LEAST_REQUESTS, Service, Situation};
 pub use study::{LoadRecord, MeasuredMode, ScenarioRecord, Study};
 pub use timeline::{HeldRecord, LateRecord, TimelineRecord};
+#[doc(hidden)]
+pub use {
+    lead::Lead,
+    own::OrderCounts,
+    report::{Method, Report, Section},
+    sweep::{Sweep, SweepPoint},
+};
 
 /// The schema of a [`Comparison`].
 pub const COMPARISON_SCHEMA: &str = "shakedown/comparison/1";

@@ -22,7 +22,7 @@
 
   const listed = (names) => (names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names[0]);
 
-  /** Names the best of the ordered rows, or the first one with its rivals. */
+  /** Names the first of the ordered rows, with its rivals if it has any. */
   const verdict = (rows) => {
     const [first, ...others] = rows;
     if (!others.length) return "";
@@ -31,7 +31,7 @@
     const rivals = others.filter((row) => !beats(first, row));
     const unbeaten = rivals.filter((rival) => !others.some((row) => beats(row, rival)));
     const names = [first, ...(unbeaten.length ? unbeaten : rivals)].map((row) => row.cells[0].textContent);
-    if (!rivals.length) return `Best: ${names[0]}`;
+    if (!rivals.length) return `Ahead with these settings: ${names[0]}. Run again with --need to test that under others`;
     return `No clear winner among ${listed(names.length > 4 ? [...names.slice(0, 4), "others"] : names)}`;
   };
 

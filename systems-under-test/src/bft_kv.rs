@@ -162,7 +162,10 @@ impl System for BftKv {
     }
 
     fn compared_as(&self) -> Design {
-        Design::default().with_consensus(Consensus::Byzantine)
+        Design::default()
+            .with_consensus(Consensus::Byzantine)
+            .detecting_after(crate::pbft::TIMEOUT)
+            .with_constants(crate::constants::BFT)
     }
 
     fn properties(&self) -> Properties {

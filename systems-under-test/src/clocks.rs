@@ -128,7 +128,7 @@ impl System for Clocks {
     }
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Timestamps)
+        Design::of(Mechanism::Timestamps).with_constants(crate::constants::CLOCKS)
     }
 
     fn properties(&self) -> Properties {

@@ -8,6 +8,7 @@
 pub mod bft_kv;
 #[doc(hidden)]
 pub mod clocks;
+mod constants;
 #[doc(hidden)]
 pub mod lock_service;
 #[doc(hidden)]

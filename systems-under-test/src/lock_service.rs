@@ -203,6 +203,7 @@ impl System for LockService {
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Lock { server: LOCK_SERVER, resource: "resource" })
+            .with_constants(crate::constants::LOCK_SERVICE)
     }
 
     fn properties(&self) -> Properties {

@@ -159,7 +159,7 @@ impl System for MultiPrimary {
     }
 
     fn compared_as(&self) -> Design {
-        let design = Design::of(Mechanism::ConflictResolution);
+        let design = Design::of(Mechanism::ConflictResolution).with_constants(crate::constants::MULTI_PRIMARY);
         if self.policy == Policy::Certify {
             design.with_consensus(Consensus::CrashTolerant).electing("leader")
         } else {

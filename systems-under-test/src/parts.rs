@@ -13,6 +13,7 @@ pub mod epoch;
 pub(crate) mod events;
 pub(crate) mod explored;
 pub(crate) mod glossary;
+pub(crate) mod held;
 pub mod journal;
 pub mod link;
 pub(crate) mod node_set;
@@ -23,6 +24,7 @@ pub mod replicated_log;
 pub mod route;
 pub mod store;
 pub(crate) mod summary;
+pub(crate) mod terms;
 pub mod twins;
 pub(crate) mod unhashed;
 

@@ -25,13 +25,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 mod bug;
-mod election;
+pub(crate) mod election;
 mod learning;
 mod memory;
 mod message;
 mod output;
 mod preparation;
-mod proposals;
+pub(crate) mod proposals;
 
 pub use crate::parts::process::NodeId;
 pub use bug::Bug;

@@ -145,7 +145,11 @@ impl System for PaxosKv {
     }
 
     fn compared_as(&self) -> Design {
-        Design::default().with_consensus(Consensus::CrashTolerant).electing("leader")
+        Design::default()
+            .with_consensus(Consensus::CrashTolerant)
+            .electing("leader")
+            .detecting_after(crate::paxos::ELECTION_TIMEOUT)
+            .with_constants(crate::constants::PAXOS)
     }
 
     fn properties(&self) -> Properties {

@@ -24,13 +24,13 @@ use litemap::LiteMap;
 use serde::Serialize;
 
 mod agreement;
-mod checkpoints;
+pub(crate) mod checkpoints;
 mod message;
 mod output;
-mod resending;
+pub(crate) mod resending;
 #[cfg(test)]
 mod tests;
-mod view_change;
+pub(crate) mod view_change;
 
 pub use message::{
     Batch, Certificate, Checkpoint, Digest, Message, NewView, Proposal, Sequence, Stable, Status, View, ViewChange,
@@ -267,6 +267,11 @@ impl<S: Service> Replica<S> {
     /// False after a restart, until the service has again executed everything that clients may have seen.
     pub fn is_current(&self) -> bool {
         self.executed >= self.executed_before
+    }
+
+    /// The last sequence number that was executed.
+    pub(crate) fn executed(&self) -> Sequence {
+        self.executed
     }
 
     /// The current view.

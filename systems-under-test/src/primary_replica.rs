@@ -188,6 +188,8 @@ impl System for PrimaryReplica {
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Failover { lost_writes: "writes-lost" })
+            .detecting_after(witness::LEASE)
+            .with_constants(crate::constants::PRIMARY_REPLICA)
     }
 
     fn properties(&self) -> Properties {

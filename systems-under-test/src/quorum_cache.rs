@@ -303,6 +303,7 @@ impl System for QuorumCache {
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Quorums { write: self.settings.writes.into() })
+            .with_constants(crate::constants::QUORUM_CACHE)
     }
 
     fn properties(&self) -> Properties {

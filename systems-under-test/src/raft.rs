@@ -42,7 +42,7 @@ mod incarnation;
 mod log;
 mod message;
 mod output;
-mod progress;
+pub(crate) mod progress;
 mod reads;
 mod replication;
 mod snapshot;

@@ -231,7 +231,11 @@ impl System for RaftKv {
     }
 
     fn compared_as(&self) -> Design {
-        Design::default().with_consensus(Consensus::CrashTolerant).electing("leader")
+        Design::default()
+            .with_consensus(Consensus::CrashTolerant)
+            .electing("leader")
+            .detecting_after(crate::raft::ELECTION_TIMEOUT)
+            .with_constants(crate::constants::RAFT)
     }
 
     fn properties(&self) -> Properties {

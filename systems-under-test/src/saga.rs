@@ -32,8 +32,8 @@ use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::system::{
-    Client, Defect, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties, Recovery, System,
-    SystemWithModes, WholeMessage,
+    Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
+    Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use client::SagaClient;
@@ -118,6 +118,10 @@ impl System for Sagas {
 
     fn name(&self) -> String {
         Sagas::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::of(Mechanism::Compensation).with_constants(crate::constants::SAGA)
     }
 
     fn properties(&self) -> Properties {

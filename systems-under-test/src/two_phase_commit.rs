@@ -118,7 +118,8 @@ impl System for TwoPhaseCommit {
     }
 
     fn compared_as(&self) -> Design {
-        let design = Design::of(Mechanism::AtomicCommit { all_voted: "all-voted", blocked: "blocked-longest-ns" });
+        let design = Design::of(Mechanism::AtomicCommit { all_voted: "all-voted", blocked: "blocked-longest-ns" })
+            .with_constants(crate::constants::TWO_PHASE_COMMIT);
         if self.settings.protocol == Protocol::ReplicatedLog { design.electing("leader") } else { design }
     }
 

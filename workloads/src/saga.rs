@@ -1,6 +1,9 @@
 //! **Sagas**: orders of three steps, each a transaction of its own: reserve the goods, charge the card, ship. Either
 //! all steps are done, or the completed ones are compensated in reverse order. Others may see intermediate states.
 
+mod isolation;
+mod transaction;
+
 use std::collections::BTreeMap;
 
 use rand::{Rng, RngExt};
@@ -8,12 +11,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use shakedown_checkers::invariants::saga::{self, Entry, SagaEvent};
 use shakedown_checkers::{
-    Anomaly, Budget, History, Operation as Recorded, OperationId, Outcome, Rule, Undecided, Value, Verdict,
+    Anomaly, Budget, History, Level, Operation as Recorded, OperationId, Outcome, Rule, Undecided, Value, Verdict,
 };
 
 use crate::reader::numbers;
 use crate::workload::Rounds;
 use crate::{Check, FinalRead, Invocation, LAST_LOOK, Reader, Workload};
+
+#[doc(hidden)]
+pub use isolation::{shows_compensation, shows_half_done};
+#[doc(hidden)]
+pub use transaction::REFUSED;
 
 /// The promise of a saga, in place of isolation.
 pub const SAGAS_WHOLE: Rule = Rule {
@@ -199,18 +207,17 @@ impl Workload for Saga {
     }
 
     fn checks(&self) -> Vec<Check> {
-        vec![Check::claim(SAGAS_WHOLE, judge)]
+        vec![
+            Check::claim(SAGAS_WHOLE, judge).following_from(&[Level::ReadCommitted]),
+            Check::claim(Level::ReadAtomic, isolation::judge_atomic).following_from(&[Level::ReadAtomic]),
+            Check::claim(Level::StrictSerializable, isolation::judge_strict),
+        ]
     }
 
     /// Counts the reads that showed a partly completed order, which a saga allows and a transaction does not.
     fn figures(&self, history: &History) -> Vec<(&'static str, u64)> {
-        let is_half_done = |look: &Recorded<'_>| {
-            let changes =
-                effects(look.result()).map(|effect| if matches!(effect, SagaEvent::Done(_)) { 1 } else { -1 });
-            (1..Step::ALL.len() as i32).contains(&changes.sum())
-        };
         let looks = history.operations().filter(|operation| operation.function() == "look");
-        vec![("seen-half-done", looks.filter(is_half_done).count() as u64)]
+        vec![("seen-half-done", looks.filter(|look| shows_half_done(*look)).count() as u64)]
     }
 }
 
@@ -257,7 +264,8 @@ fn judge(history: &History, _: &Budget) -> Verdict {
         let all_done = events.len() > Step::ALL.len() && matches!(events.last(), Some(SagaEvent::Done(_)));
         // If the client does not know how its order ended, infer it from the effects: completed if all steps are done,
         // otherwise compensated.
-        let is_done = reported.map_or(all_done, |reported| *reported == Value::text(DONE));
+        let has_failed = place.is_some_and(|place| place.outcome() == Outcome::Fail);
+        let is_done = reported.map_or(all_done && !has_failed, |reported| *reported == Value::text(DONE));
         events.push(if is_done { SagaEvent::Completed } else { SagaEvent::Aborted });
         let trace: Vec<Entry> = events.into_iter().map(|event| Entry { at: 0, saga: 0, event }).collect();
         let found = saga::check_named(&trace, &|_| format!("order {order}"));
@@ -293,7 +301,25 @@ mod tests {
     fn broken(end: crate::Outcome<SagaAnswer>, effects: &[Effect]) -> Vec<&'static str> {
         let place = (0, SagaOperation::Place { order: 7, refused: None }, end);
         let look = (1, SagaOperation::Look { order: 7, last: true }, Ok(SagaAnswer::Effects(effects.to_vec())));
-        Judged::of(&Saga::default(), &[place, look]).broken()
+        Judged::of(&Saga::default(), &[place, look]).rules.swap_remove(0).1
+    }
+
+    #[test]
+    fn transactions_show_an_order_whole_and_at_once() {
+        let whole = Step::ALL.map(Effect::Done);
+        let broken = |end, seen: &[Effect]| {
+            let look = |last, effects: &[Effect]| {
+                (1, SagaOperation::Look { order: 7, last }, Ok(SagaAnswer::Effects(effects.to_vec())))
+            };
+            let place = (0, SagaOperation::Place { order: 7, refused: None }, end);
+            Judged::of(&Saga::default(), &[place, look(false, seen), look(true, &whole)]).broken()
+        };
+
+        assert!(broken(Ok(SagaAnswer::Done), &whole).is_empty());
+        assert!(broken(Info("timeout".to_owned()), &[]).is_empty());
+        assert_eq!(broken(Ok(SagaAnswer::Done), &whole[1..]), ["fractured-read"; 2]);
+        assert_eq!(broken(Ok(SagaAnswer::Done), &[]), ["stale-read"]);
+        assert_eq!(broken(crate::Outcome::Fail(REFUSED.to_owned()), &whole), ["uncompensated-step"]);
     }
 
     #[test]

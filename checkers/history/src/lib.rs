@@ -384,6 +384,12 @@ impl History {
         self
     }
 
+    /// Moves an operation to another process, which must have no other operation at that time.
+    #[doc(hidden)]
+    pub fn set_process(&mut self, id: OperationId, process: u32) {
+        self.process[id.row()] = process;
+    }
+
     /// Replaces the timestamps of all events, in nanoseconds.
     #[must_use]
     pub fn with_times(mut self, time: impl Fn(EventPosition) -> u64) -> History {

@@ -5,6 +5,7 @@ use shakedown_checkers::levels::Level;
 use shakedown_engine::catalogue::{Pairing, pair_in, pair_mode};
 use shakedown_system::{ModeInfo, SystemWithModes};
 use shakedown_systems::quorum_cache::quorums::{ModeError, Quorums};
+use shakedown_systems::two_phase_commit::ATOMIC_COMMITMENT;
 use shakedown_systems::{
     BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, ServiceTiers,
     TwoPhaseCommit,
@@ -95,6 +96,8 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
         pair_in::<TwoPhaseCommit, _>(Bank::default(), all),
         pair_in::<TwoPhaseCommit, _>(WriteSkew::default(), all),
         pair_in::<TwoPhaseCommit, _>(LongFork::default(), all),
+        // Orders judge no claim of a mode without atomic commitment.
+        pair_in::<TwoPhaseCommit, _>(Saga::default(), |mode| mode.claims.contains(&Claim::Rule(ATOMIC_COMMITMENT))),
         pair_in::<Sagas, _>(Saga::default(), all),
         pair_in::<ServiceTiers, _>(Requests::default(), all),
         pair_in::<LockService, _>(Set, all),

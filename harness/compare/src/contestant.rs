@@ -5,8 +5,8 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::scenario::Scenario;
-use shakedown_results::comparison::{Figure, MeasuredMode, ModeRecord, Section, Situation};
-use shakedown_system::{Consensus, Design, Mechanism, ModeInfo};
+use shakedown_results::comparison::{Figure, MeasuredMode, ModeRecord, OrderCounts, Section, Situation};
+use shakedown_system::{Consensus, Constant, Design, Mechanism, ModeInfo};
 
 use super::failure::Failure;
 use super::load::{Load, Requests};
@@ -17,6 +17,7 @@ use super::statistics::{self, Selection, percentile, sorted};
 use super::totals::Measured;
 
 /// A mode with its workload.
+#[derive(Clone)]
 pub struct Contestant<'a> {
     pub pairing: &'a dyn Pairing,
     pub mode: &'a ModeInfo,
@@ -55,7 +56,24 @@ impl Contestant<'_> {
         if design.consensus.is_some() {
             sections.push(Section::Agreement);
         }
+        if self.load.as_ref().is_some_and(|load| load.requests == Requests::Orders) {
+            sections.push(Section::Orders);
+        }
         sections
+    }
+
+    /// The choices of the implementation that are not made equal, with their times in this setting.
+    pub fn constants(&self) -> Vec<String> {
+        let design = self.design();
+        let slowdown = self.setting.terms(design).slowdown();
+
+        let words = |constant: &Constant| match *constant {
+            Constant::Time(what, time) => Some(format!("{what} {} ms", slowdown.to_simulated(time.as_millis() as u64))),
+            Constant::Count(what, count) => Some(format!("{what}: {count}")),
+            Constant::Behaviour(what) => Some(what.to_owned()),
+            _ => None,
+        };
+        design.constants.iter().filter_map(words).collect()
     }
 
     /// The index of the situation whose first run shows how a lock or the role of primary changes hands.
@@ -91,6 +109,7 @@ impl Contestant<'_> {
         Results {
             mode: self.mode,
             totals,
+            orders: OrderCounts::default(),
             timeline_situation: self.timeline_situation(),
             tests: self.tests().into_iter().map(|test| (test, Vec::new())).collect(),
         }
@@ -101,6 +120,7 @@ impl Contestant<'_> {
 pub struct Results<'a> {
     mode: &'a ModeInfo,
     totals: Measured,
+    orders: OrderCounts,
     timeline_situation: Option<usize>,
     tests: Vec<(LoadTest<'a>, Vec<Sample>)>,
 }
@@ -118,6 +138,9 @@ impl Results<'_> {
         self.totals.add_verdict(judged);
         if *test.failure == Failure::None {
             self.totals.add_traffic(judged, &test.measured());
+            if test.load.requests == Requests::Orders {
+                crate::orders::count(&mut self.orders, &judged.execution.history, &test.measured());
+            }
         }
         if Some(situation) == self.timeline_situation && samples.is_empty() {
             self.totals.draw_timeline(judged);
@@ -136,7 +159,10 @@ impl Results<'_> {
         let Some((first, _)) = self.tests.first() else {
             return MeasuredMode { record, headline, ..MeasuredMode::default() };
         };
-        record.client_waits_ms = record.client_waits_ms.map(|time| time * f64::from(first.setting.timeout_factor));
+        record.client_waits_ms = Some(first.setting.policy.timeout_ms as f64);
+        if first.load.requests == Requests::Orders {
+            self.orders.record_in(&mut record);
+        }
 
         let situations: Vec<Situation> =
             self.tests.iter().map(|(test, samples)| statistics::situation(samples, test)).collect();

@@ -68,7 +68,7 @@ mod tests {
         let design = Design::of(Mechanism::Lock { server: "arbiter", resource: "printer" });
         let expected = [Failure::Partition(None), Failure::Node(Some("arbiter".to_owned())), Failure::Pause];
 
-        assert_eq!(failures(design, &[], &Setting::new(4, 2, None, None)), expected);
+        assert_eq!(failures(design, &[], &Setting::new(4, 2, Default::default())), expected);
         assert_eq!(node_names(design, 4), ["n1", "n2", "arbiter", "printer"]);
     }
 

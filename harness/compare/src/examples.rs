@@ -24,15 +24,22 @@ use shakedown_engine::scenario::Scenario;
 use shakedown_results::VerdictWord;
 use shakedown_results::comparison::{ExampleRecord, ModeRecord};
 
-use super::guarantees::{breach, example, is_listed};
+use super::guarantees::{add_failure, breach, example, is_listed};
 use kept::Kept;
 use trial::Trial;
 
 /// Finds a minimal run for each guarantee that the mode does not promise, and makes it the guarantee's example. Returns
-/// the runs that the examples name.
+/// the runs that the examples name. A run that breaks a promise counts against the mode.
 pub fn complete(pairings: &[Box<dyn Pairing>], mode: &mut ModeRecord) -> Vec<JudgedRun> {
     let Some(trial) = Trial::new(pairings, &mode.system, &mode.mode) else { return Vec::new() };
-    Examples::find(&trial, mode).record_in(mode)
+    let mut runs = Examples::find(&trial, mode).record_in(mode);
+
+    if let Some(mut failure) = trial.failure.into_inner() {
+        add_failure(mode, &failure.record);
+        failure.explain();
+        runs.push(failure);
+    }
+    runs
 }
 
 /// Like [`complete`], for a real system. The examples come from its `measured` runs, and from one ordinary run, whose
@@ -43,8 +50,12 @@ pub fn of_real(
     mode: &mut ModeRecord,
 ) -> Result<Vec<JudgedRun>, PlanError> {
     let ordinary = pairing.run(pairing.draw(&Scenario::new(&mode.system, &mode.mode), 0)?)?;
-    mode.failed += usize::from(ordinary.record.verdict == VerdictWord::Invalid);
     let mut runs = BTreeMap::new();
+    if ordinary.record.verdict == VerdictWord::Invalid {
+        add_failure(mode, &ordinary.record);
+        runs.insert(&ordinary.record.run, &ordinary);
+    }
+
     for guarantee in &mut mode.guarantees {
         let mut all = measured.iter().chain([&ordinary]);
         let Some((run, anomaly)) = all.find_map(|run| Some((run, breach(&run.record, &guarantee.name)?))) else {

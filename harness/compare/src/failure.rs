@@ -120,10 +120,14 @@ impl Failure {
             Failure::Region(region) => format!("all nodes in {region} are down"),
             Failure::Partition(Some(region)) => format!("{region} is cut off, with its clients"),
             Failure::Partition(None) => "a minority of the nodes is cut off, with half of the clients".to_owned(),
-            Failure::SlowNode => format!("one node works only once in {} ms, {in_turn}", setting.scaled(STILL_MS)),
+            Failure::SlowNode => {
+                format!("one node works only once in {} ms, {in_turn}", STILL_MS * setting.network_factor)
+            }
             Failure::Bridge => "one follower reaches all nodes, which do not reach each other".to_owned(),
             Failure::Coordinator { .. } => "a coordinator dies after the last vote".to_owned(),
-            Failure::Pause => format!("the leader or lock holder is paused twice for {} ms", setting.scaled(PAUSE_MS)),
+            Failure::Pause => {
+                format!("the leader or lock holder is paused twice for {} ms", PAUSE_MS * setting.network_factor)
+            }
         }
     }
 
@@ -192,7 +196,7 @@ impl Failure {
                 vec![throughout(FaultKind::Partition(Partition { sides }))]
             }
             Failure::SlowNode => {
-                let slow = SlowNode { nodes: vec![nodes[turn].clone()], still_ms: setting.scaled(STILL_MS) };
+                let slow = SlowNode { nodes: vec![nodes[turn].clone()], still_ms: STILL_MS * setting.network_factor };
                 vec![throughout(FaultKind::SlowNode(slow))]
             }
             Failure::Bridge => bridges(nodes, &nodes[1 + turn % (nodes.len() - 1)]).map(throughout).collect(),
@@ -227,7 +231,7 @@ fn pauses(setting: &Setting, mode: &ModeInfo, leader: &str) -> [Timed; 2] {
             }
             _ => (leader, Moment::At { at_ms: setting.failure().start + u64::from(nth) * setting.failure_ms / 2 }),
         };
-        (begins, setting.scaled(PAUSE_MS), FaultKind::Pause(Pause { nodes: vec![target.to_owned()] }))
+        (begins, PAUSE_MS * setting.network_factor, FaultKind::Pause(Pause { nodes: vec![target.to_owned()] }))
     })
 }
 

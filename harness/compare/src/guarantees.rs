@@ -10,6 +10,7 @@ use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord};
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_systems::quorum_cache::staleness::BOUNDED;
+use shakedown_workloads::saga::SAGAS_WHOLE;
 
 pub const WRITES_KEPT: &str = shakedown_workloads::set::WRITES_KEPT.name;
 pub(crate) const STALENESS_BOUNDED: &str = BOUNDED.name;
@@ -51,6 +52,7 @@ const IMPLICATIONS: &[(&str, &str)] = &[
     (WRITES_KEPT, "copied-writes-kept"),
     ("strong-convergence", "eventual"),
     ("read-committed", "keys-read-committed"),
+    ("atomic-commitment", SAGAS_WHOLE.name),
 ];
 
 /// A pairing describes only the modes that serve its workload, but the columns depend on all modes of a system.
@@ -74,6 +76,10 @@ pub fn names(system: &SystemInfo) -> Vec<&'static str> {
         || built_in(&system.name).next().is_none();
     let mut names = match levels().next() {
         _ if levels().any(Level::is_transactional) => OF_TRANSACTIONS.to_vec(),
+        // A half-done order breaks the levels down to read atomic.
+        _ if claims.contains(&SAGAS_WHOLE.into()) => {
+            OF_TRANSACTIONS.iter().copied().filter(|name| covers(name, Level::ReadAtomic.name())).collect()
+        }
         _ if is_store => OF_STORES.to_vec(),
         Some(level) => vec![level.name(), WRITES_KEPT],
         None => Vec::new(),
@@ -114,6 +120,26 @@ pub fn add_implied(record: &mut ModeRecord, mode: &ModeInfo, need: &[String]) {
     for name in need.iter().filter(|name| promises && is_promised(mode, name)) {
         if record.guarantees.iter().all(|known| known.name != *name) {
             record.guarantees.push(GuaranteeRecord { name: name.clone(), claimed: true, ..Default::default() });
+        }
+    }
+}
+
+/// Counts a failed run from outside the measurement against a mode. The examples name the run, which the caller saves.
+pub fn add_failure(mode: &mut ModeRecord, run: &RunRecord) {
+    mode.runs += 1;
+    mode.failed += 1;
+
+    let mut row = Guarantees { promises: true, records: mode.guarantees.clone() };
+    row.records.retain(|guarantee| guarantee.claimed);
+    row.records.iter_mut().for_each(|guarantee| guarantee.example = None);
+    row.add(run);
+
+    for mut broken in row.records {
+        let Some(example) = &mut broken.example else { continue };
+        example.run = Some(run.run.clone());
+        match mode.guarantees.iter_mut().find(|known| known.name == broken.name) {
+            Some(known) => *known = broken,
+            None => mode.guarantees.push(broken),
         }
     }
 }

@@ -22,6 +22,7 @@ pub mod failure;
 pub mod guarantees;
 #[doc(hidden)]
 pub mod load;
+mod orders;
 #[doc(hidden)]
 pub mod plans;
 mod rollouts;
@@ -30,6 +31,8 @@ mod sample;
 pub mod setting;
 mod statistics;
 mod totals;
+#[doc(hidden)]
+pub mod variations;
 
 #[doc(hidden)]
 pub use plans::SamePlans;

@@ -10,10 +10,20 @@ use shakedown_engine::chance::Seed;
 use shakedown_engine::plan::{ClientPlan, Step};
 use shakedown_results::comparison::LoadRecord;
 use shakedown_workloads::txn::{self, Contention, Transaction};
-use shakedown_workloads::{OpenLoad, RegistersOperation, SagaOperation, SetOperation};
+use shakedown_workloads::{RegistersOperation, SagaOperation, SetOperation, saga};
 
-/// The most requests in one run, whose history and trace stay in memory.
-const MOST_REQUESTS: f64 = 150_000.0;
+/// The most requests in a second.
+pub const MOST_RATE: f64 = 50_000.0;
+/// The card of every tenth order is declined, after its goods were reserved.
+const DECLINED: u32 = 10;
+/// A read asks for one of the orders of this many [steps](Timing::step_ms), so that some are still under way.
+const RECENT_STEPS: f64 = 8.0;
+/// The steps in which a new connection finds the leader, opens its session and writes, and then reads.
+const OPENING_STEPS: [u64; 2] = [8, 12];
+/// A larger burst of new connections could overflow the port of a node.
+const OPENED_PER_MS: usize = 200;
+/// The most requests in one run, whose history and trace stay in memory. Each takes about 6 KB.
+pub const MOST_REQUESTS: f64 = 400_000.0;
 /// The most elements that the reads of one run may return, where values are growing lists.
 const MOST_ELEMENTS: f64 = 8_000_000.0;
 /// The most registers that the final reads visit even if nobody used them.
@@ -21,16 +31,17 @@ const FINAL_REGISTERS: u32 = 2_000;
 /// The most lists that one final read visits, and that the probes write.
 const FINAL_LISTS: u32 = 100;
 
-/// A workload for which a load can be generated. A mode runs the first one that it serves.
+/// A workload for which a load can be generated, in the order of the tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Requests {
     Registers,
-    Transactions,
     Orders,
+    Transactions,
     Set,
 }
 
 impl Requests {
+    /// A mode runs the first one that it serves.
     pub const ALL: [Requests; 4] = [Requests::Registers, Requests::Transactions, Requests::Orders, Requests::Set];
 
     /// The name of the workload.
@@ -62,12 +73,23 @@ pub struct Load {
     weights: Vec<f64>,
 }
 
+/// The times of a load, in milliseconds.
+pub struct Timing {
+    pub time: Range<u64>,
+    /// The final reads visit the keys that are written first from this time on.
+    pub watched_ms: u64,
+    /// The longest round trip with a sync.
+    pub step_ms: u64,
+}
+
 /// A request before it is turned into an operation of the workload.
 struct Arrival {
     at_ms: u64,
     is_read: bool,
     /// The ranks of two keys. Only transactions use the second one.
     keys: [usize; 2],
+    /// For a read of an order, the number of later orders.
+    age: u32,
 }
 
 impl Load {
@@ -95,7 +117,7 @@ impl Load {
             Requests::Registers | Requests::Orders => 0.0,
         };
         let requests = (MOST_ELEMENTS / elements_per_pair).sqrt().min(MOST_REQUESTS);
-        (requests * 1e3 / milliseconds as f64).min(OpenLoad::MAX_RATE.into())
+        (requests * 1e3 / milliseconds as f64).min(MOST_RATE)
     }
 
     /// The probability that two requests have the same key.
@@ -105,12 +127,18 @@ impl Load {
         self.weights.iter().zip(before).map(|(sum, before)| ((sum - before) / total).powi(2)).sum()
     }
 
-    /// Returns the parameters of the workload and the operations of each client. The final reads visit the keys that
-    /// are written first from `watched_ms` on.
-    pub fn draw(&self, seed: u64, clients: usize, time: Range<u64>, watched_ms: u64) -> (Json, Vec<ClientPlan>) {
+    /// Returns the parameters of the workload and the operations of each client.
+    pub fn draw(&self, seed: u64, clients: usize, mut timing: Timing) -> (Json, Vec<ClientPlan>) {
         let chance = &mut Seed(seed).stream("compare/load");
-        let arrivals = self.arrivals(&time, chance);
-        let numbers = number_keys(&arrivals, watched_ms);
+        let mut arrivals = Vec::new();
+        // Only the stores of registers have sessions.
+        if self.requests == Requests::Registers {
+            arrivals = self.opening(clients, &timing, chance);
+            timing.time.start += OPENING_STEPS[1] * timing.step_ms;
+        }
+        arrivals.extend(self.arrivals(&timing, chance));
+
+        let numbers = number_keys(&arrivals, timing.watched_ms);
         let mut plans = vec![(0, ClientPlan { operations: Vec::new() }); clients];
         let (mut writes, mut order): (u32, Vec<usize>) = (0, (0..clients).collect());
         for (nth, arrival) in arrivals.iter().enumerate() {
@@ -119,7 +147,7 @@ impl Load {
                 order.shuffle(chance);
             }
             writes += u32::from(!arrival.is_read);
-            let operation = self.operation(arrival.is_read, arrival.keys.map(|rank| numbers[&rank]), writes);
+            let operation = self.operation(arrival, arrival.keys.map(|rank| numbers[&rank]), writes);
             let (last_ms, plan) = &mut plans[order[nth % clients]];
             plan.operations.push(Step { after_ms: arrival.at_ms - *last_ms, operation });
             *last_ms = arrival.at_ms;
@@ -134,15 +162,37 @@ impl Load {
         (parameters, plans.into_iter().map(|(_, plan)| plan).collect())
     }
 
+    /// A write and a read on as many connections as requests of three steps need. A connection that is opened later pays
+    /// for its session and the search for the leader, which would set the p99.
+    fn opening(&self, clients: usize, timing: &Timing, chance: &mut impl Rng) -> Vec<Arrival> {
+        let open_requests = self.record.rate / 1e3 * 3.0 * timing.step_ms as f64;
+        let connections = (open_requests as usize + clients).next_multiple_of(clients);
+
+        let mut arrivals = Vec::new();
+        for (steps, is_read) in [(0, self.record.reads == 1.0), (OPENING_STEPS[0], true)] {
+            let at_ms = timing.time.start + steps * timing.step_ms;
+            arrivals.extend((0..connections).map(|nth| Arrival {
+                at_ms: at_ms + (nth / OPENED_PER_MS).min(timing.step_ms as usize) as u64,
+                is_read,
+                keys: [self.draw_rank(chance); 2],
+                age: 0,
+            }));
+        }
+        arrivals
+    }
+
     /// One request arrives at some time in each interval.
-    fn arrivals(&self, time: &Range<u64>, chance: &mut impl Rng) -> Vec<Arrival> {
+    fn arrivals(&self, timing: &Timing, chance: &mut impl Rng) -> Vec<Arrival> {
+        let time = &timing.time;
+        let recent_orders = self.record.rate * (1.0 - self.record.reads) / 1e3 * RECENT_STEPS * timing.step_ms as f64;
         let interval_ms = 1e3 / self.record.rate;
         let arrival = |nth: u32| {
             let at_ms = time.start + ((f64::from(nth) + chance.random::<f64>()) * interval_ms) as u64;
             let is_read = chance.random_bool(self.record.reads);
             let first = self.draw_rank(chance);
             let second = if self.requests == Requests::Transactions { self.draw_rank(chance) } else { first };
-            Arrival { at_ms, is_read, keys: [first, second] }
+            let age = if self.requests == Requests::Orders { chance.random::<f64>() * recent_orders } else { 0.0 };
+            Arrival { at_ms, is_read, keys: [first, second], age: age as u32 }
         };
         (0..).map(arrival).take_while(|arrival| arrival.at_ms < time.end).collect()
     }
@@ -153,15 +203,21 @@ impl Load {
     }
 
     /// `writes` counts the writes so far, including this one, so it is a unique value.
-    fn operation(&self, is_read: bool, keys: [u32; 2], writes: u32) -> Json {
+    fn operation(&self, arrival: &Arrival, keys: [u32; 2], writes: u32) -> Json {
+        let Arrival { is_read, age, .. } = *arrival;
         let (key, value) = (keys[0], i64::from(writes));
         match (self.requests, is_read) {
             (Requests::Registers, true) => json!(RegistersOperation::Read { key }),
             (Requests::Registers, false) => json!(RegistersOperation::Write { key, value }),
             (Requests::Set, true) => json!(SetOperation::Read),
             (Requests::Set, false) => json!(SetOperation::Add { element: value }),
-            (Requests::Orders, true) => json!(SagaOperation::Look { order: writes.saturating_sub(1), last: false }),
-            (Requests::Orders, false) => json!(SagaOperation::Place { order: writes - 1, refused: None }),
+            (Requests::Orders, true) => {
+                json!(SagaOperation::Look { order: writes.saturating_sub(1 + age), last: false })
+            }
+            (Requests::Orders, false) => {
+                let refused = writes.is_multiple_of(DECLINED).then_some(saga::Step::Charge);
+                json!(SagaOperation::Place { order: writes - 1, refused })
+            }
             (Requests::Transactions, _) => {
                 let keys = &keys[..if keys[0] == keys[1] { 1 } else { 2 }];
                 let appends = keys.iter().filter(|_| !is_read).map(|key| txn::Step::Append(*key, value));
@@ -189,11 +245,12 @@ mod tests {
     #[test]
     fn requests_follow_the_rate_the_mix_and_the_skew() {
         let record = LoadRecord { rate: 1_500.0, reads: 0.9, keys: Some(3), skew: 1.0 };
-        let (_, clients) = Load::new(Requests::Registers, record).draw(1, 4, 500..10_500, 0);
+        let (_, clients) =
+            Load::new(Requests::Registers, record).draw(1, 4, Timing { time: 500..10_500, watched_ms: 0, step_ms: 0 });
         let all: Vec<&Json> =
             clients.iter().flat_map(|client| &client.operations).map(|step| &step.operation).collect();
         let share = |field: &str, value: Json| all.iter().filter(|step| step[field] == value).count() as f64 / 15e3;
-        assert_eq!(all.len(), 15_000);
+        assert_eq!(all.len(), 15_000 + 2 * 4);
         assert!((share("f", "read".into()) - 0.9).abs() < 0.01);
         let mut keys = [0, 1, 2].map(|key| share("key", key.into()));
         keys.sort_by(f64::total_cmp);
@@ -201,7 +258,7 @@ mod tests {
         assert!(keys.iter().zip([2.0, 3.0, 6.0]).all(|(share, of_11)| (share - of_11 / 11.0).abs() < 0.02), "{keys:?}");
         for client in &clients {
             let last: u64 = client.operations.iter().map(|step| step.after_ms).sum();
-            assert!(client.operations.len() == 3_750 && (10_497..10_500).contains(&last), "{last}");
+            assert!(client.operations.len() == 3_752 && (10_497..10_500).contains(&last), "{last}");
         }
     }
 }

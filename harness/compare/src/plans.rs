@@ -13,7 +13,7 @@ use shakedown_system::{ComparedUnder, Design, Mechanism, ModeInfo};
 use shakedown_workloads::OpenLoad;
 
 use super::failure::{Failure, Timed};
-use super::load::Load;
+use super::load::{Load, Timing};
 use super::setting::Setting;
 
 /// A pairing whose plans apply a load and a failure.
@@ -88,8 +88,8 @@ impl Replanned for LoadTest<'_> {
         let watched_ms = setting.failure().start - setting.scaled(20);
         // Read-only transactions prepare nothing, so they would not block.
         let writes = failure.hits_coordinator().then(|| load.without_reads());
-        let (parameters, clients) =
-            writes.as_ref().unwrap_or(load).draw(seed, setting.clients(&load.record), self.loaded(), watched_ms);
+        let timing = Timing { time: self.loaded(), watched_ms, step_ms: setting.step_ms() };
+        let (parameters, clients) = writes.as_ref().unwrap_or(load).draw(seed, setting.clients(&load.record), timing);
         let failure = failure.to_string().replace(':', "-");
         let origin = Origin::of(&usual);
         let mut plan = Plan {
@@ -100,7 +100,7 @@ impl Replanned for LoadTest<'_> {
             latency_ms: setting.latency_ms(),
             sync_ms: setting.sync_ms,
             stop_ms: self.loaded().end,
-            recovery_ms: setting.scaled(usual.recovery_ms),
+            recovery_ms: setting.scaled(usual.recovery_ms) + setting.policy.patience_ms(),
             quiet_ms: setting.scaled(usual.quiet_ms),
             faults: numbered(faults.into_iter().chain(self.preparation(&nodes, turn)), seed),
             healed: nodes.clone(),
@@ -109,6 +109,7 @@ impl Replanned for LoadTest<'_> {
             ..usual
         };
         origin.inspect(|origin| origin.record_in(&mut plan));
+        setting.terms(design).record_in(&mut plan);
         plan.with_deployment(&deployment)
     }
 }

@@ -11,9 +11,13 @@ use shakedown_engine::plan::{Deployment, Plan};
 use shakedown_engine::runner::{Execution, MILLISECOND};
 use shakedown_results::RunRecord;
 use shakedown_system::Mechanism;
+use shakedown_workloads::saga;
 
 use super::load::Requests;
 use super::plans::LoadTest;
+
+/// Fewer writes in a row may all have gone to the one dead node.
+const LEAST_WAITING: usize = 5;
 
 /// A request. Times are in milliseconds.
 #[derive(Clone, Copy, Debug)]
@@ -97,17 +101,43 @@ impl Sample {
     }
 
     /// The longest part of this time in which a write was waiting and none was acknowledged.
-    pub fn write_outage(&self, time: &Range<u64>) -> u64 {
+    ///
+    /// A wait below `least_ms` is latency. Only the waits of the region that is served next prove an outage: otherwise
+    /// it may just have sent nothing, while the clients of another region waited for a dead node.
+    pub fn write_outage(&self, time: &Range<u64>, least_ms: u64) -> u64 {
         let writes: Vec<&Request> = self.requests.iter().filter(|request| !request.is_read).collect();
-        let acknowledged =
-            writes.iter().filter_map(|write| Some(write.at + write.latency?)).filter(|at| time.contains(at));
-        let mut moments: Vec<u64> = acknowledged.chain([time.start, time.end]).collect();
-        moments.sort_unstable();
-        // Until the next write arrives, a gap says nothing about the system.
-        let next_arrival =
-            |from: u64| writes.get(writes.partition_point(|write| write.at < from)).map(|write| write.at);
-        moments.windows(2).filter_map(|pair| pair[1].checked_sub(next_arrival(pair[0])?)).max().unwrap_or(0)
+        let acknowledged = writes.iter().filter_map(|write| Some((write.at + write.latency?, Some(write.region))));
+        let mut ends: Vec<_> = acknowledged.filter(|(at, _)| *at >= time.start).chain([(u64::MAX, None)]).collect();
+        ends.sort_unstable();
+
+        let mut longest = 0;
+        let mut from = time.start;
+        for (at, region) in ends {
+            let until = at.min(time.end);
+            let later = &writes[writes.partition_point(|write| write.at < from)..];
+            let is_local = |write: &&&Request| region.is_none_or(|region| region == write.region);
+
+            if later.iter().take_while(|write| write.at + least_ms <= until).any(|write| is_local(&write)) {
+                let gap = later[0].at..until;
+                let local = writes.iter().filter(is_local).filter(|write| time.contains(&write.at));
+                if !may_be_chance(&gap, local.copied()) {
+                    longest = longest.max(gap.end - gap.start);
+                }
+            }
+            from = until;
+        }
+        longest
     }
+}
+
+/// True if writes outside a gap wait so often, as for a dead shard, that those within it could all do so by chance.
+fn may_be_chance<'a>(gap: &Range<u64>, writes: impl Iterator<Item = &'a Request>) -> bool {
+    let (within, outside): (Vec<&Request>, Vec<&Request>) = writes.partition(|write| gap.contains(&write.at));
+    let waited = outside.iter().filter(|write| write.latency.is_none_or(|time| time >= gap.end - gap.start)).count();
+
+    let share = waited as f64 / outside.len().max(1) as f64;
+    let expected_streaks = (outside.len() - waited) as f64 * share.powi(within.len() as i32);
+    expected_streaks > 0.01 || within.len() < LEAST_WAITING
 }
 
 /// The lost writes that the system counts. Final reads do not show those that were overwritten later.
@@ -149,11 +179,12 @@ fn leader<'a>(judged: &'a JudgedRun, test: &LoadTest<'_>) -> Option<&'a str> {
     judged.plan.nodes.get(taken.host).map(String::as_str)
 }
 
-/// The time at which an operation was answered. A `cas` that fails counts too: its client learned the value.
+/// The time at which an operation was answered. A `cas` that fails counts too, since its client learned the value, and
+/// so does an order that is declined.
 pub fn answered(operation: &Operation<'_>) -> Option<u64> {
     let is_answer = match operation.outcome() {
         Outcome::Ok => true,
-        Outcome::Fail => operation.function() == "cas",
+        Outcome::Fail => operation.function() == "cas" || operation.error() == Some(&Value::text(saga::REFUSED)),
         Outcome::Info => false,
     };
     operation.completed_at().filter(|_| is_answer)
@@ -174,17 +205,28 @@ mod tests {
 
     #[test]
     fn an_outage_lasts_from_the_arrival_of_a_write_to_the_next_acknowledgement() {
-        let request = |(at, latency, is_read)| Request {
-            at,
-            latency,
-            is_read,
-            region: 0,
-            is_in_minority: false,
-            staleness: None,
+        let outage = |write: fn(u64) -> (bool, usize)| {
+            let request = |nth| {
+                let (is_answered, region) = write(nth);
+                let latency = is_answered.then_some(5);
+                Request { at: 10 * nth, latency, is_read: false, region, is_in_minority: false, staleness: None }
+            };
+            let requests = (0..200).map(request).collect();
+            Sample { requests, lost_writes: None, blocked_ms: None, leader: None }.write_outage(&(0..2_000), 30)
         };
-        let requests = [(100, Some(10), false), (200, None, false), (300, Some(5), true), (400, Some(210), false)];
-        let sample =
-            Sample { requests: requests.map(request).into(), lost_writes: None, blocked_ms: None, leader: None };
-        assert_eq!([0..2_000, 0..300, 700..900].map(|time| sample.write_outage(&time)), [410, 100, 0]);
+
+        assert_eq!(outage(|nth| (!(50..90).contains(&nth), 0)), 405);
+        assert_eq!(outage(|nth| (nth < 150, 0)), 500, "until the end");
+        assert_eq!(outage(|_| (true, 0)), 0, "latency");
+        assert_eq!(outage(|nth| (!(50..53).contains(&nth), 0)), 0, "a few writes");
+        assert_eq!(
+            outage(|nth| (!(50..90).contains(&nth), usize::from(nth >= 90))),
+            0,
+            "the other region never waited"
+        );
+
+        // Every second write goes to a dead shard.
+        assert_eq!(outage(|nth| (nth % 2 == 0 && !(51..58).contains(&nth), 0)), 0);
+        assert_eq!(outage(|nth| (nth % 2 == 0 && !(51..90).contains(&nth), 0)), 395);
     }
 }

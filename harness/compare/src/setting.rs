@@ -10,8 +10,9 @@
 
 use std::ops::Range;
 
-use shakedown_engine::plan::{Deployment, Region, Regions};
+use shakedown_engine::plan::{Deployment, EqualTerms, NextNode, Policy, Region, Regions};
 use shakedown_results::comparison::LoadRecord;
+use shakedown_system::Design;
 
 /// The durations of the phases before the timeout factor applies, in milliseconds.
 const ELECTION_MS: u64 = 450;
@@ -24,47 +25,128 @@ const TIME_MS: u64 = 2_000;
 /// The number of writes that a client sends in the warm-up, on average.
 const WARMING_REQUESTS: f64 = 2.0;
 
-/// The syncs that timeouts allow for. A node that saves a snapshot syncs several times before it answers again.
+/// The syncs that timeouts allow for. A transaction waits for several, each of which may queue behind another.
 const SYNCS: u64 = 4;
+
+/// The default policy before the network's factor applies. It is that of `raft-kv`.
+const DETECT_MS: u64 = 150;
+const TIMEOUT_MS: u64 = 120;
+const RETRIES: u32 = 6;
+
+/// The ports of a host of clients.
+const PORTS: f64 = 56_000.0;
+
+/// The default round trip without regions.
+pub const RTT_MS: u64 = 4;
 
 /// The default deadline without regions, in milliseconds.
 pub const DEADLINE_MS: u64 = 400;
 /// The round trips that the default deadline adds, since a distributed transaction needs several.
 const ROUND_TRIPS: u64 = 5;
 
+/// The network and the disks. Times are in milliseconds.
+#[derive(Clone, Debug, Default)]
+pub struct Hardware {
+    pub regions: Option<Regions>,
+    /// The round trip without regions, which is even.
+    pub rtt_ms: Option<u64>,
+    /// The least and the greatest duration of a sync.
+    pub sync_ms: Option<[u64; 2]>,
+}
+
 /// The settings of a comparison, except for the load and the failures. Times are in milliseconds.
 #[derive(Clone, Debug)]
 pub struct Setting {
     pub nodes: usize,
-    clients: usize,
+    /// The most clients.
+    pub clients: usize,
     pub regions: Option<Regions>,
+    /// The longest round trip.
+    pub rtt_ms: u64,
     /// The index of the region that has the first node in all plans.
     pub leader: Option<usize>,
     pub sync_ms: [u64; 2],
-    /// See [`Deployment::timeout_factor`].
-    pub timeout_factor: u32,
+    /// The factor by which the network and the disks lengthen all default times.
+    pub network_factor: u64,
+    pub policy: Policy,
     pub deadline_ms: u64,
     /// The measured time without a failure.
     pub time_ms: u64,
     pub failure_ms: u64,
+    /// True if the load around the measured times is cut short, to save memory.
+    pub is_brief: bool,
 }
 
 impl Setting {
     /// Creates a setting whose times suit the latencies.
-    pub fn new(nodes: usize, clients: usize, regions: Option<Regions>, sync_ms: Option<u64>) -> Setting {
-        let network = regions.clone().unwrap_or_default();
-        let timeout_factor = network.timeout_factor(SYNCS * sync_ms.unwrap_or(0));
-        let slowest = network.longest_rtt_ms() + sync_ms.unwrap_or(0);
+    pub fn new(nodes: usize, clients: usize, hardware: Hardware) -> Setting {
+        let Hardware { regions, rtt_ms, sync_ms } = hardware;
+        let rtt_ms = regions.as_ref().map_or(rtt_ms.unwrap_or(RTT_MS), |regions| regions.longest_rtt_ms().max(2));
+        let slowest_sync = sync_ms.map_or(0, |[_, most]| most);
+        let factor = u64::from(Regions::default().timeout_factor(rtt_ms + SYNCS * slowest_sync));
+
         Setting {
             nodes,
             clients,
             regions,
+            rtt_ms,
             leader: None,
-            sync_ms: sync_ms.map_or([0, 1], |time| [time, time]),
-            timeout_factor,
-            deadline_ms: DEADLINE_MS + (ROUND_TRIPS * slowest + 50) / 100 * 100,
-            time_ms: TIME_MS * u64::from(timeout_factor),
-            failure_ms: FAILURE_MS * u64::from(timeout_factor),
+            sync_ms: sync_ms.unwrap_or([0, 1]),
+            network_factor: factor,
+            policy: Policy {
+                timeout_ms: TIMEOUT_MS * factor,
+                retries: RETRIES,
+                next_node: NextNode::Nearest,
+                detect_ms: DETECT_MS * factor,
+            },
+            deadline_ms: DEADLINE_MS + (ROUND_TRIPS * (rtt_ms + slowest_sync) + 50) / 100 * 100,
+            time_ms: TIME_MS * factor,
+            failure_ms: FAILURE_MS * factor,
+            is_brief: false,
+        }
+    }
+
+    /// See [`Deployment::timeout_factor`].
+    pub fn timeout_factor(&self) -> u32 {
+        self.network_factor.max(self.policy.detect_ms.div_ceil(DETECT_MS)) as u32
+    }
+
+    /// The longest round trip with a sync.
+    pub fn step_ms(&self) -> u64 {
+        self.rtt_ms + self.sync_ms[1]
+    }
+
+    /// With a shorter time to detect a failure, elections would not finish.
+    pub fn least_detect_ms(&self) -> u64 {
+        (4 * self.step_ms()).max(DETECT_MS / 3)
+    }
+
+    /// With a shorter timeout, writes of three round trips would not be answered.
+    pub fn least_timeout_ms(&self) -> u64 {
+        4 * self.step_ms()
+    }
+
+    /// The duration of a failure in which a failover ends, also with twice the timeouts.
+    pub fn failover_ms(&self) -> u64 {
+        6 * self.policy.detect_ms + 4 * self.policy.timeout_ms
+    }
+
+    /// The shortest failure whose figures include the end of a failover.
+    pub fn least_failure_ms(&self) -> u64 {
+        self.deadline_ms + (2 * self.policy.detect_ms + self.policy.timeout_ms).max(self.deadline_ms)
+    }
+
+    /// A shorter wait for a write is its latency, and no outage.
+    pub fn least_outage_ms(&self) -> u64 {
+        TIMEOUT_MS * self.network_factor / 2
+    }
+
+    /// The terms of a mode's runs.
+    pub fn terms(&self, design: Design) -> EqualTerms {
+        EqualTerms {
+            policy: self.policy,
+            own_detect_ms: design.detects_after.map_or(DETECT_MS, |time| time.as_millis() as u64),
+            has_zones: self.regions.is_some(),
         }
     }
 
@@ -72,7 +154,7 @@ impl Setting {
     /// would not have opened their session in the warm-up, and the figures would show that instead of the protocol.
     pub fn clients(&self, load: &LoadRecord) -> usize {
         let rate = if load.reads < 1.0 { load.rate * (1.0 - load.reads) } else { load.rate };
-        let warmed = (rate * self.scaled(WARM_UP_MS) as f64 / 1e3 / WARMING_REQUESTS) as usize;
+        let warmed = (rate * (WARM_UP_MS * self.network_factor) as f64 / 1e3 / WARMING_REQUESTS) as usize;
         self.clients
             .min(warmed)
             .max(1)
@@ -81,7 +163,17 @@ impl Setting {
 
     /// Lengthens a time by the timeout factor.
     pub fn scaled(&self, milliseconds: u64) -> u64 {
-        milliseconds * u64::from(self.timeout_factor)
+        milliseconds * u64::from(self.timeout_factor())
+    }
+
+    fn margin(&self, milliseconds: u64) -> u64 {
+        milliseconds * self.network_factor / if self.is_brief { 10 } else { 1 }
+    }
+
+    /// The highest rate at which the clients' hosts have a port for each request that waits in a failure.
+    pub fn most_rate_in_failure(&self) -> f64 {
+        let hosts = self.regions.as_ref().map_or(2, |regions| regions.sizes().len());
+        PORTS * hosts as f64 * 1e3 / self.failure_ms.min(self.policy.patience_ms()) as f64
     }
 
     /// The arrival of the first request.
@@ -91,12 +183,12 @@ impl Setting {
 
     /// The measured time of a run without a failure.
     pub fn calm(&self) -> Range<u64> {
-        let start = self.scaled(ELECTION_MS + WARM_UP_MS);
+        let start = self.load_begins() + WARM_UP_MS * self.network_factor;
         start..start + self.time_ms
     }
 
     pub fn failure(&self) -> Range<u64> {
-        let start = self.calm().start + self.scaled(BEFORE_MS);
+        let start = self.calm().start + self.margin(BEFORE_MS);
         start..start + self.failure_ms
     }
 
@@ -107,12 +199,12 @@ impl Setting {
 
     /// The end of the load in a run with a failure.
     pub fn after_failure(&self) -> u64 {
-        self.failure().end + self.scaled(AFTER_MS)
+        self.failure().end + self.margin(AFTER_MS)
     }
 
-    /// The duration of the longest run.
-    pub fn longest_ms(&self) -> u64 {
-        self.after_failure().max(self.calm().end)
+    /// The duration of the longest load.
+    pub fn longest_ms(&self, has_failures: bool) -> u64 {
+        self.calm().end.max(if has_failures { self.after_failure() } else { 0 }) - self.load_begins()
     }
 
     /// The names of the regions.
@@ -128,16 +220,24 @@ impl Setting {
     }
 
     /// Places the nodes. Each `turn` moves the first node, which leads, to the next place. Consecutive places are in
-    /// different regions, so that a few turns already cover all of them.
+    /// different regions, so that a few turns already cover all of them. With a fixed leader, only the others move.
     pub fn deployment(&self, nodes: &[String], turn: usize) -> Deployment {
         let regions = self.regions.clone().unwrap_or_else(|| Regions::new([("all", nodes.len())]));
         let sizes = regions.sizes();
         let round = |round| (0..sizes.len()).filter(move |region| sizes[*region].1 > round);
-        let places: Vec<usize> = (0..nodes.len()).flat_map(round).collect();
-        let turn = places.iter().position(|region| Some(*region) == self.leader).unwrap_or(turn);
+        let mut places: Vec<usize> = (0..nodes.len()).flat_map(round).collect();
+
+        match places.iter().position(|region| Some(*region) == self.leader) {
+            Some(leader) => {
+                places.rotate_left(leader);
+                places[1..].rotate_left(turn % (nodes.len() - 1));
+            }
+            None => places.rotate_left(turn % nodes.len()),
+        }
+
         let mut deployment = self.deployment_of(&regions);
-        for (at, node) in nodes.iter().enumerate() {
-            deployment.regions[places[(at + turn) % places.len()]].nodes.push(node.clone());
+        for (node, region) in nodes.iter().zip(places) {
+            deployment.regions[region].nodes.push(node.clone());
         }
         deployment
     }
@@ -151,14 +251,16 @@ impl Setting {
         deployment
     }
 
-    /// The least and the greatest latency in one place. With regions there is no jitter, so that round trips are exact.
+    /// The least and the greatest latency in one place. There is no jitter: it would reorder datagrams, which
+    /// costs some of our systems a round trip and real ones over TCP nothing.
     pub fn latency_ms(&self) -> [u64; 2] {
-        if self.regions.is_some() { [1, 1] } else { [1, 3] }
+        if self.regions.is_some() { [1, 1] } else { [self.rtt_ms / 2; 2] }
     }
 
     fn deployment_of(&self, regions: &Regions) -> Deployment {
         let mut deployment = regions.place(&[]);
-        (deployment.timeout_factor, deployment.open_load) = (self.timeout_factor, true);
+        deployment.timeout_factor = self.timeout_factor();
+        deployment.open_load = true;
         deployment
     }
 }

@@ -92,15 +92,21 @@ impl Selection {
         })
     }
 
+    /// With few answers in a plan, its p99 would be its slowest answer, and grow with the time. All plans then count as one.
+    fn p99(&self) -> Option<Figure> {
+        let latency = |request: &Request| request.latency;
+        if self.all().filter_map(latency).count() >= LEAST_REQUESTS * self.plans.len() {
+            return self.percentile(latency, 99);
+        }
+        Selection::new(vec![self.plans.concat()], self.deadline_ms).percentile(latency, 99)
+    }
+
     fn service(&self) -> Service {
-        // With fewer answers in a plan, its p99 would be its slowest answer, and grow with the time.
-        let has_tail =
-            self.all().filter(|request| request.latency.is_some()).count() >= LEAST_REQUESTS * self.plans.len();
         Service {
             requests: self.all().count(),
             availability: self.share(|request| Some(self.is_in_time(request))),
             p50_ms: self.percentile(|request| request.latency, 50),
-            p99_ms: self.percentile(|request| request.latency, 99).filter(|_| has_tail),
+            p99_ms: self.p99(),
         }
     }
 
@@ -152,13 +158,15 @@ pub fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
         |count: &dyn Fn(&Sample) -> Option<u64>| Figure::of(samples.iter().filter_map(count).map(|count| count as f64));
     let [reads, writes] = all.reads_and_writes();
     let has_outage = *failure != Failure::None && writes.all().count() >= LEAST_REQUESTS;
+    let outage = |sample: &Sample| sample.write_outage(&setting.failure(), setting.least_outage_ms());
+
     Situation {
         name: failure.to_string(),
         description: failure.description(setting),
         all: all.group("all"),
         regions: setting.region_names().into_iter().enumerate().map(region).collect(),
         sides: sides.filter(|_| matches!(failure, Failure::Partition(_))).map(side).collect(),
-        write_outage_ms: of_plans(&|sample| has_outage.then(|| sample.write_outage(&setting.failure()))),
+        write_outage_ms: of_plans(&|sample| has_outage.then(|| outage(sample))),
         lost_writes: of_plans(&|sample| sample.lost_writes),
         stale_reads: reads.share(|read| read.staleness.map(|age| age > 0)),
         staleness_p99_ms: reads.percentile(|read| read.staleness, 99),

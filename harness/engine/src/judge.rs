@@ -28,6 +28,8 @@ pub use proof::proved;
 /// The search budget for one run. It is deterministic, and much larger than valid histories of this size need. It also
 /// limits bytes, because a single state can be large, such as the content of a shopping cart.
 pub(crate) const BUDGET: Budget = Budget { bytes: Some(64 << 20), ..Budget::of_configurations(3_000_000) };
+/// A comparison has thousands of sessions, and up to a thousand times the usual operations.
+const LOAD_BUDGET: Budget = Budget { bytes: Some(1 << 30), ..BUDGET };
 /// Below 8,192 configurations, the checker also spends little on shortening its proofs.
 const QUICK_BUDGET: Budget = Budget { bytes: BUDGET.bytes, ..Budget::of_configurations(8_000) };
 
@@ -252,7 +254,12 @@ impl Judgement {
                 return quick;
             }
         }
-        Judgement::of(checks, execution, &BUDGET)
+        let judged = Judgement::of(checks, execution, &BUDGET);
+        let is_open = |claim: &Claim| matches!(judged.verdict(*claim, execution), Verdict::Unknown(_));
+        if spec.terms.is_some() && mode.claims.iter().any(is_open) {
+            return Judgement::of(checks, execution, &LOAD_BUDGET);
+        }
+        judged
     }
 
     fn of(checks: &[Check], execution: &Execution, for_levels: &Budget) -> Judgement {

@@ -12,6 +12,8 @@ mod search;
 mod settings;
 mod simulation;
 mod stretch;
+#[doc(hidden)]
+mod terms;
 mod validation;
 
 use std::borrow::Cow;
@@ -33,6 +35,8 @@ pub use regions::{Regions, RegionsError};
 pub(crate) use search::{Hold, SearchSetting, Trigger};
 pub(crate) use settings::Setting;
 pub use simulation::{Network, Simulation};
+#[doc(hidden)]
+pub use terms::{EqualTerms, MOST_RETRIES, NextNode, Policy, Slowdown};
 pub(crate) use validation::invalid_at;
 pub use validation::{MOST_NODES, offered, refusal};
 

@@ -12,6 +12,7 @@ mod outage;
 mod phases;
 mod processes;
 mod size_limits;
+mod terms;
 mod trace_file;
 mod trace_line;
 mod triggers;
@@ -214,6 +215,7 @@ struct Run {
     nemesis: Nemesis,
     triggers: Triggers,
     size_limits: SizeLimits,
+    _terms: Option<shakedown_system::terms::TermsGuard>,
     observers: Observers,
     nodes: Vec<String>,
     seed: u64,
@@ -252,6 +254,7 @@ impl Run {
     ) -> (Box<Run>, Option<engine::Driver>) {
         let shared = Rc::new(Shared::of_simulation(spec, load.holds));
         let size_limits = SizeLimits::install(&spec.search);
+        let terms = terms::install(spec);
         let names = hosts::names(spec);
         let recording = Recording::begin(names.to_vec());
         spans::begin(options.plan_hash);
@@ -291,6 +294,7 @@ impl Run {
             nemesis: nemesis(spec, Rc::clone(cluster)),
             triggers: Triggers::watch(spec, own_nodes),
             size_limits,
+            _terms: terms,
             observers: Observers::new(cluster.invariants(), spec),
             nodes: spec.nodes.to_vec(),
             seed: spec.seed,

@@ -15,7 +15,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 use crate::faults::{HALVES, Need};
-use crate::plan::{Branch, ClientPlan, Deployment, Harsh, Plan, PlanError, SearchSetting, Setting, Simulation};
+use crate::plan::{
+    Branch, ClientPlan, Deployment, EqualTerms, Harsh, Plan, PlanError, SearchSetting, Setting, Simulation, Slowdown,
+};
 use crate::stand_ins::ServerBuild;
 
 pub use fault::FaultSpec;
@@ -50,6 +52,8 @@ pub struct RunSpec<'p> {
     pub(crate) probes: Vec<u32>,
 
     pub deployment: Deployment,
+    /// Present in a comparison.
+    pub terms: Option<EqualTerms>,
     pub simulation: Simulation,
     /// `None` in the mild simulation.
     pub(crate) harsh: Option<Harsh>,
@@ -76,6 +80,7 @@ impl<'p> RunSpec<'p> {
         spec.deployment.validate(spec.nodes)?;
         plan.validate_faults(&spec.faults)?;
         spec.search.validate()?;
+        spec.terms.iter().try_for_each(EqualTerms::validate)?;
         if let Some(harsh) = &spec.harsh {
             harsh.validate(spec.nodes)?;
         }
@@ -110,6 +115,7 @@ impl<'p> RunSpec<'p> {
             reads_first: plan.reads_first()?,
             probes: plan.probes(),
             deployment: plan.setting(Setting::Deployment)?.unwrap_or_default(),
+            terms: plan.setting(Setting::Terms)?,
             simulation: plan.setting(Setting::Simulation)?.unwrap_or_default(),
             harsh: plan.setting(Setting::Harsh)?,
             search: plan.setting(Setting::Search)?.unwrap_or_default(),
@@ -118,6 +124,10 @@ impl<'p> RunSpec<'p> {
             waits: plan.setting(Setting::Waits)?,
             stored: plan,
         })
+    }
+
+    pub(crate) fn slowdown(&self) -> Slowdown {
+        self.terms.map_or(Slowdown::by(self.deployment.timeout_factor), |terms| terms.slowdown())
     }
 
     /// See [`Plan::content_hash`].

@@ -23,6 +23,7 @@ pub type Words = Vec<String>;
 pub type Table = BTreeMap<String, String>;
 
 const MOST_NODES: usize = 50;
+const DETECT: &str = "detect_ms";
 
 /// A real system, as its file describes it.
 #[derive(Clone, Debug, Deserialize)]
@@ -144,6 +145,20 @@ struct List {
 }
 
 impl Definition {
+    /// Sets the variables with which a server takes the time to detect a failure from a comparison.
+    pub(crate) fn detecting_after(&self, detect_ms: u64) -> Definition {
+        let mut definition = self.clone();
+        if self.follows_detect() {
+            definition.variables.insert(DETECT.to_owned(), detect_ms.to_string());
+            definition.variables.insert("heartbeat_ms".to_owned(), (detect_ms / 5).to_string());
+        }
+        definition
+    }
+
+    pub(crate) fn follows_detect(&self) -> bool {
+        self.variables.contains_key(DETECT)
+    }
+
     /// Reads a system file, or takes an included system.
     ///
     /// # Errors

@@ -51,7 +51,7 @@ pub fn unused_settings(plan: &Plan) -> Vec<&'static str> {
         ("sync_ms", spec.sync_ms != [0, 0]),
         ("branch", spec.branch.is_some()),
         ("healed", spec.nodes.iter().any(|node| !spec.healed.contains(node))),
-        ("timeout_factor", spec.deployment.timeout_factor != 1),
+        ("timeout_factor", spec.deployment.timeout_factor != 1 && spec.terms.is_none()),
         ("shakedown:simulation", simulation != Simulation::default()),
         ("shakedown:servers", !spec.servers.is_empty()),
         ("latency_ms", is_maelstrom && spec.latency_ms != [0, 0]),

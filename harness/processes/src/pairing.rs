@@ -18,7 +18,7 @@ use shakedown_engine::spec::RunSpec;
 use shakedown_results::real::RealRun;
 use shakedown_results::traffic::Traffic;
 use shakedown_results::{RunRecord, VerdictWord};
-use shakedown_system::{ModeInfo, Properties, SystemInfo};
+use shakedown_system::{Constant, Design, ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::{Check, Counter, Kv, ListAppend, Registers, RwRegister, Set};
 
 use crate::Origin;
@@ -159,6 +159,19 @@ impl<W: Served> Pairing for RealPair<W> {
 
     fn workload_summary(&self) -> &'static str {
         self.workload.summary()
+    }
+
+    fn design(&self, _mode: &str) -> Design {
+        const FILE: Constant = Constant::Behaviour("batches, syncs and the choice of the leader are the server's own");
+        const CLIENTS: Constant = Constant::Behaviour("all connections of a client leave a node together");
+        const WRITES: Constant = Constant::Behaviour("a write that may have taken effect is not repeated");
+        const DETECT: Constant =
+            Constant::Behaviour("--detect has no effect, as the system file has no variable detect_ms");
+
+        match self.definition.follows_detect() {
+            true => Design::default().with_constants(&[FILE, CLIENTS, WRITES]),
+            false => Design::default().with_constants(&[FILE, CLIENTS, WRITES, DETECT]),
+        }
     }
 
     fn reproducer(&self) -> &dyn Reproducer {

@@ -1,5 +1,7 @@
 //! What `shakedown compare` needs to know about a mode, beyond its [`Properties`](super::Properties).
 
+use std::time::Duration;
+
 /// The design of a system in one mode. By default, a comparison measures only what clients see.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -12,6 +14,23 @@ pub struct Design {
     pub elected_role: Option<&'static str>,
     /// True if rollouts are compared in this mode instead of the first one.
     pub suits_rollouts: bool,
+    /// The silence after which a node replaces its leader, on its own clock. A comparison sets the rate of the clocks so
+    /// that this time is the same for all modes.
+    pub detects_after: Option<Duration>,
+    /// The choices of the implementation that a comparison cannot make equal, and shows instead.
+    pub constants: &'static [Constant],
+}
+
+/// A choice of an implementation that may change its figures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Constant {
+    /// The beginning of a clause, and the time on the system's clock that completes it.
+    Time(&'static str, Duration),
+    /// A name and its number.
+    Count(&'static str, u64),
+    /// A whole clause.
+    Behaviour(&'static str),
 }
 
 /// A mechanism that has failures, figures or examples of its own.
@@ -46,6 +65,8 @@ pub enum Mechanism {
         /// The figure of the longest time for which a participant was blocked, in nanoseconds.
         blocked: &'static str,
     },
+    /// Each step commits on its own without locks, and an orchestrator compensates the steps of a failed transaction.
+    Compensation,
 }
 
 /// The faulty nodes in spite of which the others agree.
@@ -74,6 +95,18 @@ impl Design {
     #[must_use]
     pub fn electing(self, role: &'static str) -> Design {
         Design { elected_role: Some(role), ..self }
+    }
+
+    /// Sets [`Design::detects_after`].
+    #[must_use]
+    pub fn detecting_after(self, time: Duration) -> Design {
+        Design { detects_after: Some(time), ..self }
+    }
+
+    /// Sets [`Design::constants`].
+    #[must_use]
+    pub fn with_constants(self, constants: &'static [Constant]) -> Design {
+        Design { constants, ..self }
     }
 
     /// Sets [`Design::suits_rollouts`].

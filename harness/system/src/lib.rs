@@ -28,6 +28,8 @@ mod node;
 mod operator;
 mod properties;
 mod rng;
+#[doc(hidden)]
+pub mod terms;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -37,7 +39,7 @@ pub use clock::Clock;
 pub use contract::{Failure, Recovery, System};
 pub use defect::{Defect, DefectInfo};
 #[doc(hidden)]
-pub use design::{Consensus, Design, Mechanism};
+pub use design::{Consensus, Constant, Design, Mechanism};
 pub use disk::{Disk, Files};
 #[doc(hidden)]
 pub use glossary::{CauseRule, FailedRun};

@@ -9,6 +9,9 @@ pub(super) const DASH: &str = "–";
 /// A range is about symmetric if its shorter side is at least this share of the longer one.
 const SYMMETRIC: f64 = 0.75;
 
+/// A range is wide if it covers this share of its upper end, or of 100 %.
+const WIDE: f64 = 0.4;
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Cell {
     pub text: String,
@@ -16,6 +19,8 @@ pub(super) struct Cell {
     pub spread: String,
     /// Stands below the text on the page: `74–100`.
     pub range: String,
+    /// Replaces the text in the summary if the plans differ widely: `0 to 100`.
+    pub wide_range: Option<String>,
     /// The class that colours the cell on the page.
     pub class: &'static str,
 }
@@ -33,6 +38,22 @@ impl Cell {
     /// Shows a time or a count with its spread.
     pub fn number(figure: Option<Figure>) -> Cell {
         Cell::of(figure, (1.0, f64::INFINITY), number)
+    }
+
+    /// Shows milliseconds as seconds.
+    pub fn seconds(figure: Option<Figure>) -> Cell {
+        let seconds =
+            |value: f64| if value > 0.0 && value < 0.995 { format!("{:.2}", value.max(0.01)) } else { number(value) };
+        let cell = Cell::of(figure, (1e-3, f64::INFINITY), seconds);
+        Cell { spread: if cell.range.is_empty() { String::new() } else { format!(" ({})", cell.range) }, ..cell }
+    }
+
+    /// Leaves only what reads without a legend: the mean, or else the range in words.
+    pub fn simplify(&mut self) {
+        self.spread.clear();
+        if let Some(range) = self.wide_range.take() {
+            self.text = range;
+        }
     }
 
     /// Shows a share in percent, with its spread.
@@ -71,7 +92,10 @@ impl Cell {
         } else {
             format!(" ({range})")
         };
-        Cell { text, spread, range, class: "" }
+
+        let whole = if limit.is_finite() { limit / scale } else { figure.most };
+        let is_wide = least != most && figure.most - figure.least > WIDE * whole;
+        Cell { text, spread, range, wide_range: is_wide.then(|| format!("{least} to {most}")), class: "" }
     }
 
     pub fn is_dash(&self) -> bool {

@@ -1,8 +1,10 @@
 //! The charts of a comparison, and the axes that they share. All lengths are in pixels.
 
+mod curves;
 mod panels;
 mod trade_off;
 
+pub(super) use curves::Curves;
 pub(super) use panels::Grid;
 pub(super) use trade_off::TradeOff;
 

@@ -4,6 +4,9 @@ mod clocks;
 mod conflicts;
 mod failovers;
 mod holders;
+mod orders;
+
+pub use orders::OrderCounts;
 
 use shakedown_checkers::measure::{Measure, Unit};
 
@@ -13,7 +16,8 @@ use super::{MeasuredMode, ModeRecord, Report, Section, Study};
 
 type Tabulate = for<'a> fn(&Study, &[&'a MeasuredMode]) -> Table<'a>;
 
-const TABLES: [(Section, Tabulate); 4] = [
+const TABLES: [(Section, Tabulate); 5] = [
+    (Section::Orders, orders::table),
     (Section::Holders, holders::table),
     (Section::Failovers, failovers::table),
     (Section::Conflicts, conflicts::table),

@@ -2,7 +2,7 @@
 
 use askama::Template;
 
-use super::charts::{Grid, TradeOff};
+use super::charts::{Curves, Grid, TradeOff};
 use super::choice::{ORDER, Rank};
 use super::conditions::Conditions;
 use super::holding::Chart;
@@ -11,14 +11,14 @@ use super::overload::OverloadRow;
 use super::service::situations;
 use super::table::Table;
 use super::workloads::Workload;
-use super::{MeasuredMode, Report, Study, distinct};
+use super::{MeasuredMode, Report, distinct};
 use crate::page::policy;
 use crate::page::text::{counted, grouped, visible};
 
 #[derive(Template)]
 #[template(path = "compare.html")]
 struct Page<'a> {
-    study: &'a Study,
+    study: &'a Report<'a>,
     policy: String,
     style: &'static str,
     script: &'static str,
@@ -27,6 +27,7 @@ struct Page<'a> {
     /// The promises that were broken or are undecided, and the results of overloads.
     sentences: Vec<String>,
     parts: Vec<Part<'a>>,
+    curves: Vec<Curves>,
     /// For each mode, the reasons against it, should the reader select their guarantees.
     objections: Vec<(&'a MeasuredMode, Vec<Objection>)>,
     overload: Vec<OverloadRow>,
@@ -98,6 +99,7 @@ impl Report<'_> {
             choices,
             sentences: broken.chain(undecided).chain(self.overload_sentences()).collect(),
             parts: workloads.iter().map(|workload| self.part(workload, workloads.len() > 1)).collect(),
+            curves: Curves::all(self),
             overload: self.overload_rows(),
             rollouts: self.rollouts(),
             holding: self.holding(),

@@ -1,9 +1,14 @@
 //! A study together with the sections that its modes appear in, which follow from the designs of their systems. A
 //! stored study has no field for them, so this module also derives them from its figures.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 
-use super::{MeasuredMode, ModeRecord, Study};
+use serde::Serialize;
+
+use super::cell::duration;
+use super::{Lead, MeasuredMode, ModeRecord, Study, Sweep};
+use crate::page::text::grouped;
 
 /// A table that only the modes of some designs have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,23 +24,63 @@ pub enum Section {
     Clocks,
     /// The costs of agreeing on a log.
     Agreement,
+    /// What clients saw of orders.
+    Orders,
 }
 
-/// A study that is ready to be shown.
+/// The terms that all modes had, and the choices in which their systems still differ.
+#[derive(Clone, Debug, Serialize)]
+#[doc(hidden)]
+pub struct Method {
+    pub timeout_ms: u64,
+    pub retries: u32,
+    pub next_node: &'static str,
+    pub detect_ms: u64,
+    /// The longest round trip.
+    pub rtt_ms: u64,
+    /// By system.
+    pub constants: BTreeMap<String, Vec<String>>,
+}
+
+impl Method {
+    pub(super) fn words(&self) -> [String; 2] {
+        let retries =
+            format!("{} {}", grouped(self.retries.into()), if self.retries == 1 { "retry" } else { "retries" });
+        let order = if self.next_node == "random" { " at random nodes" } else { "" };
+        [
+            format!("failures detected after {}", duration(self.detect_ms)),
+            format!("client timeout {}, {retries}{order}", duration(self.timeout_ms)),
+        ]
+    }
+}
+
+/// A study that is ready to be shown. Its JSON is that of the study, with more fields.
+#[derive(Serialize)]
 pub struct Report<'a> {
+    #[serde(flatten)]
     study: &'a Study,
+    #[serde(skip)]
     sections: Vec<Vec<Section>>,
+    /// Absent if the systems ran with their own constants, as in rollouts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub method: Option<Method>,
+    /// By the name of each mode that is ahead in its table.
+    pub ahead: BTreeMap<String, Lead>,
+    /// Its first point is the study.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sweep: Option<Sweep>,
 }
 
 impl<'a> Report<'a> {
     /// Creates a report with the sections of each mode, in the order of the modes.
     pub fn new(study: &'a Study, sections: Vec<Vec<Section>>) -> Report<'a> {
         assert_eq!(sections.len(), study.modes.len(), "each mode has its sections");
-        Report { study, sections }
+        Report { study, sections, method: None, ahead: BTreeMap::new(), sweep: None }
     }
 
     fn of_stored(study: &'a Study) -> Report<'a> {
-        Report::new(study, study.modes.iter().map(|mode| mode.stored_sections()).collect())
+        let ahead = study.modes.iter().map(|mode| (mode.name(), Lead::of_stored(mode))).collect();
+        Report { ahead, ..Report::new(study, study.modes.iter().map(|mode| mode.stored_sections()).collect()) }
     }
 
     /// Returns true if one of the study's modes appears in a section.
@@ -83,6 +128,7 @@ impl ModeRecord {
 
     fn stored_sections(&self) -> Vec<Section> {
         let signs = [
+            (Section::Orders, self.shows_half_done_orders().is_some()),
             (Section::Holders, self.has_lock()),
             (Section::Failovers, self.fails_over()),
             (Section::Conflicts, self.figures.contains_key("conflicts")),

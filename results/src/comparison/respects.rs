@@ -9,6 +9,9 @@ const CLEAR_SHARE: f64 = 0.02;
 /// They also differ clearly if their worst plans are this far apart.
 const CLEAR_OUTAGE: f64 = 0.2;
 
+/// Outages differ clearly if their ranges are this factor apart.
+const CLEARLY_LONGER: f64 = 1.5;
+
 /// Latencies differ clearly if they are this factor apart in every plan.
 const CLEAR_FACTOR: f64 = 1.05;
 
@@ -20,7 +23,10 @@ pub(super) enum Respect<'a> {
     /// The other mode broke a promise. No other respect counts then.
     Promises,
     Blocking,
+    Isolation,
     LostWrites,
+    /// The outage in the situation with this name.
+    Outage(&'a str),
     /// The availability of reads in the situation with this name.
     Reads(&'a str),
     /// The same for writes.
@@ -34,7 +40,7 @@ impl MeasuredMode {
         self.worst(|situation| situation.lost_writes).map(|lost| lost.most > 0.0)
     }
 
-    fn is_clearly_faster(&self, other: &MeasuredMode) -> bool {
+    pub(super) fn is_clearly_faster(&self, other: &MeasuredMode) -> bool {
         let Some((own, other)) = self.situations.first().zip(other.situations.first()) else { return false };
         let (own, other) = (&own.mean_latencies_ms, &other.mean_latencies_ms);
         !own.is_empty()
@@ -61,6 +67,8 @@ impl Study {
         respects.extend(
             (self.blocks(mode) == Some(false) && self.blocks(other) == Some(true)).then_some(Respect::Blocking),
         );
+        let isolates = mode.shows_half_done_orders() == Some(false) && other.shows_half_done_orders() == Some(true);
+        respects.extend(isolates.then_some(Respect::Isolation));
         let keeps_writes = mode.loses_writes() == Some(false) && other.loses_writes() == Some(true);
         respects.extend(keeps_writes.then_some(Respect::LostWrites));
         for own in &mode.situations {
@@ -73,16 +81,22 @@ impl Study {
                 let is_more = own.zip(other).is_some_and(|(own, other)| is_clearly_more(own, other));
                 respects.extend(is_more.then_some(respect));
             }
+
+            let outages = own.write_outage_ms.zip(other.write_outage_ms);
+            let is_shorter = outages.is_some_and(|(own, other)| own.most * CLEARLY_LONGER < other.least);
+            if is_shorter && !respects.contains(&Respect::Writes(&own.name)) {
+                respects.push(Respect::Outage(&own.name));
+            }
         }
         respects.extend(mode.is_clearly_faster(other).then_some(Respect::Latency));
         respects
     }
 
-    /// Returns `None` for a mode that prepares transactions, but was not measured without its coordinator.
-    fn blocks(&self, mode: &MeasuredMode) -> Option<bool> {
+    /// Returns `None` for a mode that prepares transactions, or may do so, but was not measured without its coordinator.
+    pub(super) fn blocks(&self, mode: &MeasuredMode) -> Option<bool> {
         match mode.coordinator_blocks_ms {
             Some(_) => Some(!self.avoids_blocking(mode)),
-            None => mode.worst(|situation| situation.blocked_ms).is_none().then_some(false),
+            None => (!mode.is_real && mode.worst(|situation| situation.blocked_ms).is_none()).then_some(false),
         }
     }
 
@@ -127,6 +141,16 @@ pub(super) fn predicate(respects: &[Respect], modes: usize) -> String {
     let phrase = |respect: &Respect<'_>| match *respect {
         Respect::Promises => "broke no promise".to_owned(),
         Respect::Blocking => format!("{} not block", verb("does", "do")),
+        Respect::Isolation => format!("{} no half-done orders", verb("shows", "show")),
+        Respect::Outage(_) => {
+            let name =
+                |respect: &Respect<'_>| if let Respect::Outage(name) = respect { Some(visible(name)) } else { None };
+            format!(
+                "{} a shorter outage with --lose {}",
+                verb("has", "have"),
+                some_of(respects.iter().filter_map(name).collect())
+            )
+        }
         Respect::LostWrites => "lost no writes".to_owned(),
         Respect::Reads(name) | Respect::Writes(name) => {
             let what = situations.iter().find(|other| **other == name).map_or("requests", |name| answered(name));

@@ -5,11 +5,13 @@ use super::table::{NO_TOPIC, Table, Topic};
 use super::{Figure, Group, MeasuredMode, ModeRecord, Service, ServiceRecord, Situation, Study, distinct};
 use crate::page::text::{counted, listed, visible};
 
+const OUTAGES: Topic = ["outage of all", "writes, seconds"];
+const LATENCIES: Topic = ["no failure:", "latency, ms"];
 const LATENCY: Topic = ["median", "latency, ms"];
 const TAIL: Topic = ["p99", "latency, ms"];
 const ANSWERED: Topic = ["answered", "in time, %"];
 
-const OUTAGE: &str = "no write: the longest time for which a write waited and none was acknowledged";
+const OUTAGE: &str = "outage: the longest time for which a write waited and none was acknowledged";
 
 /// Selects a figure of a situation.
 type Measure = fn(&Situation) -> Option<Figure>;
@@ -50,6 +52,25 @@ impl Situation {
         }
     }
 
+    /// The failure in two words, one for each line of a heading.
+    pub(super) fn heading(&self) -> [String; 2] {
+        let words = match self.name.split_once(':') {
+            Some(("partition", region)) => [region, "cut off"],
+            Some((_, target)) => [target, "down"],
+            None => match self.name.as_str() {
+                "none" => ["no", "failure"],
+                "node" => ["a node", "down"],
+                "leader" => ["leader", "down"],
+                "slow-node" => ["a node", "slow"],
+                "pause" => ["leader", "paused"],
+                "bridge" => ["partial", "partition"],
+                "partition" => ["network", "partition"],
+                other => [other, ""],
+            },
+        };
+        words.map(visible)
+    }
+
     /// Example: `node: one node is down`.
     pub(super) fn title(&self) -> String {
         match self.name.as_str() {
@@ -85,6 +106,36 @@ impl Table<'_> {
         }
     }
 
+    /// Adds the median and the p99 of all clients without a failure.
+    fn add_latencies(&mut self, calm: &Situation) {
+        type Select = fn(&Group) -> Service;
+        let kinds: [(&str, Select); 2] = [("reads", |group| group.reads), ("writes", |group| group.writes)];
+
+        for (kind, select) in kinds.into_iter().filter(|(_, select)| select(&calm.all).requests > 0) {
+            let service =
+                |mode: &MeasuredMode| mode.situations.first().map(|calm| select(&calm.all)).unwrap_or_default();
+            // Their ranges include the sampling error, so they do not show how the plans differ.
+            let cell = |figure| Cell { wide_range: None, ..Cell::number(figure) };
+            self.add(LATENCIES, kind, "median", &|mode| cell(service(mode).p50_ms));
+            self.add(LATENCIES, kind, "p99", &|mode| cell(service(mode).p99_ms));
+        }
+    }
+
+    /// Adds the outage in each failure. Returns false if there are none, or no writes.
+    fn add_outages(&mut self, failures: &[&Situation]) -> bool {
+        let before = self.columns.len();
+        for failure in failures.iter().filter(|failure| failure.all.writes.requests > 0) {
+            let outage = |mode: &MeasuredMode| mode.situation(&failure.name)?.write_outage_ms;
+            if self.rows.iter().all(|row| outage(row.mode).is_none()) {
+                continue;
+            }
+
+            let [above, below] = failure.heading();
+            self.add(OUTAGES, &above, &below, &|mode| Cell::seconds(outage(mode)));
+        }
+        self.columns.len() > before
+    }
+
     /// Adds a figure of one situation, unless no mode has it.
     fn add_figure(&mut self, group: &str, name: &str, situation: &Situation, measure: Measure) -> bool {
         self.add_measured(group, &visible(name), &|mode| {
@@ -102,7 +153,7 @@ impl Table<'_> {
         let is_stale = self.rows.iter().any(|row| share(row.mode).is_some_and(|share| share.most > 0.0));
         let stale = self.add_measured("stale", "reads, %", &|mode| marked(Cell::percent(share(mode))));
         if is_stale {
-            self.add_measured("stale", "p99 ms", &|mode| Cell::number(figure(mode, |one| one.staleness_p99_ms)));
+            self.add_measured("stale by", "p99, ms", &|mode| Cell::number(figure(mode, |one| one.staleness_p99_ms)));
         }
         lost || stale
     }
@@ -126,7 +177,7 @@ impl Table<'_> {
 }
 
 impl Study {
-    /// Returns the latency in each region, the availability in each failure, and the harm in the worst situation.
+    /// Returns the outages, the latencies, the availability in each failure, and the harm in the worst situation.
     pub(super) fn overview<'a>(&self, modes: &[&'a MeasuredMode]) -> Table<'a> {
         let mut table = Table::new(self, "Overview", modes);
         let situations = situations(modes);
@@ -134,37 +185,37 @@ impl Study {
             table.add_totals();
             return table;
         };
-        if calm.regions.is_empty() {
-            table.add_clients(LATENCY, "no failure", calm, &calm.all);
+
+        let has_outages = table.add_outages(failures);
+        table.add_latencies(calm);
+        for region in &calm.regions {
+            table.add_clients(LATENCY, &format!("from {}", region.name), calm, region);
         }
-        calm.regions.iter().for_each(|region| table.add_clients(LATENCY, &region.name, calm, region));
+
         // A mode that fails requests without any failure would otherwise look as if the failure were the cause.
         let is_short = |service: Service| service.availability.is_some_and(|share| share.mean < 0.95);
         let mut normal = modes.iter().filter_map(|mode| mode.situations.first());
         if normal.any(|calm| is_short(calm.all.reads) || is_short(calm.all.writes)) {
             table.add_clients(ANSWERED, "no failure", calm, &calm.all);
         }
-        let partitions = failures.iter().filter(|failure| !failure.sides.is_empty()).count();
         for failure in failures {
             if failure.sides.is_empty() {
-                table.add_clients(ANSWERED, &failure.name, failure, &failure.all);
+                table.add_clients(ANSWERED, &failure.heading().join(" "), failure, &failure.all);
             }
             for side in &failure.sides {
-                let heading = if partitions > 1 {
-                    format!("{} {}", failure.name, side.name)
-                } else {
-                    format!("{} side", side.name)
+                let heading = match failure.name.as_str() {
+                    "partition" => format!("{} side", side.name),
+                    _ => format!("{}, {}", failure.heading().join(" "), side.name),
                 };
                 table.add_clients(ANSWERED, &heading, failure, side);
             }
         }
+
         let mut legend: Vec<String> = distinct(failures.iter().map(|failure| failure.legend(failures)));
-        if table.add_measured("blocked", "ms", &|mode| Cell::number(mode.coordinator_blocks_ms)) {
-            legend.push("blocked: locks are held after a coordinator has died before its decision".to_owned());
-        }
-        for failure in failures.iter().filter(|failure| ["leader", "bridge"].contains(&failure.kind())) {
-            let is_added = table.add_figure("no write for, ms", &failure.name, failure, |one| one.write_outage_ms);
-            legend.extend(is_added.then(|| OUTAGE.to_owned()));
+        legend.extend(has_outages.then(|| OUTAGE.to_owned()));
+        // Orders have a table of their own.
+        if modes.iter().all(|mode| mode.shows_half_done_orders().is_none()) {
+            table.add_measured("coordinator dies:", "locks held, s", &|mode| Cell::seconds(mode.coordinator_blocks_ms));
         }
         if table.add_harm(&|mode, measure| mode.worst(measure)) {
             legend.push("lost (acknowledged writes in a run), stale: in the mode's worst situation".to_owned());
@@ -180,7 +231,7 @@ impl Study {
         for topic in [ANSWERED, LATENCY, TAIL] {
             situation.groups().for_each(|group| table.add_clients(topic, &group.name, situation, group));
         }
-        table.add_figure("no write", "for, ms", situation, |one| one.write_outage_ms);
+        table.add_figure("write outage", "ms", situation, |one| one.write_outage_ms);
         table.add_figure("blocked", "ms", situation, |one| one.blocked_ms);
         table.add_harm(&|mode, measure| mode.situation(&situation.name).and_then(measure));
         table
@@ -193,9 +244,10 @@ impl Study {
 
     /// Names the modes that avoid blocking. Returns `None` if none of them prepares transactions.
     pub(super) fn blocking(&self, modes: &[&MeasuredMode]) -> Option<String> {
-        let measured = modes.iter().filter(|mode| mode.coordinator_blocks_ms.is_some());
+        modes.iter().find_map(|mode| mode.coordinator_blocks_ms)?;
+        let measured = modes.iter().filter(|mode| self.blocks(mode).is_some());
         let (free, blocked): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) =
-            measured.partition(|mode| self.avoids_blocking(mode));
+            measured.partition(|mode| self.blocks(mode) == Some(false));
         let names = |modes: &[&MeasuredMode]| listed(&modes.iter().map(|mode| self.label(mode)).collect::<Vec<_>>());
         let long = format!("for most of the {} that a coordinator is down", duration(self.scenario.failure_ms));
         match (free.len(), blocked.len()) {

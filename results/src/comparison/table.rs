@@ -81,6 +81,12 @@ impl<'a> Table<'a> {
         is_measured
     }
 
+    /// Removes the legend, and the notation that needs one.
+    pub fn simplified(mut self) -> Table<'a> {
+        self.columns.iter_mut().flat_map(|column| &mut column.cells).for_each(Cell::simplify);
+        Table { legend: Vec::new(), ..self }
+    }
+
     pub fn has_column(&self, name: &str) -> bool {
         self.columns.iter().any(|column| column.name == name)
     }
@@ -146,8 +152,7 @@ impl<'a> Table<'a> {
         let mut blocks: Vec<(Topic, Vec<Vec<String>>)> = Vec::new();
         for columns in self.columns.chunk_by(|one, other| one.topic == other.topic) {
             let topic = columns[0].topic;
-            let groups: Vec<Vec<String>> =
-                columns.chunk_by(same_group).map(|group| group_lines(group, gap - 1)).collect();
+            let groups: Vec<Vec<String>> = columns.chunk_by(same_group).map(|group| group_lines(group, 2)).collect();
             if let Some(last) = blocks.last_mut().filter(|last| last.0 == NO_TOPIC && fits(topic, &last.1, &groups)) {
                 last.0 = topic;
             }

@@ -38,14 +38,17 @@ impl Report<'_> {
         let mut below: Vec<String> = conditions.notes().into_iter().collect();
         let mut results: Vec<String> = Vec::new();
         for (workload, modes) in &shown {
-            let table = self.first_screen(modes, &conditions);
-            parts.push(
-                lines(workload.apart.clone()).into_iter().chain([table.blocks(NARROW)]).collect::<Vec<_>>().join("\n"),
-            );
-            below.extend(table.explanations());
-            results.extend(self.blocking(&self.chosen(&workload.modes)).into_iter().chain(table.result));
+            let tables = self.first_screen(modes, &conditions);
+            let blocks = tables.iter().map(|table| table.blocks(NARROW)).collect::<Vec<_>>().join("\n\n");
+            parts.push(lines(workload.apart.clone()).into_iter().chain([blocks]).collect::<Vec<_>>().join("\n"));
+
+            below.extend(tables.iter().flat_map(Table::explanations));
+            results.extend(self.blocking(&self.chosen(&workload.modes)));
+            results.extend(tables.into_iter().filter_map(|table| table.result));
         }
-        below.extend(self.footer(&shown.iter().map(|(_, modes)| modes.len()).collect::<Vec<_>>()));
+        parts.extend(self.sweep_text(NARROW));
+
+        below.extend(self.scenario.notes.iter().map(|note| visible(note)));
         let mut below = joined(distinct(below.into_iter()));
         if !left_out.is_empty() {
             let systems = visible(&listed(&distinct(left_out.iter().map(|mode| &mode.system))));
@@ -73,6 +76,12 @@ impl Report<'_> {
                 [overview].into_iter().chain(self.own_tables(&modes)).chain(details).chain([self.costs(&modes)]);
             parts.extend(tables.map(|table| format!("{}\n{}", paragraph(&table.title), table.text(WIDE))));
         }
+        parts.extend(self.sweep_text(WIDE));
+
+        let constants = self.method.iter().flat_map(|method| &method.constants);
+        let constants = lines(constants.map(|(system, all)| visible(&format!("{system}: {}", all.join("; ")))));
+        parts.extend(constants.map(|constants| format!("Method: what is not equal\n{constants}")));
+
         let sizes: Vec<usize> = workloads.iter().map(|workload| self.chosen(&workload.modes).len()).collect();
         parts.extend(lines(self.footer(&sizes).into_iter().chain(self.hardware()).chain(self.hint())));
         parts.join("\n\n")
@@ -98,8 +107,8 @@ impl Report<'_> {
         self.overload_text().into_iter().chain(self.rollouts().map(|table| table.text(NARROW)))
     }
 
-    /// Returns the overview with the columns of each table that all of the modes are in.
-    fn first_screen<'a>(&self, modes: &[&'a MeasuredMode], conditions: &Conditions) -> Table<'a> {
+    /// Returns the overview, and each table that all of the modes are in.
+    fn first_screen<'a>(&self, modes: &[&'a MeasuredMode], conditions: &Conditions) -> Vec<Table<'a>> {
         let mut table = self.overview(modes);
         if self.scenario.need.is_empty() || self.qualified() == 0 {
             table.add_promises(conditions);
@@ -107,12 +116,7 @@ impl Report<'_> {
             table.rows.iter_mut().for_each(|row| row.name.extend(conditions.mark(row.mode)));
         }
         let own = self.own_tables(modes).into_iter().chain(self.agreement(modes));
-        for own in own.filter(|own| own.rows.len() == modes.len()) {
-            table.columns.extend(own.columns);
-            table.legend.extend(own.legend);
-            table.result = own.result;
-        }
-        table
+        [table].into_iter().chain(own.filter(|own| own.rows.len() == modes.len())).map(Table::simplified).collect()
     }
 
     /// Says for at most `most` modes why they do not qualify.
@@ -143,8 +147,9 @@ impl Report<'_> {
     /// Says how to get a verdict, if a table has several modes and no guarantee is needed.
     fn hint(&self) -> Option<String> {
         let can_rank = |workload: &Workload| workload.modes.len() > 1 && !workload.modes[0].situations.is_empty();
+        let caveat = if self.sweep.is_some() { "The sweep ignores what the modes promise. " } else { "" };
         (self.scenario.need.is_empty() && self.workloads().iter().any(can_rank))
-            .then(|| "Add --need GUARANTEE to rank the modes that promise it".to_owned())
+            .then(|| format!("{caveat}Add --need GUARANTEE to rank the modes that promise it"))
     }
 
     /// Selects up to `most` of the chosen modes, in their order. If they are not ranked, those that broke a promise come

@@ -1,13 +1,21 @@
 //! The sentence that names the best mode of a table and says why, or says why there is none. `compare.js` names the same
-//! modes, without the reasons, when the reader changes the guarantees.
+//! modes, without the reasons and never as the best, when the reader changes the guarantees.
 
 use super::respects::{NAMED, Respect, predicate};
-use super::{MeasuredMode, Study, distinct};
+use super::{Lead, MeasuredMode, Report, distinct};
 use crate::page::text::listed;
 
-impl Study {
+impl Report<'_> {
     /// Names the best of the ranked modes of a table, or those between which the figures do not decide.
     pub(super) fn verdict(&self, ranked: &[&MeasuredMode]) -> Option<String> {
+        let verdict = self.verdict_of_study(ranked)?;
+        Some(match &self.sweep {
+            Some(sweep) => format!("{} (see the sweep for other values). {verdict}", sweep.scope()),
+            None => verdict,
+        })
+    }
+
+    fn verdict_of_study(&self, ranked: &[&MeasuredMode]) -> Option<String> {
         let (first, others) = ranked.split_first().filter(|(first, others)| {
             !others.is_empty() && !first.situations.is_empty() && !self.scenario.need.is_empty() && self.qualified() > 0
         })?;
@@ -16,7 +24,19 @@ impl Study {
         }
         let rivals: Vec<&MeasuredMode> = others.iter().copied().filter(|other| !self.beats(first, other)).collect();
         if rivals.is_empty() {
-            return Some(self.best(first, others));
+            let reasons = self.reasons(first, others);
+            return Some(match self.ahead.get(&first.name()) {
+                Some(Lead::Confirmed) => format!("Best: {reasons}"),
+                Some(Lead::Depends { option, finding }) => {
+                    format!(
+                        "The choice depends on the settings. Ahead with these: {reasons}. But with {option}, {finding}"
+                    )
+                }
+                Some(Lead::Untested { reason }) => {
+                    format!("Ahead with these settings: {reasons}. No winner is named, because {reason}")
+                }
+                None => format!("Ahead with these settings: {reasons}"),
+            });
         }
         let is_unbeaten = |rival: &&MeasuredMode| !others.iter().any(|other| self.beats(other, rival));
         let unbeaten: Vec<&MeasuredMode> = rivals.iter().copied().filter(is_unbeaten).collect();
@@ -25,17 +45,17 @@ impl Study {
     }
 
     /// Says why a mode beats all others. If the reasons differ, each of a few others is named with its reason.
-    fn best(&self, mode: &MeasuredMode, others: &[&MeasuredMode]) -> String {
+    fn reasons(&self, mode: &MeasuredMode, others: &[&MeasuredMode]) -> String {
         let (name, common) = (self.label(mode), self.common_advantages(mode, others));
         if !common.is_empty() {
-            return format!("Best: {name}, which {}", predicate(&common, 1));
+            return format!("{name}, which {}", predicate(&common, 1));
         }
         if others.len() <= NAMED {
-            return format!("Best: {name}; {}", self.comparisons(mode, "it", others).join("; "));
+            return format!("{name}; {}", self.comparisons(mode, "it", others).join("; "));
         }
         let reasons = distinct(others.iter().filter_map(|other| self.advantages(mode, other).first().copied()));
         let reasons: Vec<String> = reasons.iter().map(|respect| predicate(&[*respect], 1)).collect();
-        format!("Best: {name}; against each other mode, it {}", reasons.join(", or "))
+        format!("{name}; against each other mode, it {}", reasons.join(", or "))
     }
 
     /// Names the rivals that equal the first mode, and says in which respects it and the other rivals are better.

@@ -1,7 +1,7 @@
 //! The modes that ran the same workload and can therefore be compared, and the scenario in words.
 
 use super::cell::{duration, number, percent};
-use super::{LoadRecord, MeasuredMode, Study, distinct};
+use super::{LoadRecord, MeasuredMode, Report, Study, distinct};
 use crate::page::text::{counted, visible};
 
 /// The modes of one table.
@@ -34,7 +34,9 @@ impl Study {
         };
         names.iter().map(workload).collect()
     }
+}
 
+impl Report<'_> {
     /// States the regions, the load of the main table, and the times. Returns `None` without a load.
     pub(super) fn setting(&self) -> Option<Vec<String>> {
         let main = *self.workloads().first()?.modes.first()?;
@@ -45,7 +47,12 @@ impl Study {
         parts.push(format!("deadline {}", duration(scenario.deadline_ms)));
         let has_failures = self.modes.iter().any(|mode| !mode.failures().is_empty());
         parts.extend(has_failures.then(|| format!("failures last {}", duration(scenario.failure_ms))));
-        parts.extend((scenario.timeout_factor > 1).then(|| format!("timeouts ×{}", scenario.timeout_factor)));
+        match &self.method {
+            Some(method) => parts.extend(method.words()),
+            None => {
+                parts.extend((scenario.timeout_factor > 1).then(|| format!("timeouts ×{}", scenario.timeout_factor)))
+            }
+        }
         Some(parts.iter().map(|part| visible(part)).collect())
     }
 
@@ -57,7 +64,10 @@ impl Study {
             [least, most] => Some(format!("A sync takes {least} to {most} ms.")),
         };
         let trips = self.scenario.rtt_ms.iter().map(|(one, other, time)| format!("{one}–{other} {time} ms"));
-        let trips = trips.collect::<Vec<_>>().join(", ");
+        let trips = match &self.method {
+            Some(method) if self.scenario.regions.is_empty() => duration(method.rtt_ms),
+            _ => trips.collect::<Vec<_>>().join(", "),
+        };
         let trips = (!trips.is_empty()).then(|| format!("Round trips: {}.", visible(&trips)));
         trips.into_iter().chain(sync).reduce(|trips, sync| format!("{trips} {sync}"))
     }

@@ -102,11 +102,11 @@ fn modes_that_qualify_come_first_by_availability_and_then_latency() {
         "3 of 4 modes qualify for linearizable",
         "No clear winner: fast answers more writes in node; fragile is faster in every plan",
         "5 nodes; registers: 100 requests/s, 95 % reads; deadline 400 ms",
-        "eu us asia",
-        "fast 11±1",
+        "from eu from us from asia",
+        "fast 11",
         "slow 30",
         "fragile 2",
-        "100 92±8",
+        "100 92",
         "weak breaks linearizable: stale read",
     ];
     assert_in_order(&words(&study), &expected);
@@ -212,9 +212,9 @@ fn the_failures_of_several_regions_share_a_line_of_the_legend() {
     let lost = |name: &str| Situation { name: name.to_owned(), ..mode.situations[1].clone() };
     let regions = ["region:eu", "region:us"].map(lost);
     mode.situations.splice(1..1, regions);
-    let text = words(&study(&[], vec![mode]));
-    assert_in_order(&text, &["region:NAME: all its nodes are down; node: one node is down"]);
-    assert!(!text.contains("region:eu:"), "{text}");
+    let study = study(&[], vec![mode]);
+    assert_in_order(&study.text(), &["region:NAME: all its nodes are down", "node: one node is down"]);
+    assert_in_order(&words(&study), &["eu down us down a node down"]);
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn the_terminal_selects_among_many_modes_and_keeps_those_that_avoid_blocking() {
     let study = study(&[], (0..46).map(blocked).collect());
     let expected = [
         "46 modes under the same 4 plans: each kept what it promises",
-        "155±145",
+        "0.01 to 0.3",
         "Blocking is avoided by mode-30; in 45 other modes",
         "38 more modes",
     ];
@@ -301,7 +301,7 @@ fn a_lock_without_the_promise_does_not_look_safe() {
     let mut modes = vec![lock(mode("single", &[5.0], &[0.0]), 0), lock(weak("lease"), 47), lock(weak("redlock"), 0)];
     modes[1].record.most.insert("several-holders-ns".to_owned(), 1_570_000_000);
     let expected = [
-        "310 (up to 1,570)",
+        "for up to 1.57 s",
         "With a lock server down, writes go on in lease and redlock; the others answer none",
         "Only single promises to lose nothing; lease lost up to 47 elements; redlock may lose some",
     ];
@@ -315,7 +315,7 @@ fn the_own_measurements_of_a_system_are_on_the_first_screen() {
         mode.record.guarantees.push(guarantee("causal-convergence", false, 1));
         words(&study(&[], vec![mode]))
     };
-    assert_in_order(&shown(&[("writes-lost", 48), ("writes-lost-allowed", 182)]), &["most limit", "48 182"]);
+    assert_in_order(&shown(&[("writes-lost", 48), ("writes-lost-allowed", 182)]), &["writes lost in a run", "48 182"]);
     let conflicts = shown(&[("conflicts", 812), ("conflicts-overwritten", 800)]);
     assert!(conflicts.contains(" breaks ") && conflicts.contains("812 overwritten"), "{conflicts}");
     let clocks = shown(&[("pairs", 684_231), ("pairs-effect-first", 312), ("older-writes-won-noticed", 66)]);

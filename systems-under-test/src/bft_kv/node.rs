@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{self, Corruption, Journal, Opened};
 use crate::parts::link::Link;
 use crate::parts::packet;
@@ -41,7 +42,7 @@ pub async fn serve(node: Node, bug: Option<Bug>) -> Result<(), Failure> {
     }
     let peers: Vec<Address> = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
     let replica = recovered(node.number() as NodeId, &node.cluster, bug, records);
-    let driver = Driver { node, link, journal, replica, peers, queries: Vec::new() };
+    let driver = Driver { node, link, journal, replica, peers, queries: Vec::new(), held: Held::default() };
     driver.report_role();
     driver.run().await
 }
@@ -69,6 +70,23 @@ struct Driver {
     peers: Vec<Address>,
     /// Reads to answer from this node's own state at the end of the cycle.
     queries: Vec<(Address, Request)>,
+    held: Held<Action>,
+}
+
+/// What the node does once the records behind it are durable.
+enum Action {
+    Protocol(Output<ClientRequest>),
+    Store(StoreEvent),
+    AnswerQuery(Address, Reply),
+}
+
+/// The sequence number of a record that concerns only one.
+fn sequence_of(record: &Record) -> Option<u64> {
+    match record {
+        Record::Accepted(proposal) => Some(proposal.sequence),
+        Record::Prepared(certificate) => Some(certificate.proposal.sequence),
+        Record::Stable(..) | Record::Leaves(_) | Record::Enters(_) => None,
+    }
 }
 
 impl Driver {
@@ -91,7 +109,7 @@ impl Driver {
             self.replica.propose(time, &mut out);
             self.carry_out(std::mem::take(&mut out)).await?;
             let rest = self.replica.deadline().saturating_sub(self.node.clock.monotonic());
-            alarm.wait(self.link.readable(), rest).await;
+            self.journal.sync_until(alarm.wait(self.link.readable(), rest)).await?;
         }
     }
 
@@ -138,36 +156,60 @@ impl Driver {
                 Output::Write(record) => Some(record.clone()),
                 _ => None,
             };
-            self.journal.write(&out.iter().filter_map(record).collect::<Vec<Record>>())?;
-            self.journal.sync().await?;
+            let records: Vec<Record> = out.iter().filter_map(record).collect();
+            self.journal.write(&records)?;
+            self.journal.commit().await?;
+            self.held.wrote(self.journal.commits(), records.iter().map(sequence_of));
         }
-        for output in out {
-            match output {
-                Output::Send(to, message) => self.link.send(&self.peers[usize::from(to)], &Packet::Node(message)),
-                Output::Broadcast(message) => {
-                    let packet = Packet::Node(message);
-                    for peer in self.peers.iter().filter(|peer| peer.host != self.node.name) {
-                        self.link.send(peer, &packet);
-                    }
-                }
-                Output::Tell(event) => self.report(event),
-                Output::Write(_) | Output::Compact => {}
+
+        let mut actions: Vec<Action> = out.into_iter().map(Action::Protocol).collect();
+        actions.extend(self.replica.service().take_events().into_iter().map(Action::Store));
+        self.answer_queries(&mut actions);
+
+        let executed = Needs::KeysUpTo(self.replica.executed());
+        self.held.exchange(self.journal.commits(), &mut actions, |action| match action {
+            Action::Protocol(Output::Send(_, pbft::Message::Relay(_))) => Needs::Nothing,
+            Action::Protocol(Output::Tell(PbftEvent::Executed(..))) | Action::Store(_) | Action::AnswerQuery(..) => {
+                executed
             }
-        }
-        for event in self.replica.service().take_events() {
-            match event {
-                StoreEvent::Restored(index) => tracing::info!(event = "restored", index),
-                StoreEvent::Executed(done) => self.answer(done),
-            }
-        }
-        let (view, leads, is_current) = (self.replica.view(), self.replica.leads(), self.replica.is_current());
-        // After a restart, the state can be older than what clients have seen.
-        for (client, request) in std::mem::take(&mut self.queries).into_iter().filter(|_| is_current) {
-            if let Some(reply) = self.replica.service().query(&request, view) {
-                self.link.send(&client, &Packet::QueryReply(Reply { leads, ..reply }));
-            }
-        }
+            Action::Protocol(_) => Needs::Everything,
+        });
+        actions.into_iter().for_each(|action| self.perform(action));
         Ok(())
+    }
+
+    fn answer_queries(&mut self, actions: &mut Vec<Action>) {
+        let queries = std::mem::take(&mut self.queries);
+        // After a restart, the state can be older than what clients have seen.
+        if !self.replica.is_current() {
+            return;
+        }
+
+        let view = self.replica.view();
+        let leads = self.replica.leads();
+        for (client, request) in queries {
+            let reply = self.replica.service().query(&request, view);
+            actions.extend(reply.map(|reply| Action::AnswerQuery(client, Reply { leads, ..reply })));
+        }
+    }
+
+    fn perform(&mut self, action: Action) {
+        match action {
+            Action::Protocol(Output::Send(to, message)) => {
+                self.link.send(&self.peers[usize::from(to)], &Packet::Node(message));
+            }
+            Action::Protocol(Output::Broadcast(message)) => {
+                let packet = Packet::Node(message);
+                for peer in self.peers.iter().filter(|peer| peer.host != self.node.name) {
+                    self.link.send(peer, &packet);
+                }
+            }
+            Action::Protocol(Output::Tell(event)) => self.report(event),
+            Action::Protocol(Output::Write(_) | Output::Compact) => {}
+            Action::Store(StoreEvent::Restored(index)) => tracing::info!(event = "restored", index),
+            Action::Store(StoreEvent::Executed(done)) => self.answer(done),
+            Action::AnswerQuery(client, reply) => self.link.send(&client, &Packet::QueryReply(reply)),
+        }
     }
 
     fn answer(&mut self, done: Done) {

@@ -7,6 +7,7 @@ use shakedown_workloads::{Invoke, Outcome, Registers, RegistersOperation};
 use crate::parts::asker::Asker;
 use crate::parts::process::NodeId;
 use crate::parts::route::Route;
+use crate::parts::terms;
 use crate::system;
 
 use super::PORT;
@@ -52,7 +53,7 @@ impl Client {
             _ => None,
         };
         let request = Packet::Request(number, key, value, self.known.clone());
-        match self.asker.ask(self.node, &request, PATIENCE, accept).await {
+        match self.asker.ask(self.node, &request, terms::timeout(PATIENCE), accept).await {
             Some((Answer::Value(value), known)) => {
                 tracing::info!(event = "answered", node = &*self.context.cluster[self.node]);
                 self.known.include(&known);
@@ -78,7 +79,16 @@ impl Invoke<Registers> for Client {
         if self.route.is_empty() && chance.next_u64().is_multiple_of(STAY) {
             self.node = (chance.next_u64() % self.context.cluster.len() as u64) as usize;
         }
-        self.perform(operation).await
+
+        // Only the clients of a comparison retry. A write without an answer has the outcome `info`, and is not repeated.
+        let until = self.context.clock.monotonic() + terms::patience(Duration::ZERO);
+        let is_read = matches!(operation, RegistersOperation::Read { .. });
+        loop {
+            match self.perform(operation).await {
+                Outcome::Fail(_) if is_read && self.context.clock.monotonic() < until => {}
+                outcome => return outcome,
+            }
+        }
     }
 
     async fn invoke_at(&mut self, node: &str, operation: &RegistersOperation) -> Outcome<Option<i64>> {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::packet;
 use crate::system::{Address, Failure, Node};
@@ -35,35 +36,47 @@ pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failu
     let mut alarm = Alarm::new(&node.clock);
     // The greatest time that the clock has shown. It may have gone back since it admitted a stamp.
     let mut shown = 0;
+    let mut unsynced = Held::default();
+    let mut held = Held::default();
     loop {
         let now = node.clock.now().as_millis() as u64;
         shown = now.max(shown);
-        let (mut written, mut replies) = (Vec::new(), Vec::new());
+
+        let mut written = Vec::new();
+        let mut packets = Vec::new();
         while let Some((from, bytes)) = socket.try_receive() {
-            let reply = packet::decode(&bytes).and_then(|packet| handle(&mut store, packet, now, &mut written));
+            let Some(packet) = packet::decode(&bytes) else { continue };
+            let needs = if let Packet::Request(_, key, ..) = packet { Needs::Key(key.into()) } else { Needs::Nothing };
+            let reply = handle(&mut store, packet, now, &mut written);
             if matches!(reply, Some(Packet::Reply(_, Answer::Refused, _))) {
                 tracing::info!(event = "stamp-refused");
             }
-            replies.extend(reply.map(|reply| (from, reply)));
+            packets.extend(reply.map(|reply| (from, reply, needs)));
         }
+
         if !written.is_empty() {
             journal.write(&written)?;
-            journal.sync().await?;
+            journal.commit().await?;
+            held.wrote(journal.commits(), written.iter().map(|(key, _)| Some(u64::from(*key))));
+        }
+        unsynced.exchange(journal.commits(), &mut written, |_| Needs::Everything);
+        if !written.is_empty() {
             written.iter().for_each(|(key, cell)| report(*key, cell, shown));
             let values = packet::encode(&Packet::Values(written));
             peers.iter().for_each(|peer| socket.send(peer, &values));
         }
-        for (client, reply) in replies {
-            packet::send(&socket, &client, &reply);
-        }
+
         if node.clock.monotonic() >= due {
             due = node.clock.monotonic() + REPEAT;
             round += 1;
             if let Some(peer) = gossip::receiver(node.number(), node.cluster.len(), round, bug) {
-                packet::send(&socket, &address(&node.cluster[peer]), &Packet::Values(store.cells()));
+                packets.push((address(&node.cluster[peer]), Packet::Values(store.cells()), Needs::Everything));
             }
         }
-        alarm.wait(socket.readable(), due.saturating_sub(node.clock.monotonic())).await;
+        held.exchange(journal.commits(), &mut packets, |(.., needs)| *needs);
+        packets.iter().for_each(|(to, packet, _)| packet::send(&socket, to, packet));
+
+        journal.sync_until(alarm.wait(socket.readable(), due.saturating_sub(node.clock.monotonic()))).await?;
     }
 }
 

@@ -7,6 +7,7 @@ use shakedown_workloads::Outcome;
 use shakedown_workloads::set::SetOperation;
 
 use crate::parts::route::Route;
+use crate::parts::terms;
 
 use super::client::PATIENCE;
 use super::message::{NodeId, Operation, Packet, Reply};
@@ -50,7 +51,7 @@ impl Caller {
             SetOperation::Read => Operation::Read,
             SetOperation::Add { element } => Operation::Add(element),
         };
-        self.until = now + PATIENCE;
+        self.until = now + terms::patience(PATIENCE);
         self.attempt(now)
     }
 
@@ -76,7 +77,7 @@ impl Caller {
             }
             Reply::NotHolder(_) => {
                 self.switch_node();
-                Step::Pause(PAUSE)
+                Step::Pause(terms::pause(PAUSE))
             }
         })
     }

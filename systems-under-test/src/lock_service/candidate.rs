@@ -20,11 +20,11 @@ use super::policy::Policy;
 use super::{Bug, Output};
 
 /// The time between two renewals.
-const RENEWAL: Duration = Duration::from_millis(80);
+pub(crate) const RENEWAL: Duration = Duration::from_millis(80);
 /// The time limit for the votes on a new claim.
 pub const PATIENCE: Duration = Duration::from_millis(100);
 /// The minimum pause before another attempt. The maximum is twice as long, so that candidates rarely collide again.
-const PAUSE: Duration = Duration::from_millis(40);
+pub(crate) const PAUSE: Duration = Duration::from_millis(40);
 
 /// The time after which the witness receives the claim too.
 const ALONE: Duration = Duration::from_millis(20);

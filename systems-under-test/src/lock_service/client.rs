@@ -8,6 +8,7 @@ use shakedown_workloads::{Invoke, Outcome, Set};
 use crate::parts::asker::Asker;
 use crate::parts::process::NodeId;
 use crate::parts::route::Route;
+use crate::parts::terms;
 use crate::system;
 
 use super::PORT;
@@ -44,7 +45,7 @@ impl Invoke<Set> for LockClient {
             step = match step {
                 Step::Send(node, packet) => {
                     let accept = |packet| caller.reply(packet, clock.monotonic());
-                    let answered = self.asker.ask(node.into(), &packet, ATTEMPT, accept).await;
+                    let answered = self.asker.ask(node.into(), &packet, terms::timeout(ATTEMPT), accept).await;
                     answered.unwrap_or_else(|| caller.timeout(clock.monotonic()))
                 }
                 Step::Pause(pause) => {

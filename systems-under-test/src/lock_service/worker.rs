@@ -9,15 +9,16 @@
 
 use std::time::Duration;
 
+use crate::parts::terms;
 use crate::system::Address;
 
 use super::Output;
 use super::message::{Access, Accessed, NodeId, Operation, Process, Reply, Token};
 
 /// The time between the last check of the lease and the write.
-const WORK: Duration = Duration::from_millis(4);
+pub(crate) const WORK: Duration = Duration::from_millis(4);
 /// The time after which an unanswered access is repeated.
-const PATIENCE: Duration = Duration::from_millis(30);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(30);
 /// The largest number of jobs that wait for the next batch.
 const MAX_WAITING: usize = crate::parts::MAX_PENDING;
 
@@ -74,7 +75,7 @@ impl Worker {
     /// A holder without a time limit keeps accepting operations while it cannot reach the resource. Clients have given
     /// up on the oldest ones, so those are dropped.
     pub fn ask(&mut self, client: Address, question: u64, operation: Operation) {
-        if self.waiting.len() >= MAX_WAITING {
+        if self.waiting.len() >= terms::capacity(MAX_WAITING) {
             self.waiting.remove(0);
         }
         self.waiting.push(Job { client, question, operation });

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::parts::cells::cell::Cell;
 use crate::parts::cells::message::{CellAnswer, Change, Request};
 use crate::parts::cells::version::{Actor, Stamp};
+use crate::parts::terms;
 use crate::raft::{NodeId, Time};
 use crate::system::Address;
 
@@ -138,7 +139,7 @@ impl Asynchronous {
             let id = write.id(from);
             // Others may wait for the next write of a node, so there is always room for it.
             let is_next = id.nth == self.applied.of(from) + 1;
-            if !self.applied.has(id) && (is_next || self.held_back.len() < MAX_HELD_BACK) {
+            if !self.applied.has(id) && (is_next || self.held_back.len() < terms::capacity(MAX_HELD_BACK)) {
                 self.held_back.insert((from, id.nth), write);
             }
         }
@@ -239,6 +240,13 @@ impl Primary for Asynchronous {
     }
 
     fn synced(&mut self, _: &mut Out) {}
+
+    fn key_of(record: &Record) -> Option<u32> {
+        match record {
+            Record::Write(_, write) => Some(write.key),
+            Record::Checkpoint(..) => None,
+        }
+    }
 
     fn deadline(&self) -> Duration {
         self.outbox.deadline().min(self.report_at.unwrap_or(Duration::MAX))

@@ -27,7 +27,7 @@ use super::primary::{Event, Output, Primary, Start};
 use super::values::digest;
 
 /// The interval for repeating a proposal without a result.
-const REPEAT: Duration = Duration::from_millis(100);
+pub(crate) const REPEAT: Duration = Duration::from_millis(100);
 /// The number of entries after which a snapshot replaces the log.
 const SNAPSHOT_AFTER: Index = 256;
 
@@ -255,6 +255,14 @@ impl Primary for Certifying {
 
     fn synced(&mut self, out: &mut Out) {
         carry_out(self.log.synced(), out);
+    }
+
+    fn end_of_log(&self) -> Option<Index> {
+        Some(self.log.end())
+    }
+
+    fn synced_up_to(&mut self, end: Index, out: &mut Out) {
+        carry_out(self.log.synced_up_to(end), out);
     }
 
     fn deadline(&self) -> Duration {

@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
 use crate::parts::cells::client::PORT;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{Flaw, Journal, Opened};
 use crate::parts::link::Link;
+use crate::parts::terms;
 use crate::raft::{NodeId, RaftEvent, Time};
 use crate::system::{Address, Failure, Node, limit};
 
 use super::asynchronous::Asynchronous;
 use super::certifying::Certifying;
-use super::message::{Packet, WriteId};
+use super::message::{Message, Packet, WriteId};
 use super::primary::{Event, Output, Primary, Start};
 use super::{Bug, Policy};
 
@@ -45,7 +47,9 @@ async fn run<P: Primary>(node: Node, policy: Policy, bug: Option<Bug>) -> Result
     let mut out = Vec::new();
     let primary = P::new(start, records, time_of(&node), &mut out);
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
-    Driver { node, link, journal, primary, peers, records: 0 }.run(out).await
+    Driver { node, link, journal, primary, peers, records: 0, held: Held::default(), unsynced: Held::default() }
+        .run(out)
+        .await
 }
 
 fn time_of(node: &Node) -> Time {
@@ -60,6 +64,9 @@ struct Driver<P: Primary> {
     peers: Vec<Address>,
     /// The number of records since the last checkpoint.
     records: usize,
+    held: Held<Output<P::Record>>,
+    /// The ends of the log that are not durable yet.
+    unsynced: Held<u64>,
 }
 
 impl<P: Primary> Driver<P> {
@@ -67,17 +74,24 @@ impl<P: Primary> Driver<P> {
         let mut alarm = Alarm::new(&self.node.clock);
         loop {
             while let Some((from, packet)) = self.link.try_receive() {
+                let key = if let Packet::Request(request) = &packet { Some(request.key) } else { None };
                 self.handle(from, packet, &mut out);
+                // With syncs in the background, a request need not wait for the writes of other keys.
+                if let Some(key) = key
+                    && terms::apply()
+                {
+                    self.carry_out(&mut out, Needs::Key(key.into())).await?;
+                }
             }
             loop {
                 self.primary.settle(time_of(&self.node), &mut out);
-                if out.is_empty() {
+                if !self.journal.take_progress() && out.is_empty() {
                     break;
                 }
-                self.carry_out(&mut out).await?;
+                self.carry_out(&mut out, Needs::Everything).await?;
             }
             let left = self.primary.deadline().saturating_sub(self.node.clock.monotonic());
-            alarm.wait(self.link.readable(), left.max(Duration::from_millis(1))).await;
+            self.journal.sync_until(alarm.wait(self.link.readable(), left.max(Duration::from_millis(1)))).await?;
         }
     }
 
@@ -94,28 +108,47 @@ impl<P: Primary> Driver<P> {
         }
     }
 
-    /// Makes all records durable, then sends the messages.
-    async fn carry_out(&mut self, out: &mut Vec<Output<P::Record>>) -> Result<(), Failure> {
-        let (mut records, mut packets, mut held) = (Vec::new(), Vec::new(), None);
+    /// Writes the records, and sends each message once those that it needs are durable.
+    async fn carry_out(&mut self, out: &mut Vec<Output<P::Record>>, of_replies: Needs) -> Result<(), Failure> {
+        let mut records = Vec::new();
+        let mut waiting = Vec::new();
+        let mut holdings = None;
         for output in out.drain(..) {
             match output {
                 Output::Write(record) => records.push(record),
-                Output::Send(to, message) => packets.push((self.peers[usize::from(to)].clone(), Packet::Node(message))),
-                Output::Reply(client, reply) => packets.push((client, Packet::Reply(reply))),
+                Output::Send(..) | Output::Reply(..) => waiting.push(output),
                 // After a power loss, other writes could take the place of these.
-                Output::Tell(event @ Event::Holds(..)) => held = Some(event),
+                Output::Tell(Event::Holds(..)) => holdings = Some(output),
                 Output::Tell(event) => report(event),
             }
         }
+        waiting.splice(..0, holdings);
+
         self.records += records.len();
         self.journal.write(&records)?;
-        if self.journal.sync().await? {
-            self.primary.synced(out);
+        let end_of_log = self.primary.end_of_log();
+        let written = if self.journal.commit().await? { end_of_log } else { None };
+        let commits = self.journal.commits();
+        if let Some(end) = self.unsynced.latest(commits, written) {
+            self.primary.synced_up_to(end, out);
         }
-        held.into_iter().for_each(report);
-        for (to, packet) in packets {
-            self.link.send(&to, &packet);
+
+        self.held.wrote(commits, records.iter().map(|record| P::key_of(record).map(u64::from)));
+        self.held.exchange(commits, &mut waiting, |output| match output {
+            Output::Reply(..) if end_of_log.is_none() => of_replies,
+            Output::Reply(..) | Output::Send(_, Message::Propose(_)) => Needs::Nothing,
+            Output::Send(_, Message::Log(message)) if message.body.is_from_leader() => Needs::Nothing,
+            _ => Needs::Everything,
+        });
+        for output in waiting {
+            match output {
+                Output::Send(to, message) => self.link.send(&self.peers[usize::from(to)], &Packet::Node(message)),
+                Output::Reply(client, reply) => self.link.send(&client, &Packet::Reply(reply)),
+                Output::Tell(event) => report(event),
+                Output::Write(_) => {}
+            }
         }
+
         if self.journal.is_long() && self.records >= limit("compaction", COMPACT_AFTER) {
             self.records = 0;
             let segment = self.journal.roll(&self.primary.checkpoint()).await?;

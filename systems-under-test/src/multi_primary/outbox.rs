@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
+use crate::parts::terms;
 use crate::raft::NodeId;
 
 use super::message::Write;
@@ -28,6 +29,8 @@ pub struct Outbox {
 struct Progress {
     /// The number of writes that the node has on disk.
     confirmed: u64,
+    /// The number of the last write that was sent ahead of the confirmations. Only a comparison pipelines.
+    sent: u64,
     /// The time at which the current message is repeated; `None` if there is none.
     repeat_at: Option<Duration>,
 }
@@ -35,7 +38,7 @@ struct Progress {
 impl Outbox {
     /// Creates the outbox of a primary with `end` writes. All nodes have those before the first of `writes`.
     pub fn new(peers: impl Iterator<Item = NodeId>, writes: VecDeque<Write>, end: u64) -> Outbox {
-        let progress = Progress { confirmed: end - writes.len() as u64, repeat_at: None };
+        let progress = Progress { confirmed: end - writes.len() as u64, sent: 0, repeat_at: None };
         Outbox { writes, end, peers: peers.map(|peer| (peer, progress)).collect() }
     }
 
@@ -49,7 +52,7 @@ impl Outbox {
     pub fn confirm(&mut self, peer: NodeId, confirmed: u64) {
         let Some(progress) = self.peers.get_mut(&peer) else { return };
         if confirmed > progress.confirmed {
-            *progress = Progress { confirmed: confirmed.min(self.end), repeat_at: None };
+            *progress = Progress { confirmed: confirmed.min(self.end), repeat_at: None, ..*progress };
         }
         let first = self.end - self.writes.len() as u64;
         let by_all = self.peers.values().map(|progress| progress.confirmed).min().unwrap_or(self.end);
@@ -58,6 +61,10 @@ impl Outbox {
 
     /// Returns the writes to send now.
     pub fn due(&mut self, now: Duration) -> Vec<(NodeId, Vec<Write>)> {
+        if terms::apply() {
+            return self.pipelined(now);
+        }
+
         let first = self.end - self.writes.len() as u64;
         let is_due = |progress: &Progress| {
             progress.confirmed < self.end && progress.repeat_at.is_none_or(|repeat_at| now >= repeat_at)
@@ -67,6 +74,29 @@ impl Outbox {
             progress.repeat_at = Some(now + REPEAT);
             let known = (progress.confirmed - first) as usize;
             due.push((*peer, self.writes.iter().skip(known).take(BATCH).cloned().collect()));
+        }
+        due
+    }
+
+    /// Returns all writes that were not sent yet. If confirmations stop, it goes back to the last one.
+    fn pipelined(&mut self, now: Duration) -> Vec<(NodeId, Vec<Write>)> {
+        let first = self.end - self.writes.len() as u64;
+        let writes = self.writes.make_contiguous();
+        let mut due = Vec::new();
+
+        for (peer, progress) in self.peers.iter_mut().filter(|(_, progress)| progress.confirmed < self.end) {
+            let is_silent = progress.repeat_at.take_if(|repeat_at| now >= *repeat_at).is_some();
+            if is_silent {
+                // One batch at a time probes the node. The rest follows its confirmation.
+                progress.sent = 0;
+                let unconfirmed = &writes[(progress.confirmed - first) as usize..];
+                due.extend(unconfirmed.chunks(BATCH).next().map(|batch| (*peer, batch.to_vec())));
+            } else if progress.sent > 0 || progress.repeat_at.is_none() {
+                let unsent = &writes[(progress.sent.max(progress.confirmed) - first) as usize..];
+                due.extend(unsent.chunks(BATCH).map(|batch| (*peer, batch.to_vec())));
+                progress.sent = self.end;
+            }
+            progress.repeat_at.get_or_insert(now + REPEAT);
         }
         due
     }

@@ -84,6 +84,19 @@ pub trait Primary: Sized {
     /// Reports that all records written so far are durable.
     fn synced(&mut self, out: &mut Vec<Output<Self::Record>>);
 
+    /// The last index of the replicated log, if there is one. Replies then show only committed entries.
+    fn end_of_log(&self) -> Option<u64> {
+        None
+    }
+
+    /// Like [`Primary::synced`], while the entries after `end` are not durable yet.
+    fn synced_up_to(&mut self, _end: u64, _out: &mut Vec<Output<Self::Record>>) {}
+
+    /// The key of a record that concerns only one.
+    fn key_of(_record: &Self::Record) -> Option<u32> {
+        None
+    }
+
     /// The latest time at which [`Primary::settle`] must be called next.
     fn deadline(&self) -> Duration;
 

@@ -24,8 +24,12 @@ use crate::parts::checksum::checksum;
 use crate::system::Disk;
 use crate::system::limit;
 
+mod background;
 pub mod frame;
 mod header;
+
+use background::Background;
+pub(crate) use background::Commits;
 
 /// The length in bytes above which a new segment should begin.
 pub const SEGMENT: u64 = 4 * 1024;
@@ -89,6 +93,7 @@ pub struct Journal<R> {
     has_given_up: bool,
     /// A buffer for encoding, reused by each write.
     encoded: Vec<u8>,
+    background: Background,
     records: PhantomData<fn(R)>,
 }
 
@@ -125,6 +130,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
             dirty: false,
             has_given_up,
             encoded: Vec::new(),
+            background: Background::default(),
             records: PhantomData,
         };
         let (mut segments, mut last_bytes) = (Vec::new(), Vec::new());
@@ -254,6 +260,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         self.disk.append(&self.names.segment, &self.encoded)?;
         self.length += self.encoded.len() as u64;
         self.dirty = true;
+        self.background.has_uncommitted = true;
         Ok(())
     }
 
@@ -262,6 +269,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     /// # Errors
     /// If the disk fails. It is then unknown how much is durable, and the process must exit.
     pub async fn sync(&mut self) -> io::Result<bool> {
+        self.finish_running_sync().await?;
         if !self.dirty {
             return Ok(false);
         }
@@ -278,7 +286,8 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         }
         synced?;
         self.dirty = false;
-        self.record_synced_length()?;
+        self.background.mark_all_durable();
+        self.record_synced_length(self.length)?;
         Ok(true)
     }
 
@@ -337,8 +346,8 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     /// Records the synced length of the current segment in its `ok-` file. That file is not synced, so a power failure
     /// can lose its last notes. The synced length then appears shorter, and only the form of the damage distinguishes a
     /// torn write from corruption.
-    fn record_synced_length(&self) -> io::Result<()> {
-        let length = self.length.to_le_bytes();
+    fn record_synced_length(&self, length: u64) -> io::Result<()> {
+        let length = length.to_le_bytes();
         let mut note = [0; 12];
         note[..8].copy_from_slice(&length);
         note[8..].copy_from_slice(&checksum(&length).to_le_bytes());

@@ -117,7 +117,15 @@ impl<C: Command> ReplicatedLog<C> {
 
     /// Reports that all records written so far are durable.
     pub fn synced(&mut self) -> Vec<Effect<C>> {
-        let end = self.raft.log().last_index();
+        self.synced_up_to(self.end())
+    }
+
+    pub(crate) fn end(&self) -> Index {
+        self.raft.log().last_index()
+    }
+
+    /// Like [`ReplicatedLog::synced`], while later entries are not durable yet.
+    pub(crate) fn synced_up_to(&mut self, end: Index) -> Vec<Effect<C>> {
         self.step(|raft, out| raft.synced(end, out))
     }
 

@@ -5,6 +5,7 @@
 use crate::system::Client;
 
 use super::process::NodeId;
+use super::terms;
 
 /// The nodes that can serve a client, nearest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -22,7 +23,13 @@ impl Route {
 
     /// The route of a client that every node can serve.
     pub fn of(client: &Client) -> Route {
-        Route::new(client.route().unwrap_or_default().iter().map(|node| *node as NodeId).collect())
+        let mut nodes: Vec<NodeId> = client.route().unwrap_or_default().iter().map(|node| *node as NodeId).collect();
+        if let [_, others @ ..] = &mut nodes[..]
+            && terms::policy().is_some_and(|policy| policy.shuffles_nodes)
+        {
+            others.sort_by_cached_key(|_| client.chance.next_u64());
+        }
+        Route::new(nodes)
     }
 
     /// Keeps only the nodes that can serve the client.

@@ -23,7 +23,7 @@ use crate::parts::unhashed::Unhashed;
 use super::{ELECTION_TIMEOUT, HEARTBEAT, NodeId};
 
 /// The interval between two pings.
-const PING: Duration = Duration::from_millis(60);
+pub(crate) const PING: Duration = Duration::from_millis(60);
 /// The time after which a node without answers counts as unreachable.
 pub const CONTACT: Duration = Duration::from_millis(300);
 

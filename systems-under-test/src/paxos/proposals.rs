@@ -7,7 +7,7 @@ use super::{Ballot, Command, Members, Message, NodeId, Output, Paxos, PaxosEvent
 use crate::system::limit;
 
 /// The time after which a proposal is sent again to nodes that have not accepted it.
-const RESEND: Duration = Duration::from_millis(60);
+pub(crate) const RESEND: Duration = Duration::from_millis(60);
 /// The largest number of proposals in a message.
 const BATCH: usize = 64;
 
@@ -125,13 +125,18 @@ impl<C: Command> Paxos<C> {
 
     /// Reports that all records written so far are durable, so that the node's own promise and votes count.
     pub fn synced(&mut self, out: &mut Vec<Output<C>>) {
+        self.synced_up_to(Slot::MAX, out);
+    }
+
+    /// Like [`Paxos::synced`], while the votes for later slots are not durable yet.
+    pub(crate) fn synced_up_to(&mut self, slot: Slot, out: &mut Vec<Output<C>>) {
         match &mut self.role {
             Role::Candidate(preparation) => {
                 preparation.is_durable = true;
                 self.lead_if_prepared(out);
             }
             Role::Leader(proposals) => {
-                proposals.open.values_mut().for_each(|open| _ = open.accepted_by.insert(self.me));
+                proposals.open.range_mut(..=slot).for_each(|(_, open)| _ = open.accepted_by.insert(self.me));
                 self.learn_from_quorums(out);
             }
             Role::Follower { .. } => {}

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::link::Link;
 use crate::parts::packet;
 use crate::parts::store::message::Command;
-use crate::paxos::{self, Ballot, Memory, Message, NodeId, PaxosEvent, Record, Start, Value};
+use crate::paxos::{self, Ballot, Memory, Message, NodeId, PaxosEvent, Record, Slot, Start, Value};
 use crate::raft::Time;
 use crate::system::{Address, Failure, Node};
 
@@ -43,7 +44,7 @@ pub async fn serve(node: Node, candidates: Candidates, bug: Option<Bug>) -> Resu
     report_recovery(&node, &start.memory);
     let mut out = Vec::new();
     let server = Server::new(start, bug, time_of(&node), &mut out);
-    Driver { node, link, journal, server, peers, bug, sync_at: None }.run(out).await
+    Driver { node, link, journal, server, peers, bug, sync_at: None, held: Held::default() }.run(out).await
 }
 
 fn time_of(node: &Node) -> Time {
@@ -59,6 +60,7 @@ struct Driver {
     bug: Option<Bug>,
     /// The time of the next late sync.
     sync_at: Option<Duration>,
+    held: Held<Output>,
 }
 
 impl Driver {
@@ -75,9 +77,9 @@ impl Driver {
                 self.server.tick(time, &mut out);
             }
             self.server.settle(time, &mut out);
-            while !out.is_empty() {
-                if self.carry_out(std::mem::take(&mut out)).await? {
-                    self.server.synced(time_of(&self.node), &mut out);
+            while self.journal.take_progress() || !out.is_empty() {
+                if let Some(slot) = self.carry_out(std::mem::take(&mut out)).await? {
+                    self.server.synced_up_to(slot, time_of(&self.node), &mut out);
                 }
             }
             let now = self.node.clock.monotonic();
@@ -85,7 +87,7 @@ impl Driver {
                 self.journal.sync().await?;
             }
             let rest = self.server.paxos().deadline().saturating_sub(self.node.clock.monotonic());
-            alarm.wait(self.link.readable(), rest).await;
+            self.journal.sync_until(alarm.wait(self.link.readable(), rest)).await?;
         }
     }
 
@@ -105,8 +107,8 @@ impl Driver {
         }
     }
 
-    /// Writes, syncs and sends. Returns true if votes or promises were written.
-    async fn carry_out(&mut self, out: Vec<Output>) -> Result<bool, Failure> {
+    /// Writes, syncs and sends. If votes or promises have become durable, returns the last slot among them.
+    async fn carry_out(&mut self, out: Vec<Output>) -> Result<Option<Slot>, Failure> {
         let mut records = Vec::new();
         for output in &out {
             match output {
@@ -123,7 +125,7 @@ impl Driver {
         let may_go_first = |output: &Output| {
             matches!(output, Output::Paxos(paxos::Output::Send(_, Message::Accept { .. })) | Output::Reply(..))
         };
-        let (first, rest): (Vec<Output>, Vec<Output>) = out.into_iter().partition(may_go_first);
+        let (first, mut rest): (Vec<Output>, Vec<Output>) = out.into_iter().partition(may_go_first);
         self.send(first);
         // A node that loses a record of what it has learned learns it again.
         let must_sync = records.iter().any(|record| !matches!(record, Record::Learned(_)));
@@ -135,13 +137,26 @@ impl Driver {
             if must_sync && self.syncs_late(&records) {
                 tracing::info!(event = "defect-bit");
                 self.sync_at.get_or_insert(self.node.clock.monotonic() + LATE_SYNC);
-            } else if must_sync {
+            } else if records.iter().any(|record| matches!(record, Record::Promise(_))) {
                 self.journal.sync().await?;
+            } else if must_sync {
+                self.journal.commit().await?;
             }
         }
-        records.iter().for_each(|record| self.report_durable(record));
+        self.held.exchange(self.journal.commits(), &mut rest, |_| Needs::Everything);
+
+        let mut durable = None;
+        for output in &rest {
+            let Output::Paxos(paxos::Output::Write(record)) = output else { continue };
+            self.report_durable(record);
+            durable = durable.max(match record {
+                Record::Learned(_) => None,
+                Record::Vote(slot, _) => Some(*slot),
+                Record::Promise(_) | Record::Snapshot(..) => Some(0),
+            });
+        }
         self.send(rest);
-        Ok(must_sync)
+        Ok(durable)
     }
 
     /// Returns true if a planted defect delays the sync of these records.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::parts::store::machine::Machine;
 use crate::parts::store::message::{Command, Reply, Request, StoreAnswer, StoreOperation};
+use crate::parts::terms;
 use crate::paxos::{self, Ballot, Members, Message, NodeId, Paxos, Slot, Start, Value};
 use crate::raft::Time;
 use crate::raft_kv::message::{Ask, Told};
@@ -107,13 +108,18 @@ impl Server {
 
     /// Reports that all records written so far are durable.
     pub fn synced(&mut self, time: Time, out: &mut Vec<Output>) {
-        self.with_paxos(out, Paxos::synced);
+        self.synced_up_to(Slot::MAX, time, out);
+    }
+
+    /// Like [`Server::synced`], while the votes for later slots are not durable yet.
+    pub(super) fn synced_up_to(&mut self, slot: Slot, time: Time, out: &mut Vec<Output>) {
+        self.with_paxos(out, |paxos, out| paxos.synced_up_to(slot, out));
         self.settle(time, out);
     }
 
     /// Handles a client's request.
     pub fn request(&mut self, client: Address, request: Request, time: Time, out: &mut Vec<Output>) {
-        if self.waiting.len() >= MAX_WAITING {
+        if self.waiting.len() >= terms::capacity(MAX_WAITING) {
             out.push(Output::Tell(StoreEvent::Refused));
             return self.reply(client, &request, StoreAnswer::Refused, out);
         }

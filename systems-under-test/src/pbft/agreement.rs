@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::parts::process::NodeId;
 
-use super::checkpoints::{INTERVAL, WINDOW};
+use super::checkpoints::{interval, window};
 use super::message::{Batch, Certificate, Message, Proposal, Sequence, View, Vote};
 use super::{Bug, Output, PbftEvent, Record, Replica, Service, Time};
 
@@ -76,7 +76,7 @@ impl<S: Service> Replica<S> {
             let requests: Vec<S::Request> =
                 self.waiting.iter().filter(new).take(BATCH).map(|waiting| waiting.request.clone()).collect();
             let sequence = self.last_accepted().max(self.executed).max(self.low()) + 1;
-            if requests.is_empty() || sequence > self.low() + WINDOW {
+            if requests.is_empty() || sequence > self.low() + window() {
                 return;
             }
             let proposal = Proposal { view, sequence, batch: Batch { at: time.wall.as_millis() as u64, requests } };
@@ -223,7 +223,7 @@ impl<S: Service> Replica<S> {
             if let Some(oldest) = self.waiting.first_mut().filter(|_| restarts_timer) {
                 oldest.since = self.now;
             }
-            if sequence.is_multiple_of(INTERVAL) {
+            if sequence.is_multiple_of(interval()) {
                 self.reach_checkpoint(out);
             }
         }

@@ -1,6 +1,7 @@
 //! Checkpoints: a quorum proves the state after some sequence number, and replicas forget everything before it (§4.3).
 
 use crate::parts::process::NodeId;
+use crate::parts::terms;
 
 use super::message::{Checkpoint, Message, Sequence, Stable};
 use super::{Output, PbftEvent, Replica, Service, digest};
@@ -9,6 +10,16 @@ use super::{Output, PbftEvent, Replica, Service, digest};
 pub const INTERVAL: Sequence = 16;
 /// The number of batches after a stable checkpoint that can be in progress.
 pub const WINDOW: Sequence = 2 * INTERVAL;
+/// The interval in a comparison. View changes need checkpoints, so they cannot be turned off like snapshots.
+pub(crate) const COMPARED_INTERVAL: Sequence = 128;
+
+pub(super) fn interval() -> Sequence {
+    if terms::apply() { COMPARED_INTERVAL } else { INTERVAL }
+}
+
+pub(super) fn window() -> Sequence {
+    terms::window(WINDOW as usize) as Sequence
+}
 
 impl<S: Service> Replica<S> {
     /// The sequence number after which batches can be in progress: the last stable checkpoint, or a later one with which
@@ -27,7 +38,7 @@ impl<S: Service> Replica<S> {
     /// requests.
     fn high(&self) -> Sequence {
         let of_view = self.new_view.as_ref().map_or(0, |new_view| new_view.end());
-        (self.low() + WINDOW).max(of_view)
+        (self.low() + window()).max(of_view)
     }
 
     pub(super) fn is_in_window(&self, sequence: Sequence) -> bool {

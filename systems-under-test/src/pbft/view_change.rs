@@ -9,7 +9,7 @@ use super::message::{Certificate, Message, NewView, Proposal, Sequence, Stable, 
 use super::{Bug, Output, PbftEvent, Record, Replica, Service, TIMEOUT};
 
 /// The largest number of times that [`TIMEOUT`] doubles. The result is shorter than the time for which a request waits.
-const MAX_DOUBLINGS: u32 = 2;
+pub(crate) const MAX_DOUBLINGS: u32 = 2;
 
 impl<R: Clone> NewView<R> {
     /// The latest stable checkpoint among the view changes.

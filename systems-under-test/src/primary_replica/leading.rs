@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::parts::terms;
 use crate::raft::{Index, NodeId, Snapshot};
 
 use super::policy::Policy;
@@ -11,7 +12,7 @@ use super::policy::Policy;
 /// The entries that are sent to a replica before it confirms any of them.
 const WINDOW: Index = 256;
 /// The time after which a semi-synchronous primary acknowledges writes without a replica. MySQL waits for 10 seconds.
-const FALLBACK: Duration = Duration::from_millis(200);
+pub(crate) const FALLBACK: Duration = Duration::from_millis(200);
 /// A replica has caught up when it lacks no more entries than this.
 const CAUGHT_UP: Index = 8;
 
@@ -118,7 +119,7 @@ impl Leading {
     /// The next entry for a replica; `None` if it must first confirm earlier ones, or receives the primary's state.
     pub fn next(&self, replica: NodeId) -> Option<Index> {
         let Progress { held, next, snapshot } = &self.replicas[usize::from(replica)];
-        (snapshot.is_none() && *next <= (*held).max(self.first) + WINDOW).then_some(*next)
+        (snapshot.is_none() && *next <= (*held).max(self.first) + terms::entries_in_flight(WINDOW)).then_some(*next)
     }
 
     /// True if a replica needs the primary's state, because the log begins after `base`.

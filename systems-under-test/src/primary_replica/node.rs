@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::packet;
 use crate::parts::store::storage::{Record, Storage};
@@ -12,7 +13,7 @@ use crate::raft::{Index, NodeId, Time};
 use crate::system::{Address, Failure, Node, Socket};
 
 use super::leading::Waiting;
-use super::message::{Packet, Process, Ruling};
+use super::message::{Packet, Process, Report, Ruling};
 use super::policy::Policy;
 use super::replica::{Output, Replica, ReplicaEvent, Start};
 use super::witness::{Grant, Witness};
@@ -43,7 +44,19 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
     tracing::info!(event = "role", role = "replica", term = epoch);
     let me = Process { node: node.number() as NodeId, start: node.start };
     let replica = Replica::new(me, nodes, (policy, bug), start);
-    Driver { node, socket, storage, replica, peers, bug, sync_at: None }.run().await
+    Driver {
+        node,
+        socket,
+        storage,
+        replica,
+        peers,
+        bug,
+        sync_at: None,
+        held: Held::default(),
+        unsynced: Held::default(),
+    }
+    .run()
+    .await
 }
 
 /// Runs the witness. Its grants are durable before it answers.
@@ -99,6 +112,9 @@ struct Driver {
     bug: Option<Bug>,
     /// The time of the next late sync.
     sync_at: Option<Duration>,
+    held: Held<Output>,
+    /// The ends of the log that are not durable yet.
+    unsynced: Held<Index>,
 }
 
 impl Driver {
@@ -116,7 +132,7 @@ impl Driver {
                 self.replica.tick(now, &mut out);
             }
             self.replica.settle(now, &mut out);
-            while !out.is_empty() {
+            while self.storage.journal().take_progress() || !out.is_empty() {
                 if let Some(end) = self.carry_out(std::mem::take(&mut out)).await? {
                     self.replica.synced(end, self.node.clock.monotonic(), &mut out);
                 }
@@ -126,7 +142,7 @@ impl Driver {
                 self.storage.sync().await?;
             }
             let rest = self.replica.deadline().saturating_sub(self.node.clock.monotonic());
-            alarm.wait(self.socket.readable(), rest).await;
+            self.storage.journal().sync_until(alarm.wait(self.socket.readable(), rest)).await?;
         }
     }
 
@@ -140,7 +156,7 @@ impl Driver {
         }
     }
 
-    /// Writes, syncs and sends. Returns the index up to which the log is durable, if anything was written.
+    /// Writes, syncs and sends. Returns the index up to which the log is durable, if that has changed.
     async fn carry_out(&mut self, mut out: Vec<Output>) -> Result<Option<Index>, Failure> {
         let mut records = Vec::new();
         let mut wrote = false;
@@ -167,19 +183,33 @@ impl Driver {
         // Replicas write entries in parallel with the primary, which counts its own copy only once it is durable.
         // Replies to clients do not depend on this batch. Other messages confirm writes, so they wait for the sync.
         let may_go_first = |output: &Output| matches!(output, Output::Send(_, Packet::Append(_)) | Output::Reply(..));
-        let (first, rest): (Vec<Output>, Vec<Output>) = out.into_iter().partition(may_go_first);
+        let (first, mut rest): (Vec<Output>, Vec<Output>) = out.into_iter().partition(may_go_first);
         self.send(first);
-        if self.bug == Some(Bug::LastReplicaUnclean) && records.iter().all(|record| matches!(record, Record::Entry(_)))
-        {
+
+        let only_appends = records.iter().all(|record| matches!(record, Record::Entry(_)));
+        if self.bug == Some(Bug::LastReplicaUnclean) && only_appends {
             if !records.is_empty() {
                 self.sync_at.get_or_insert(self.node.clock.monotonic() + LATE_SYNC);
                 tracing::info!(event = "defect-bit");
             }
+        } else if only_appends {
+            self.storage.journal().commit().await?;
         } else {
+            // The held messages belong to an earlier epoch, or speak of removed entries.
+            self.held.clear();
             self.storage.sync().await?;
         }
+
+        // A report describes this commit. The log may have grown by the time that it leaves.
+        let witness = (self.peers.len() - 1) as NodeId;
+        for output in rest.iter_mut().filter(|output| matches!(output, Output::Report)) {
+            *output = Output::Send(witness, Packet::Report(self.replica.report(Duration::ZERO)));
+        }
+
+        let commits = self.storage.journal().commits();
+        self.held.exchange(commits, &mut rest, |_| Needs::Everything);
         self.send(rest);
-        Ok(wrote.then(|| self.replica.end()))
+        Ok(self.unsynced.latest(commits, wrote.then(|| self.replica.end())))
     }
 
     /// Drops the replies of a batch with acknowledgements if the lease has ended while the batch waited for the disk.
@@ -206,12 +236,12 @@ impl Driver {
         let send = |to: &Address, packet: &Packet| packet::send(&self.socket, to, packet);
         for output in out {
             match output {
-                Output::Send(node, packet) => send(&self.peers[usize::from(node)], &packet),
                 // The lease begins when the report is sent. A slow sync before it must not shorten the lease.
-                Output::Report => {
-                    let report = self.replica.report(self.node.clock.monotonic());
-                    send(&self.peers[self.peers.len() - 1], &Packet::Report(report));
+                Output::Send(witness, Packet::Report(report)) => {
+                    let report = Report { sent: self.node.clock.monotonic(), ..report };
+                    send(&self.peers[usize::from(witness)], &Packet::Report(report));
                 }
+                Output::Send(node, packet) => send(&self.peers[usize::from(node)], &packet),
                 Output::Reply(client, reply) => send(&client, &Packet::Reply(reply)),
                 _ => {}
             }

@@ -59,7 +59,7 @@ pub struct Policy {
 }
 
 /// The largest number of entries that a new primary may lack with asynchronous replication.
-const LAG_LIMIT: Index = 20;
+pub(crate) const LAG_LIMIT: Index = 20;
 
 impl Policy {
     /// Acknowledges a write once a majority has it.

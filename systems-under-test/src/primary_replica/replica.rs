@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use crate::parts::store::machine::Machine;
 use crate::parts::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation};
+use crate::parts::terms;
 use crate::raft::{Index, Log, NodeId, Payload, Snapshot};
 use crate::system::Address;
 use crate::system::limit;
@@ -26,9 +27,9 @@ use snapshots::{Incoming, restored};
 pub use snapshots::Start;
 
 /// The time between two reports to the witness, and between two heartbeats to a replica.
-const BEAT: Duration = Duration::from_millis(50);
+pub(crate) const BEAT: Duration = Duration::from_millis(50);
 /// The largest number of entries in a message, and their largest size in bytes.
-const BATCH: (usize, usize) = (64, 8 * 1024);
+pub(crate) const BATCH: (usize, usize) = (64, 8 * 1024);
 
 /// An action for the driver, to be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -146,7 +147,7 @@ impl Replica {
             applied: cut,
             base,
             checkpoint: None,
-            span: snapshots::SPAN,
+            span: terms::capacity(snapshots::SPAN as usize) as Index,
             incoming: None,
             waiting: BTreeMap::new(),
             answers: VecDeque::new(),

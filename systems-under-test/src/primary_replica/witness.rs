@@ -22,7 +22,7 @@ use super::policy::Policy;
 /// The length of a primary's lease on its own clock, from the sending of its report.
 pub const LEASE: Duration = Duration::from_millis(300);
 /// The time that the witness waits for nodes with newer logs. Each node sends at least two reports in it.
-const PATIENCE: Duration = Duration::from_millis(120);
+pub(crate) const PATIENCE: Duration = Duration::from_millis(120);
 
 /// The time after which the witness considers a lease ended. It is longer than [`LEASE`] on any two clocks whose rates
 /// are within the bound.

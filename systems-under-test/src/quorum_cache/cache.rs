@@ -19,6 +19,7 @@ use super::defects::Bug;
 use super::message::CellAnswer;
 use super::ring::NodeId;
 use super::version::Stamp;
+use crate::parts::terms;
 use crate::system::limit;
 
 /// The lifetime of an entry in caches without invalidations.
@@ -119,7 +120,7 @@ impl NearCache {
     /// Creates an empty cache.
     pub fn new(caching: Caching, bug: Option<Bug>) -> NearCache {
         let capacity = if caching == Caching::Ttl { TTL_CAPACITY } else { limit("cache", CAPACITY) };
-        NearCache { capacity, bug, ..NearCache::default() }
+        NearCache { capacity: terms::capacity(capacity), bug, ..NearCache::default() }
     }
 
     /// Returns the cached answer for a key, and the id of the read that found it, if that read began less than `ttl` ago.
@@ -150,9 +151,9 @@ impl NearCache {
         }
         self.uses += 1;
         self.entries.insert(key, Entry { answer: answer.clone(), read: operation, since, used: self.uses });
-        let least_used = self.entries.iter().min_by_key(|(_, entry)| entry.used).map(|(key, _)| *key);
+
         let evicted = self.entries.len() > self.capacity;
-        if let (true, Some(key)) = (evicted, least_used) {
+        if evicted && let Some((&key, _)) = self.entries.iter().min_by_key(|(_, entry)| entry.used) {
             self.entries.remove(&key);
         }
         Some(if is_late { Fill::PutLate } else { Fill::Put { evicted } })

@@ -4,13 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{self, Corruption, Journal, Opened};
 use crate::parts::packet;
+use crate::parts::terms;
 use crate::system::{Address, Failure, Node, limit};
 
+use super::cell::Cell;
 use super::defects::Bug;
 use super::link::Link;
-use super::message::Packet;
+use super::message::{Message, Packet};
 use super::record::Record;
 use super::ring::NodeId;
 use super::server::{CacheEvent, Output, Server, Start, Time};
@@ -61,13 +64,19 @@ pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Op
         tracing::info!(event = "recovered-from-disk", records = recovered, missing_ranges = server.missing_ranges());
     }
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
-    let mut driver = Driver { node, link, journal, server, peers, records: 0 };
-    driver.carry_out(&mut out).await?;
+    let mut driver = Driver { node, link, journal, server, peers, records: 0, held: Held::default() };
+    driver.carry_out(&mut out, Needs::Everything).await?;
     driver.run().await
 }
 
 fn time_of(node: &Node) -> Time {
     Time { now: node.clock.monotonic(), wall: node.clock.now() }
+}
+
+/// Replicas work in parallel with the coordinator, unless a write has an identifier that must be counted on disk first.
+fn may_go_first(output: &Output) -> bool {
+    let Output::Send(_, envelope) = output else { return false };
+    matches!(envelope.message, Message::Look { .. } | Message::Store { cell: Cell::Register(..), .. })
 }
 
 struct Driver {
@@ -78,6 +87,7 @@ struct Driver {
     peers: Vec<Address>,
     /// The number of records since the last compaction.
     records: usize,
+    held: Held<Output>,
 }
 
 impl Driver {
@@ -89,14 +99,19 @@ impl Driver {
         loop {
             let time = time_of(&self.node);
             while let Some((from, packet)) = self.link.try_receive() {
+                let key = terms::apply().then(|| self.server.key_of(&packet));
                 self.handle_packet(from, packet, time, &mut out);
+                // With syncs in the background, a packet about one key need not wait for the writes of others.
+                if let Some(key) = key {
+                    self.carry_out(&mut out, key.map_or(Needs::Everything, |key| Needs::Key(key.into()))).await?;
+                }
             }
             if time.now >= self.server.deadline() {
                 self.server.tick(time, &mut out);
             }
-            self.carry_out(&mut out).await?;
+            self.carry_out(&mut out, Needs::Everything).await?;
             let left = self.server.deadline().saturating_sub(self.node.clock.monotonic());
-            alarm.wait(self.link.readable(), left.max(Duration::from_millis(1))).await;
+            self.journal.sync_until(alarm.wait(self.link.readable(), left.max(Duration::from_millis(1)))).await?;
         }
     }
 
@@ -115,7 +130,7 @@ impl Driver {
         }
     }
 
-    async fn carry_out(&mut self, out: &mut Vec<Output>) -> Result<(), Failure> {
+    async fn carry_out(&mut self, out: &mut Vec<Output>, needs: Needs) -> Result<(), Failure> {
         for output in &*out {
             match output {
                 Output::Write(_) => self.records += 1,
@@ -124,7 +139,11 @@ impl Driver {
             }
         }
         self.journal.write_each(out.iter().filter_map(Output::record))?;
-        self.journal.sync().await?;
+        self.journal.commit().await?;
+
+        let commits = self.journal.commits();
+        self.held.wrote(commits, out.iter().filter_map(Output::record).map(|record| record.key().map(u64::from)));
+        self.held.exchange(commits, out, |output| if may_go_first(output) { Needs::Nothing } else { needs });
         for output in out.drain(..) {
             match output {
                 Output::Send(to, envelope) => self.link.send(&self.peers[to as usize], &Packet::Node(envelope)),

@@ -18,6 +18,7 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use crate::parts::node_set::NodeSet;
+use crate::parts::terms;
 
 use super::call;
 use super::cell::{Cell, Value};
@@ -30,9 +31,9 @@ use super::version::{Context, Dotted, Stamp};
 use super::{Hints, Holds, Settings, Stamps};
 
 /// The interval after which unanswered requests are repeated.
-const RETRY_INTERVAL: Duration = Duration::from_millis(15);
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(15);
 /// The time without a response after which fallback nodes are used or hints are left.
-const FALLBACK_AFTER: Duration = Duration::from_millis(24);
+pub(crate) const FALLBACK_AFTER: Duration = Duration::from_millis(24);
 /// The time limit of an operation.
 pub const PATIENCE: Duration = call::ATTEMPT.saturating_sub(Duration::from_millis(40));
 
@@ -155,6 +156,8 @@ impl CoordinatedOperation {
     fn how(&self) -> Option<How> {
         let by_quorum = self.settings.stamps == Stamps::Quorum;
         match &self.change {
+            // Digests save bandwidth, which a comparison does not limit, at the price of a further round trip.
+            None if terms::apply() => Some(How::Cell),
             None => Some(How::Digest),
             Some(Change::Put(..)) if self.settings.holds == Holds::Register && by_quorum => {
                 (self.bug != Some(Bug::StampFromClock)).then_some(How::Stamp)

@@ -34,6 +34,17 @@ pub enum Record {
     All(Vec<Record>),
 }
 
+impl Record {
+    /// The key, if the record concerns only one.
+    pub(super) fn key(&self) -> Option<u32> {
+        match *self {
+            Record::Cell(key, _) | Record::Gone(key) | Record::Given(key, _) => Some(key),
+            Record::Hint(_, key, ..) | Record::HintGone(_, key) => Some(key),
+            Record::View(_) | Record::Lacking(_) | Record::Epochs(_) | Record::All(_) => None,
+        }
+    }
+}
+
 /// The combined content of all records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Remembered {

@@ -29,6 +29,8 @@ pub struct Ring {
     /// The sorted positions. They follow from the machines and never change, so clones share them.
     places: Arc<[(u64, NodeId)]>,
     machines: BTreeSet<NodeId>,
+    /// The zone of each node. Empty if the ring ignores zones.
+    zones: Vec<usize>,
 }
 
 impl Hash for Ring {
@@ -44,7 +46,13 @@ impl Ring {
         let mut places: Vec<(u64, NodeId)> =
             members.iter().flat_map(|node| (0..virtual_nodes).map(move |nth| place(*node, nth))).collect();
         places.sort_unstable();
-        Ring { places: places.into(), machines: members.clone() }
+        Ring { places: places.into(), machines: members.clone(), zones: Vec::new() }
+    }
+
+    /// Spreads the copies of each key: a zone gets a further one only after all zones with a free machine have as many
+    /// (§4.6).
+    pub(super) fn over_zones(self, zones: Vec<usize>) -> Ring {
+        Ring { zones, ..self }
     }
 
     /// The preference list of a key: all machines, starting with its replicas, followed by the fallback nodes.
@@ -56,6 +64,20 @@ impl Ring {
 
     /// The preference list as an iterator, for callers that need only its beginning.
     pub(super) fn clockwise(&self, key: u32) -> impl Iterator<Item = NodeId> {
+        let mut nodes = self.in_order_of_ring(key);
+        let mut spread: Vec<(usize, NodeId)> = Vec::new();
+        if !self.zones.is_empty() {
+            for node in nodes.by_ref() {
+                let zone = self.zones[usize::from(node)];
+                let earlier = spread.iter().filter(|(_, other)| self.zones[usize::from(*other)] == zone).count();
+                spread.push((earlier, node));
+            }
+            spread.sort_by_key(|(earlier, _)| *earlier);
+        }
+        spread.into_iter().map(|(_, node)| node).chain(nodes)
+    }
+
+    fn in_order_of_ring(&self, key: u32) -> impl Iterator<Item = NodeId> {
         let token = token(key);
         let (before, after) = self.places.split_at(self.places.partition_point(|(place, _)| *place < token));
         let mut listed = NodeSet::default();

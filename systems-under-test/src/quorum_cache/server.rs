@@ -9,6 +9,7 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use crate::parts::process::Process;
+use crate::parts::terms;
 use crate::system::Address;
 
 use super::cache::{Fill, NearCache, TTL};
@@ -33,7 +34,7 @@ mod messages;
 mod output;
 #[cfg(test)]
 mod tests;
-mod upkeep;
+pub(crate) mod upkeep;
 
 pub use output::{CacheEvent, Output};
 
@@ -259,7 +260,7 @@ impl Server {
         };
         // Without its data, a node may not even know the current ring. If it is overloaded, it refuses at once, so that
         // the client can ask another node.
-        if !self.lacking.is_empty() || self.operations.len() >= MAX_OPERATIONS {
+        if !self.lacking.is_empty() || self.operations.len() >= terms::capacity(MAX_OPERATIONS) {
             return self.reply(from, number, CellAnswer::Refused, out);
         }
         self.last += 1;

@@ -9,12 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Index, Snapshot};
+use crate::parts::terms;
 
 /// The maximum number of entries per message.
 pub(super) const BATCH: usize = 64;
 /// The maximum size of a message's entries in bytes, unless a single entry is larger. A UDP datagram carries at most
 /// 65,507 bytes.
-pub(super) const BATCH_BYTES: usize = 16 * 1024;
+pub(crate) const BATCH_BYTES: usize = 16 * 1024;
 /// The maximum number of unanswered messages with entries per follower.
 pub(super) const WINDOW: usize = 4;
 
@@ -97,7 +98,7 @@ impl Progress {
 
     /// Returns true if another message with entries can be sent.
     pub fn has_room(&self) -> bool {
-        matches!(&self.flow, Flow::Replicate(in_flight) if in_flight.len() < WINDOW)
+        matches!(&self.flow, Flow::Replicate(in_flight) if in_flight.len() < terms::window(WINDOW))
     }
 
     /// Records that entries up to `end` were sent.

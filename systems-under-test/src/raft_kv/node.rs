@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::Corruption;
 use crate::parts::{journal, packet};
 use crate::raft::{self, AddedBug, Body, HardState, Index, Life, Message, NodeId, Term, Time};
@@ -19,7 +20,7 @@ use super::{PORT, Settings};
 use crate::parts::store::storage::{Record, Storage};
 
 /// The delay of the sync in modes that acknowledge entries before it.
-const LAZY_SYNC: Duration = Duration::from_millis(250);
+pub(crate) const LAZY_SYNC: Duration = Duration::from_millis(250);
 
 /// The maximum size of a UDP payload over IPv4: 65,535 bytes minus the headers of IP and UDP.
 const MAX_DATAGRAM: usize = 65_507;
@@ -75,9 +76,23 @@ pub(super) async fn serve_with(
     let server = Server::new(start, settings, bug, time_of(&node), &mut out).with_added_bug(added_bug);
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
     let lazy = settings.lazy_sync || bug == Some(Bug::AckBeforeSync);
-    Driver { node, socket, storage, server, peers, life, lazy, bug, lazy_sync: None, voted: None, acknowledged: 0 }
-        .run(out)
-        .await
+    Driver {
+        node,
+        socket,
+        storage,
+        server,
+        peers,
+        life,
+        lazy,
+        bug,
+        lazy_sync: None,
+        voted: None,
+        acknowledged: 0,
+        held: Held::default(),
+        unsynced: Held::default(),
+    }
+    .run(out)
+    .await
 }
 
 fn time_of(node: &Node) -> Time {
@@ -101,12 +116,14 @@ struct Driver {
     voted: Option<(Term, NodeId)>,
     /// The index that this process last acknowledged.
     acknowledged: Index,
+    held: Held<Output>,
+    /// The ends of the log that are not durable yet.
+    unsynced: Held<Index>,
 }
 
 impl Driver {
     /// Repeats one cycle: read all pending datagrams, let the server process them, make its writes durable, and only
-    /// then send messages that depend on them (thesis §3.8). Datagrams that arrive meanwhile are handled in the next
-    /// cycle.
+    /// then send messages that depend on them (thesis §3.8).
     async fn run(mut self, mut out: Vec<Output>) -> Result<(), Failure> {
         let mut alarm = Alarm::new(&self.node.clock);
         loop {
@@ -118,7 +135,7 @@ impl Driver {
                 self.server.tick(time, &mut out);
             }
             self.server.settle(time, &mut out);
-            while !out.is_empty() {
+            while self.storage.journal().take_progress() || !out.is_empty() {
                 let durable = self.carry_out(&mut out).await?;
                 if let Some(index) = durable {
                     self.server.synced(index, time_of(&self.node), &mut out);
@@ -154,7 +171,7 @@ impl Driver {
         }
     }
 
-    /// Writes, syncs and sends, and empties `out`. Returns the index up to which the log is durable, if anything was written.
+    /// Writes, syncs and sends, and empties `out`. Returns the index up to which the log is durable, if that has changed.
     async fn carry_out(&mut self, out: &mut Vec<Output>) -> Result<Option<Index>, Failure> {
         let mut records = Vec::new();
         let mut wrote = false;
@@ -165,7 +182,12 @@ impl Driver {
                     records.push(Record::State(state.term, state.vote, state.life));
                     must_sync = true;
                 }
-                Output::Raft(raft::Output::WriteTruncation(index)) => records.push(Record::Truncate(*index)),
+                Output::Raft(raft::Output::WriteTruncation(index)) => {
+                    records.push(Record::Truncate(*index));
+                    // These may speak of the removed entries.
+                    self.held.clear();
+                    self.unsynced.clear();
+                }
                 Output::Raft(raft::Output::WriteEntry(index, chain, entry)) => {
                     records.push(Record::Entry(entry.clone()));
                     tracing::info!(event = "appended", index, term = entry.term, chain);
@@ -194,22 +216,37 @@ impl Driver {
             _ => false,
         };
         self.send(out.extract_if(.., may_go_first));
-        if self.lazy && !must_sync {
-            if wrote {
-                if self.bug == Some(Bug::AckBeforeSync) {
-                    tracing::info!(event = "defect-bit");
-                }
-                self.lazy_sync.get_or_insert(self.node.clock.monotonic() + LAZY_SYNC);
-            }
-        } else {
+
+        let mut durable = wrote.then(|| self.server.raft().log().last_index());
+        if must_sync {
             self.storage.sync().await?;
+        } else if !self.lazy {
+            self.storage.journal().commit().await?;
+        } else if wrote {
+            if self.bug == Some(Bug::AckBeforeSync) {
+                tracing::info!(event = "defect-bit");
+            }
+            self.lazy_sync.get_or_insert(self.node.clock.monotonic() + LAZY_SYNC);
         }
+
+        if !self.lazy {
+            // Replies show only committed entries.
+            let needs = |output: &Output| match output {
+                Output::Raft(raft::Output::Send(..)) => Needs::Everything,
+                _ => Needs::Nothing,
+            };
+            let commits = self.storage.journal().commits();
+            self.held.exchange(commits, out, needs);
+            durable = self.unsynced.latest(commits, durable);
+        }
+
         self.send(out.drain(..));
-        let end = self.server.raft().log().last_index();
-        if wrote && self.server.raft().leads() {
+        if let Some(end) = durable
+            && self.server.raft().leads()
+        {
             self.report_acknowledged(end);
         }
-        Ok(wrote.then_some(end))
+        Ok(durable)
     }
 
     /// Marks the disk, so that version 1 does not start on files that it might misread.
@@ -259,11 +296,10 @@ impl Driver {
         let now = self.node.clock.monotonic();
         if self.lazy_sync.is_some_and(|due| now >= due) {
             self.lazy_sync = None;
-            self.storage.sync().await?;
+            self.storage.journal().commit().await?;
         }
         let deadline = self.lazy_sync.unwrap_or(Duration::MAX).min(self.server.raft().deadline());
-        alarm.wait(self.socket.readable(), deadline.saturating_sub(now)).await;
-        Ok(())
+        Ok(self.storage.journal().sync_until(alarm.wait(self.socket.readable(), deadline.saturating_sub(now))).await?)
     }
 
     /// Reports a vote when it leaves the node. A candidate that requests votes has voted for itself.

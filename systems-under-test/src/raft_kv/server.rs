@@ -4,6 +4,7 @@ mod versions;
 
 use std::collections::BTreeMap;
 
+use crate::parts::terms;
 use crate::raft::{self, AddedBug, Body, Change, Index, NodeId, Payload, Raft, Refusal, Start, Term, Time};
 use crate::system::Address;
 use crate::system::limit;
@@ -170,7 +171,7 @@ impl Server {
                 Reads::Leader | Reads::Follower => return self.read_locally(from, request, out),
             }
         }
-        if self.waiting.len() >= MAX_WAITING {
+        if self.waiting.len() >= terms::capacity(MAX_WAITING) {
             out.push(Output::Tell(RaftKvEvent::Refused));
             return self.reply(from, &request, StoreAnswer::Refused, out);
         }
@@ -359,7 +360,7 @@ impl Server {
         }
         self.reads = self.reads.wrapping_add(1);
         let id = self.reads;
-        if self.undecided_reads.len() >= MAX_WAITING {
+        if self.undecided_reads.len() >= terms::capacity(MAX_WAITING) {
             // The client of the oldest read has timed out long ago.
             self.undecided_reads.pop_first();
         }
@@ -370,7 +371,7 @@ impl Server {
 
     fn read_locally(&mut self, from: Address, request: Request, out: &mut Vec<Output>) {
         if self.settings.session_index && request.at_least > self.applied {
-            if self.ready_reads.len() >= MAX_WAITING {
+            if self.ready_reads.len() >= terms::capacity(MAX_WAITING) {
                 self.ready_reads.remove(0);
             }
             return self.ready_reads.push((request.at_least, from, request));

@@ -12,6 +12,7 @@ use shakedown_workloads::saga::{Effect, SagaAnswer, SagaOperation, Step};
 
 use super::message::{NodeId, Packet, Placed, SagaId};
 use super::node::number_of_host;
+use crate::parts::terms;
 
 /// The time after which an unanswered request is sent again.
 pub const ATTEMPT: Duration = Duration::from_millis(100);
@@ -76,13 +77,16 @@ impl Caller {
         if !matches!(request, Request::Place { .. }) {
             self.question += 1;
         }
-        self.until = now + PATIENCE;
+        // In a comparison, all requests of an operation share one time limit.
+        if self.request.is_none() || terms::policy().is_none() {
+            self.until = now + terms::patience(PATIENCE);
+        }
         self.request = Some(request);
         self.send(now)
     }
 
     fn send(&mut self, now: Duration) -> Next {
-        self.due = now + ATTEMPT;
+        self.due = now + terms::timeout(ATTEMPT);
         let (order, step, packet) = match self.request.as_ref().expect("a request is under way") {
             Request::Open { order, .. } => (*order, Step::Reserve, Packet::Open(self.question)),
             Request::Place { saga, order, refused } => (*order, Step::Reserve, Packet::Place(*saga, *order, *refused)),

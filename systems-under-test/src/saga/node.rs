@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use shakedown_workloads::saga::Step;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{Journal, Opened};
+use crate::parts::terms;
 use crate::parts::{epoch, packet};
 use crate::system::{Address, Failure, Node, Socket, limit};
 
@@ -36,7 +39,7 @@ pub async fn serve(node: Node, course: Course, bug: Option<Bug>) -> Result<(), F
     let mut out = Vec::new();
     let identity = (node.number() as NodeId, epoch::begin(&node.disk).await?);
     let orchestrator = Orchestrator::new(identity, (course, bug), sagas, node.clock.monotonic(), &mut out);
-    Driver { node, socket, journal, shard, orchestrator, written: 0 }.run(out).await
+    Driver { node, socket, journal, shard, orchestrator, written: 0, held: Held::default() }.run(out).await
 }
 
 /// Returns the number of the node that executes a step of an order.
@@ -52,7 +55,8 @@ pub fn host_of(cluster: &[Arc<str>], order: u32, step: Step) -> Address {
 
 /// The number of records after which a checkpoint replaces them.
 const CHECKPOINT: usize = 400;
-/// One in this many compensations fails, as calls to external services may.
+/// One in this many compensations fails, as calls to external services may. None does in a comparison, where the
+/// aborts of two-phase commit do not fail either.
 const FAILS: u64 = 4;
 
 struct Driver {
@@ -62,6 +66,23 @@ struct Driver {
     shard: Shard,
     orchestrator: Orchestrator,
     written: usize,
+    held: Held<Action>,
+}
+
+/// What the node does once the changes behind it are durable.
+enum Action {
+    TellOfShard(shard::ShardEvent),
+    Tell(orchestrator::OrchestratorEvent),
+    Send(Address, Packet, Needs),
+}
+
+/// The results of the datagrams that were waiting.
+#[derive(Default)]
+struct Batch {
+    records: Vec<Record>,
+    of_shard: Vec<shard::ShardEvent>,
+    of_sagas: Vec<orchestrator::OrchestratorEvent>,
+    messages: Vec<Action>,
 }
 
 impl Driver {
@@ -69,60 +90,92 @@ impl Driver {
     async fn run(mut self, mut out: Vec<Output>) -> Result<(), Failure> {
         let mut alarm = Alarm::new(&self.node.clock);
         loop {
-            let mut answers = Vec::new();
-            // Events are reported once the changes behind them are durable.
-            let (mut of_shard, mut of_sagas) = (Vec::new(), Vec::new());
-            let mut records = Vec::new();
+            let mut batch = Batch::default();
             let now = self.node.clock.monotonic();
             while let Some((from, bytes)) = self.socket.try_receive() {
-                match packet::decode(&bytes) {
-                    Some(Packet::Ask(message)) => {
-                        let fails =
-                            message.command == Command::Undo && self.node.chance.next_u64().is_multiple_of(FAILS);
-                        if let Some((answer, response, record)) = self.shard.receive(message, fails, &mut of_shard) {
-                            records.extend(record);
-                            answers.push((from, Packet::Answer(answer, response)));
-                        }
-                    }
-                    Some(Packet::Answer(message, response)) => {
-                        self.orchestrator.receive(message, response, now, &mut out);
-                    }
-                    Some(Packet::Open(question)) => self.orchestrator.open(from, question, now, &mut out),
-                    Some(Packet::Place(id, order, refused)) => {
-                        self.orchestrator.place(from, (id, order, refused), now, &mut out);
-                    }
-                    Some(Packet::Look(question, order, step)) => {
-                        answers.push((from, Packet::Effects(question, self.shard.effects(order, step))));
-                    }
-                    Some(Packet::Opened(..) | Packet::Placed(..) | Packet::Effects(..)) | None => {}
+                if let Some(packet) = packet::decode(&bytes) {
+                    self.handle(from, packet, now, &mut batch, &mut out);
                 }
             }
             if now >= self.orchestrator.deadline() {
                 self.orchestrator.tick(now, &mut out);
             }
-            for output in out.drain(..) {
-                match output {
-                    Output::Force(record) => records.push(record),
-                    Output::Ask(message) => {
-                        answers.push((host_of(&self.node.cluster, message.order, message.step), Packet::Ask(message)));
-                    }
-                    Output::Reply(client, packet) => answers.push((client, packet)),
-                    Output::Tell(event) => of_sagas.push(event),
+
+            out.drain(..).for_each(|output| self.add(output, &mut batch));
+            self.carry_out(batch).await?;
+
+            let left = self.orchestrator.deadline().saturating_sub(self.node.clock.monotonic());
+            self.journal.sync_until(alarm.wait(self.socket.readable(), left)).await?;
+        }
+    }
+
+    fn handle(&mut self, from: Address, packet: Packet, now: Duration, batch: &mut Batch, out: &mut Vec<Output>) {
+        match packet {
+            Packet::Ask(message) => {
+                let may_fail = message.command == Command::Undo && !terms::apply();
+                let fails = may_fail && self.node.chance.next_u64().is_multiple_of(FAILS);
+                if let Some((answer, response, record)) = self.shard.receive(message, fails, &mut batch.of_shard) {
+                    batch.records.extend(record);
+                    batch.messages.push(Action::Send(from, Packet::Answer(answer, response), Needs::Everything));
                 }
             }
-            self.keep(&records).await?;
-            of_shard.into_iter().for_each(tell_of_shard);
-            of_sagas.into_iter().for_each(tell);
-            answers.iter().for_each(|(to, packet)| packet::send(&self.socket, to, packet));
-            let left = self.orchestrator.deadline().saturating_sub(self.node.clock.monotonic());
-            alarm.wait(self.socket.readable(), left).await;
+            Packet::Answer(message, response) => self.orchestrator.receive(message, response, now, out),
+            Packet::Open(question) => self.orchestrator.open(from, question, now, out),
+            Packet::Place(id, order, refused) => self.orchestrator.place(from, (id, order, refused), now, out),
+            Packet::Look(question, order, step) => {
+                let effects = Packet::Effects(question, self.shard.effects(order, step));
+                batch.messages.push(Action::Send(from, effects, Needs::Key(order.into())));
+            }
+            Packet::Opened(..) | Packet::Placed(..) | Packet::Effects(..) => {}
         }
+    }
+
+    fn add(&self, output: Output, batch: &mut Batch) {
+        match output {
+            Output::Force(record) => batch.records.push(record),
+            Output::Ask(message) => {
+                let shard = host_of(&self.node.cluster, message.order, message.step);
+                batch.messages.push(Action::Send(shard, Packet::Ask(message), Needs::Everything));
+            }
+            Output::Reply(client, packet) => {
+                let needs = if matches!(packet, Packet::Opened(..)) { Needs::Nothing } else { Needs::Everything };
+                batch.messages.push(Action::Send(client, packet, needs));
+            }
+            Output::Tell(event) => batch.of_sagas.push(event),
+        }
+    }
+
+    async fn carry_out(&mut self, batch: Batch) -> Result<(), Failure> {
+        let Batch { records, of_shard, of_sagas, messages: mut actions } = batch;
+        self.keep(&records).await?;
+        actions
+            .splice(..0, of_shard.into_iter().map(Action::TellOfShard).chain(of_sagas.into_iter().map(Action::Tell)));
+
+        let order = |record: &Record| match *record {
+            Record::Step(_, order, ..) | Record::Effects(order, ..) | Record::Saga(_, order, _) => Some(order.into()),
+            Record::Horizon(_) => None,
+        };
+        let commits = self.journal.commits();
+        self.held.wrote(commits, records.iter().map(order));
+        self.held.exchange(commits, &mut actions, |action| match action {
+            Action::Send(.., needs) => *needs,
+            Action::TellOfShard(_) | Action::Tell(_) => Needs::Everything,
+        });
+
+        for action in actions {
+            match action {
+                Action::TellOfShard(event) => tell_of_shard(event),
+                Action::Tell(event) => tell(event),
+                Action::Send(to, packet, _) => packet::send(&self.socket, &to, &packet),
+            }
+        }
+        Ok(())
     }
 
     async fn keep(&mut self, records: &[Record]) -> Result<(), Failure> {
         self.written += records.len();
         self.journal.write(records)?;
-        self.journal.sync().await?;
+        self.journal.commit().await?;
         if self.written > limit("checkpoint", CHECKPOINT) && self.journal.is_long() {
             let all: Vec<Record> = self.shard.records().chain(self.orchestrator.records()).collect();
             let segment = self.journal.roll(&all).await?;

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use shakedown_workloads::saga::Step;
 
+use crate::parts::terms;
 use crate::system::Address;
 
 use super::message::{Command, Message, NodeId, Packet, Placed, Progress, Record, Response, SagaId};
@@ -23,7 +24,7 @@ use super::{Bug, Course};
 /// The time without an answer after which a step is given up, in modes that allow it.
 pub const PATIENCE: Duration = Duration::from_millis(250);
 /// The interval for resending unanswered commands.
-const AGAIN: Duration = Duration::from_millis(50);
+pub(crate) const AGAIN: Duration = Duration::from_millis(50);
 /// The pause after the first failure of a compensation. It grows with each further one. Even if every step fails as often
 /// as it can, all are compensated before the final reads of a run.
 const PAUSE: Duration = Duration::from_millis(30);
@@ -149,7 +150,7 @@ impl Orchestrator {
     pub fn open(&mut self, from: Address, question: u64, now: Duration, out: &mut Vec<Output>) {
         self.openings.retain(|_, until| now < *until);
         let under_way = self.sagas.values().filter(|saga| saga.ended().is_none()).count();
-        let opened = (under_way + self.openings.len() < OPEN).then(|| {
+        let opened = (under_way + self.openings.len() < terms::capacity(OPEN)).then(|| {
             self.last.number += 1;
             self.openings.insert(self.last, now + OPENING);
             self.last

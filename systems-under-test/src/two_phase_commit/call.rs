@@ -16,6 +16,7 @@ use shakedown_workloads::Outcome;
 use shakedown_workloads::txn::{Found, Next, Program, Step as Action};
 
 use crate::parts::route::Route;
+use crate::parts::terms;
 
 use super::message::{Age, Ask, NodeId, Reason, Reply, Request, TransactionAnswer, TransactionId};
 use super::shard_of;
@@ -27,7 +28,7 @@ pub const PATIENCE: Duration = Duration::from_millis(1_200);
 /// The minimum time that a client waits for the outcome after asking to commit.
 const OUTCOME: Duration = Duration::from_millis(700);
 /// The pause before a transaction that lost a conflict is retried.
-const REST: Duration = Duration::from_millis(6);
+pub(crate) const REST: Duration = Duration::from_millis(6);
 /// The time after which a silent coordinator is replaced, unless it was asked to commit. It's long enough for a wait
 /// for locks.
 pub const SILENCE: Duration = Duration::from_millis(360);
@@ -94,7 +95,7 @@ impl Caller {
     /// age is derived.
     pub fn begin<P: Program>(&mut self, program: &P, now: Duration, wall: Duration) -> Step<P::Answer> {
         let age = Age(wall.as_micros() as u64, self.number);
-        self.call = Call { age, until: now + PATIENCE, ..Call::default() };
+        self.call = Call { age, until: now + terms::patience(PATIENCE), ..Call::default() };
         self.attempt(program, now)
     }
 
@@ -138,9 +139,9 @@ impl Caller {
         let Some(request) = request else { return self.attempt(program, now) };
         let is_late = now >= *until;
         let is_given_up = match request.ask {
-            Ask::Steps(_) => is_late || now >= *asked + SILENCE,
+            Ask::Steps(_) => is_late || now >= *asked + SILENCE || terms::policy().is_some(),
             // It may have committed, and only this coordinator knows.
-            Ask::Commit => is_late && now >= *asked + OUTCOME,
+            Ask::Commit => is_late && (now >= *asked + OUTCOME || terms::policy().is_some()),
             Ask::Abort => return self.abandon(program),
         };
         if !is_given_up {

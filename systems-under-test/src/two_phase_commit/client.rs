@@ -5,6 +5,7 @@ use shakedown_workloads::{Invoke, Outcome, Workload};
 
 use crate::parts::asker::Asker;
 use crate::parts::route::Route;
+use crate::parts::terms;
 use crate::system;
 
 use super::PORT;
@@ -52,7 +53,8 @@ impl TwoPhaseCommitClient {
             Packet::Reply(reply) => caller.reply(program, reply, clock.monotonic()),
             _ => None,
         };
-        let answer = self.asker.ask(usize::from(node), &Packet::Request(request), ATTEMPT, accept).await;
+        let answer =
+            self.asker.ask(usize::from(node), &Packet::Request(request), terms::timeout(ATTEMPT), accept).await;
         let Some(step) = answer else { return self.time_out(program) };
         let node = &*self.context.cluster[usize::from(node)];
         tracing::info!(event = "answered", node, role = "coordinator");

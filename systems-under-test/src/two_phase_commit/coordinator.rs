@@ -38,9 +38,9 @@ pub const EXECUTION: Duration = Duration::from_millis(350);
 /// The time limit for all votes.
 pub const VOTES: Duration = Duration::from_millis(450);
 /// The interval for resending unanswered messages.
-const AGAIN: Duration = Duration::from_millis(60);
+pub(crate) const AGAIN: Duration = Duration::from_millis(60);
 /// The time limit for the client's next request.
-const IDLE: Duration = Duration::from_millis(500);
+pub(crate) const IDLE: Duration = Duration::from_millis(500);
 
 /// A coordinator.
 #[derive(Clone, Debug, Hash)]

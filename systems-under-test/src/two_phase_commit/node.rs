@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::parts::alarm::Alarm;
+use crate::parts::held::{Held, Needs};
 use crate::parts::journal::{Journal, Opened};
 use crate::parts::{epoch, packet};
 use crate::raft;
 use crate::system::{Address, Failure, Node, Socket, limit};
 
 use super::defects::Bug;
-use super::message::{NodeId, Packet, TransactionId, Vote};
+use super::message::{NodeId, Packet, Reply, TransactionAnswer, TransactionId, Vote};
 use super::output::{Output, Record, TransactionEvent};
 use super::server::{Found, Identity, Server};
 use super::{PORT, Protocol, Settings};
@@ -44,7 +45,19 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
     let server = Server::new(identity, settings, bug, found, node.clock.monotonic());
     let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
     let counts = Counts { since: node.clock.monotonic(), ..Counts::default() };
-    Driver { node, socket, journal, server, peers, written: 0, counts }.run().await
+    Driver {
+        node,
+        socket,
+        journal,
+        server,
+        peers,
+        written: 0,
+        counts,
+        held: Held::default(),
+        unsynced: Held::default(),
+    }
+    .run()
+    .await
 }
 
 /// Reports the outcomes in the last segment, because the earlier process may have died before it could. In
@@ -61,6 +74,16 @@ fn outcome(commit: bool) -> &'static str {
     if commit { "commit" } else { "abort" }
 }
 
+/// A shard may show or forget what an unsynced record of another transaction decides, so most messages wait for all.
+fn needs(output: &Output) -> Needs {
+    match output {
+        Output::SendRaft(_, message) if message.body.is_from_leader() => Needs::Nothing,
+        // The coordinator only passes on what the shards have sent.
+        Output::Reply(_, Reply { answer: TransactionAnswer::Found(_), .. }) => Needs::Nothing,
+        _ => Needs::Everything,
+    }
+}
+
 struct Driver {
     node: Node,
     socket: Socket,
@@ -70,6 +93,9 @@ struct Driver {
     /// The number of records since the last checkpoint.
     written: usize,
     counts: Counts,
+    held: Held<Output>,
+    /// The ends of the log that are not durable yet.
+    unsynced: Held<raft::Index>,
 }
 
 /// The cost of commitment since the last report.
@@ -93,7 +119,7 @@ impl Driver {
             }
             loop {
                 self.server.settle_into(&mut out);
-                if out.is_empty() {
+                if !self.journal.take_progress() && out.is_empty() {
                     break;
                 }
                 self.carry_out(&mut out).await?;
@@ -106,7 +132,7 @@ impl Driver {
             }
             self.count();
             let left = self.server.deadline().saturating_sub(self.node.clock.monotonic());
-            alarm.wait(self.socket.readable(), left).await;
+            self.journal.sync_until(alarm.wait(self.socket.readable(), left)).await?;
         }
     }
 
@@ -132,12 +158,21 @@ impl Driver {
         }
         self.counts.forced += forced;
         self.journal.write_each(out.iter().filter_map(Output::record).inspect(|_| self.written += 1))?;
+        let mut written = None;
         if forced > 0 {
-            self.journal.sync().await?;
-            self.server.synced();
+            self.journal.commit().await?;
+            written = self.server.end_of_log();
         }
+
+        let commits = self.journal.commits();
+        if let Some(end) = self.unsynced.latest(commits, written) {
+            self.server.synced_up_to(end);
+        }
+        self.held.exchange(commits, out, needs);
+
         for output in out.drain(..) {
             match output {
+                Output::Send(to, message) if usize::from(to) == self.node.number() => self.server.receive(to, message),
                 Output::Send(to, message) => {
                     self.counts.messages += u64::from(message.body.is_commitment());
                     packet::send(&self.socket, &self.peers[usize::from(to)], &Packet::Node(message));

@@ -8,10 +8,9 @@
 //!
 //! After Bernstein, Hadzilacos & Goodman 1987, §7.3 and §7.4, and Mohan, Lindsay & Obermarck 1986.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use litemap::LiteMap;
 use shakedown_workloads::txn::{Found, Step};
 
 use super::defects::Bug;
@@ -21,8 +20,8 @@ use super::output::{Context, Prepared, Record, ShardState, TransactionEvent};
 use super::store::Store;
 use super::{Isolation, Settings};
 
-mod doubt;
-mod termination;
+pub(crate) mod doubt;
+pub(crate) mod termination;
 mod vote;
 mod work;
 
@@ -42,9 +41,9 @@ pub struct Participant {
     bug: Option<Bug>,
     store: Store,
     locks: Locks,
-    open: LiteMap<TransactionId, Open>,
+    open: BTreeMap<TransactionId, Open>,
     /// The outcomes that other nodes may still ask for.
-    ended: LiteMap<TransactionId, Ending>,
+    ended: BTreeMap<TransactionId, Ending>,
     horizons: Horizons,
     /// Transactions that may have been granted the lock they waited for.
     ready: VecDeque<TransactionId>,
@@ -103,7 +102,7 @@ impl Participant {
             bug,
             store: state.store,
             locks: Locks::default(),
-            open: LiteMap::new(),
+            open: BTreeMap::new(),
             ended: state.ended.into_iter().collect(),
             horizons: state.horizons,
             ready: VecDeque::new(),

@@ -21,7 +21,7 @@ use super::output::{Accepted, Context, Record, TransactionEvent};
 pub const FIRST: Ballot = (0, 0);
 /// The time limit of a ballot, before a higher one is started. It grows with the node's number, so that nodes take
 /// turns.
-const ROUND: Duration = Duration::from_millis(80);
+pub(crate) const ROUND: Duration = Duration::from_millis(80);
 
 /// A node as an acceptor, and as the leader of ballots.
 #[derive(Clone, Debug, Hash)]

@@ -15,7 +15,7 @@ use super::message::{Body, Decision, Horizons, NodeId, Timestamp, TransactionId}
 use super::output::{self, Context, Output, TransactionEvent};
 
 /// The interval for repeating a proposal without an answer.
-const AGAIN: Duration = Duration::from_millis(100);
+pub(crate) const AGAIN: Duration = Duration::from_millis(100);
 /// The number of entries after which a snapshot replaces the log.
 const SNAPSHOT_AFTER: Index = 128;
 
@@ -117,6 +117,14 @@ impl Replicated {
     /// Reports that all records written so far are durable.
     pub fn synced(&mut self, context: &mut Context) {
         carry_out(self.log.synced(), context);
+    }
+
+    pub(super) fn end(&self) -> Index {
+        self.log.end()
+    }
+
+    pub(super) fn synced_up_to(&mut self, end: Index, context: &mut Context) {
+        carry_out(self.log.synced_up_to(end), context);
     }
 
     /// Replicates new proposals, and returns the decisions made since the last call.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::parts::replicated_log::Kept;
+use crate::parts::terms;
 use crate::raft;
 use crate::system::Address;
 
@@ -178,6 +179,11 @@ impl Server {
                 self.receive(self.me, message);
             }
             self.step();
+            // With syncs in the background, only the driver knows when the node's messages to itself may arrive.
+            if terms::apply() {
+                return std::mem::swap(&mut self.context.out, out);
+            }
+
             let is_own = |output: &mut Output| matches!(output, Output::Send(to, _) if *to == self.me);
             for output in self.context.out.extract_if(.., is_own) {
                 if let Output::Send(_, message) = output {
@@ -233,6 +239,18 @@ impl Server {
     pub fn synced(&mut self) {
         if let Consensus::Log(log) = &mut self.consensus {
             log.synced(&mut self.context);
+        }
+    }
+
+    /// The last index of the replicated log, if there is one.
+    pub(super) fn end_of_log(&self) -> Option<raft::Index> {
+        if let Consensus::Log(log) = &self.consensus { Some(log.end()) } else { None }
+    }
+
+    /// Like [`Server::synced`], while later entries of the log are not durable yet.
+    pub(super) fn synced_up_to(&mut self, end: raft::Index) {
+        if let Consensus::Log(log) = &mut self.consensus {
+            log.synced_up_to(end, &mut self.context);
         }
     }
 

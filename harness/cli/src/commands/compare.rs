@@ -1,28 +1,33 @@
 //! `shakedown compare`: measures several modes under the same load and failures.
 
+mod capacity;
+mod hardware;
+mod measurement;
+mod notes;
 mod options;
 mod question;
 mod runs;
 mod selection;
+mod sweep;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
 use shakedown_checkers::parallel;
 use shakedown_compare::contestant::Contestant;
 use shakedown_compare::guarantees;
+use shakedown_compare::load::MOST_REQUESTS;
+use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::plan::offered;
-use shakedown_results::comparison::{COMPARISON_SCHEMA, LEAST_REQUESTS, LoadRecord, MeasuredMode, Report, Study};
-use shakedown_results::{directory, plural};
+use shakedown_results::comparison::{Report, Study, Sweep, SweepPoint};
+use shakedown_results::directory;
 
-use super::{CliError, Status, command, print, print_line, real};
+use super::{CliError, Status, print, print_line, real};
+use measurement::{Incident, Measurement};
 use options::Options;
 use question::Question;
-use runs::Outcome;
-
-/// The share of time spent in syncs, at one sync per write, above which a note warns of queueing.
-const BUSY_DISK: f64 = 0.15;
+use sweep::Points;
 
 #[derive(Args)]
 pub(super) struct CompareArguments {
@@ -42,6 +47,19 @@ pub(super) struct CompareArguments {
     verbose: bool,
 }
 
+/// The reason why a comparison has no result.
+enum Stop {
+    Error(CliError),
+    /// A run of real processes could not go on.
+    Aborted(String),
+}
+
+impl From<CliError> for Stop {
+    fn from(error: CliError) -> Stop {
+        Stop::Error(error)
+    }
+}
+
 pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status, CliError> {
     let of_file = arguments.scenario.as_deref().map(Options::read).transpose()?;
     let mut options = arguments.options.clone().or(of_file.unwrap_or_default());
@@ -51,52 +69,133 @@ pub(super) fn compare(arguments: &CompareArguments, json: bool) -> Result<Status
         None => CliError(error),
     };
     let pairings = selection::load(&mut options)?;
-    let question = Question::new(&options).map_err(located)?;
-    let contestants = selection::contestants(&options, &question, &pairings).map_err(located)?;
-    let need = need(&options, &contestants)?;
+
+    // All points of a sweep are checked before the first one runs.
+    let points = sweep::points(&options, &arguments.options).map_err(located)?;
+    let all: Vec<&Options> =
+        points.as_ref().map_or(vec![&options], |points| points.all.iter().map(|(_, of)| of).collect());
+    let mut questions =
+        all.iter().map(|options| Question::new(options)).collect::<Result<Vec<_>, _>>().map_err(located)?;
+    // A high rate shortens the failures, which lowers the share of answers. The curves must not show that.
+    if points.as_ref().is_some_and(|points| points.option == "rate") {
+        let shortest_ms = questions[questions.len() - 1].setting.failure_ms;
+        questions.iter_mut().for_each(|question| question.setting.failure_ms = shortest_ms);
+    }
+
+    let mut measurements = Vec::new();
+    for (options, question) in all.into_iter().zip(&questions) {
+        let contestants = selection::contestants(options, question, &pairings).map_err(located)?;
+        let threads = arguments.jobs.map_or_else(|| threads(&contestants), |jobs| jobs as usize);
+        measurements.push(Measurement { question, need: need(options, &contestants)?, contestants, threads, json });
+    }
+
     let _root = directory::prepare(&arguments.out)?;
-
-    // Real runs would slow each other down, and so change their figures.
-    let has_real = contestants.iter().any(|contestant| contestant.pairing.is_real());
-    let threads = arguments.jobs.map_or(if has_real { 1 } else { parallel::cores() }, |jobs| jobs as usize);
-    let mut outcomes = match runs::measure(&contestants, &question.seeds, threads, json) {
-        Ok(outcomes) => outcomes,
-        Err(aborted) => return Ok(real::print_error(aborted)),
-    };
-    for (outcome, contestant) in outcomes.iter_mut().zip(&contestants) {
-        guarantees::add_implied(&mut outcome.mode.record, contestant.mode, &need);
+    match answer(&mut measurements, points.as_ref(), &pairings, arguments) {
+        Ok(status) => Ok(status),
+        Err(Stop::Aborted(reason)) => Ok(real::print_error(reason)),
+        Err(Stop::Error(error)) => Err(error),
     }
-    let unwritten = runs::save_examples(&contestants, &mut outcomes, &pairings, (&arguments.out, threads))?;
+}
 
-    let study = Study {
-        schema: COMPARISON_SCHEMA.to_owned(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        command: command(),
-        seeds: question.plans(),
-        nodes: question.setting.nodes as u32,
-        scenario: question.record(need, notes(&question, &outcomes)),
-        modes: outcomes.into_iter().map(|outcome| outcome.mode).collect(),
-    };
-
-    let report = Report::new(&study, contestants.iter().map(Contestant::sections).collect());
-    let page = directory::write_beside(&arguments.out, "compare.html", &report.page())?;
-    let examples = study.modes.iter().flat_map(|mode| &mode.record.guarantees).filter_map(|of| of.example.as_ref());
-    let folders: BTreeSet<&String> = examples.filter_map(|example| example.run.as_ref()).collect();
-    let link = |folder| directory::link_comparison(&arguments.out.join(folder), &page);
-    super::ending::warn_if_unlinked(folders.into_iter().try_for_each(link));
-
-    if json {
-        print(serde_json::to_string(&study)?);
-    } else {
-        print(if arguments.verbose { report.text() + "\n" } else { report.summary() });
-        print_line(format_args!("Report  {}", page.display()));
+/// Real runs would slow each other down, and so change their figures. Large runs would fill the memory.
+fn threads(contestants: &[Contestant<'_>]) -> usize {
+    if contestants.iter().any(|contestant| contestant.pairing.is_real()) {
+        return 1;
     }
+
+    let requests =
+        |one: &Contestant<'_>| Some(one.load.as_ref()?.record.rate * one.setting.longest_ms(true) as f64 / 1e3);
+    let most = contestants.iter().filter_map(requests).fold(1.0, f64::max);
+    ((MOST_REQUESTS / most).ceil() as usize).min(parallel::cores())
+}
+
+/// The first measurement fills the tables. The others are the further points of a sweep.
+fn answer(
+    measurements: &mut [Measurement<'_>],
+    points: Option<&Points>,
+    pairings: &[Box<dyn Pairing>],
+    arguments: &CompareArguments,
+) -> Result<Status, Stop> {
+    let mut incidents = Vec::new();
+    let mut notes = Vec::new();
+    for measurement in &mut *measurements {
+        notes.extend(capacity::adapt_rates(measurement, &mut incidents)?);
+    }
+
+    let first = &measurements[0];
+    let mut outcomes = first.run()?;
+    let mut examples = runs::find_examples(&first.contestants, &mut outcomes, pairings, first.threads)?;
+    let mut study = first.study(outcomes);
+    study.scenario.notes.extend(notes);
+
+    let names_winner = !first.need.is_empty() || points.is_some();
+    let mut ahead = if names_winner { first.test_leads(&study, "", &mut incidents)? } else { BTreeMap::new() };
+
+    let mut sweep = None;
+    if let Some(Points { option, all }) = points {
+        study.scenario.notes.extend(sweep::side_effects(option, all, measurements));
+        let mut points = vec![SweepPoint::of(all[0].0.clone(), &first.report(&study, ahead.clone()))];
+        for (measurement, (value, _)) in measurements.iter().zip(all).skip(1) {
+            points.push(further_point(measurement, option, value, &mut study, &mut incidents)?);
+        }
+        sweep = Some(Sweep { option, points });
+    }
+
+    examples.extend(incidents.into_iter().filter_map(|incident| incident.add_to(&mut study)));
+    study.settle_leads(&mut ahead);
+    sweep.iter_mut().for_each(|sweep| sweep.disqualify_broken(&study));
+    let unwritten = runs::save_examples(examples, &mut study.modes, &arguments.out);
+
+    let mut report = first.report(&study, ahead);
+    report.sweep = sweep;
+    publish(&report, arguments, first.json)?;
 
     Ok(match study.modes.iter().any(|mode| mode.failed > 0) {
         true => Status::Broken,
         false if unwritten > 0 => Status::Bad,
         false => Status::Held,
     })
+}
+
+/// Measures a point of a sweep, and adds its notes to the `main` study.
+fn further_point(
+    measurement: &Measurement<'_>,
+    option: &str,
+    value: &str,
+    main: &mut Study,
+    incidents: &mut Vec<Incident>,
+) -> Result<SweepPoint, Stop> {
+    let options = format!("--{option} {value}");
+    let mut outcomes = measurement.run()?;
+    incidents
+        .extend(outcomes.iter_mut().enumerate().map(|(mode, outcome)| Incident::take_from(outcome, mode, &options)));
+
+    let study = measurement.study(outcomes);
+    for note in &study.scenario.notes {
+        if !main.scenario.notes.contains(note) {
+            main.scenario.notes.push(format!("At {options}: {note}"));
+        }
+    }
+
+    let ahead = measurement.test_leads(&study, &options, incidents)?;
+    Ok(SweepPoint::of(value.to_owned(), &measurement.report(&study, ahead)))
+}
+
+/// Writes the page, and prints the answer.
+fn publish(report: &Report<'_>, arguments: &CompareArguments, json: bool) -> Result<(), CliError> {
+    let page = directory::write_beside(&arguments.out, "compare.html", &report.page())?;
+    let examples = report.modes.iter().flat_map(|mode| &mode.record.guarantees).filter_map(|of| of.example.as_ref());
+    let folders: BTreeSet<&String> = examples.filter_map(|example| example.run.as_ref()).collect();
+    let link = |folder| directory::link_comparison(&arguments.out.join(folder), &page);
+    super::ending::warn_if_unlinked(folders.into_iter().try_for_each(link));
+
+    if json {
+        print(serde_json::to_string(report)?);
+    } else {
+        print(if arguments.verbose { report.text() + "\n" } else { report.summary() });
+        print_line(format_args!("Report  {}", page.display()));
+    }
+    Ok(())
 }
 
 /// Checks that each needed guarantee applies to one of the systems.
@@ -110,54 +209,4 @@ fn need(options: &Options, contestants: &[Contestant<'_>]) -> Result<Vec<String>
         }
     };
     options.need.iter().map(check).collect()
-}
-
-/// The caveats that stand below the tables.
-fn notes(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
-    let (plans, nodes) = (question.plans(), question.setting.nodes);
-    let loads = || outcomes.iter().filter_map(|outcome| outcome.mode.load.as_ref());
-    let mut notes = Vec::from_iter(provenance(outcomes));
-    if plans < nodes && loads().next().is_some() {
-        notes.push(format!("Not every node had its turn to lead and to fail: use --seeds {nodes}"));
-    }
-    let short = outcomes
-        .iter()
-        .filter(|outcome| lacks_requests(&outcome.mode))
-        .filter_map(|outcome| outcome.mode.load.as_ref());
-    if let Some(rate) = short.map(|load| load.rate).reduce(f64::min) {
-        let enough = ((question.sufficient_rate(1) / rate).ceil() as usize).max(plans + 1).next_multiple_of(nodes);
-        notes.push(format!("Figures of fewer than {LEAST_REQUESTS} requests are left out: use --seeds {enough}"));
-    }
-    let syncing = |load: &LoadRecord| load.rate * (1.0 - load.reads) * question.setting.sync_ms[0] as f64 / 1e3;
-    if loads().any(|load| syncing(load) > BUSY_DISK) {
-        notes.push("Nodes handle nothing while they sync, so requests queue at this --rate and --sync".to_owned());
-    }
-    for Outcome { mode, undecided, .. } in outcomes {
-        let Some(reason) = undecided.first() else { continue };
-        notes.push(format!(
-            "A promise of {} is undecided in {}: {reason}",
-            mode.name(),
-            plural(undecided.len(), "run")
-        ));
-    }
-    notes
-}
-
-/// Says which figures are of real servers, if any are.
-fn provenance(outcomes: &[Outcome]) -> Option<String> {
-    let [real, simulated] = [true, false].map(|is_real| {
-        let modes = outcomes.iter().map(|outcome| &outcome.mode).filter(|mode| mode.is_real == is_real);
-        Vec::from_iter(modes.map(|mode| mode.record.system.as_str()).collect::<BTreeSet<_>>()).join(", ")
-    });
-    let simulated =
-        if simulated.is_empty() { simulated } else { format!(". Simulated, without time for computing: {simulated}") };
-    (!real.is_empty()).then(|| format!("Real: {real}, on this machine with the same network delays; its figures vary, and its messages are IP packets{simulated}"))
-}
-
-/// Returns true if a group of clients sent too few reads or writes, although the mix has both.
-fn lacks_requests(mode: &MeasuredMode) -> bool {
-    let reads = mode.load.as_ref().map_or(0.0, |load| load.reads);
-    let groups = mode.situations.iter().flat_map(|one| [&one.all].into_iter().chain(&one.regions).chain(&one.sides));
-    let mut services = groups.flat_map(|group| [(group.reads, reads), (group.writes, 1.0 - reads)]);
-    services.any(|(service, share)| share > 0.0 && service.requests < LEAST_REQUESTS)
 }

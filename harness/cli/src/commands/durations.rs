@@ -19,8 +19,15 @@ pub(super) fn wall_time(text: &str) -> Result<u64, CliError> {
 
 /// Parses a duration with its unit, up to `most` milliseconds.
 pub(super) fn milliseconds(text: &str, most: f64) -> Option<u64> {
-    let (number, unit) = text.split_at(text.find(|c: char| c.is_ascii_alphabetic())?);
+    let time = exact_milliseconds(text)?;
+    (1.0..=most).contains(&time).then_some(time as u64)
+}
+
+/// Parses a duration with its unit, with the fractions of a millisecond.
+pub(super) fn exact_milliseconds(text: &str) -> Option<f64> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
     let factor = match unit {
+        "us" | "µs" | "μs" => 0.001,
         "ms" => 1.0,
         "s" => 1_000.0,
         "m" => 60_000.0,
@@ -28,5 +35,5 @@ pub(super) fn milliseconds(text: &str, most: f64) -> Option<u64> {
         _ => return None,
     };
     let time = number.parse::<f64>().ok()? * factor;
-    (1.0..=most).contains(&time).then_some(time as u64)
+    (time >= 0.0).then_some(time)
 }

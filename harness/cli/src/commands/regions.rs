@@ -15,7 +15,7 @@ pub(super) fn regions(sizes: Option<&str>, rtt: Option<&str>, nodes: Option<u32>
             None => Ok(None),
         };
     };
-    let sizes = items(sizes).map(size).collect::<Result<Vec<_>, _>>()?;
+    let sizes = self::sizes(sizes)?;
     let names: Vec<&str> = sizes.iter().map(|(name, _)| *name).collect();
     let mut regions = Regions::new(sizes);
     if let Err(RegionsError::Regions(problem)) = regions.check() {
@@ -37,6 +37,11 @@ pub(super) fn regions(sizes: Option<&str>, rtt: Option<&str>, nodes: Option<u32>
         }
         _ => Ok(Some(regions)),
     }
+}
+
+/// Parses the name of each region, with its number of nodes.
+pub(super) fn sizes(list: &str) -> Result<Vec<(&str, usize)>, CliError> {
+    items(list).map(size).collect()
 }
 
 fn items(list: &str) -> impl Iterator<Item = &str> {

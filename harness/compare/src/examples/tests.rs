@@ -252,3 +252,19 @@ fn the_bound_on_staleness_is_that_of_the_rule() {
     let cell = row.guarantees.iter().find(|cell| cell.name == STALENESS_BOUNDED).unwrap();
     assert!(cell.summary.contains(&format!(" {BOUND_MS} ms ")), "{}", cell.summary);
 }
+
+#[test]
+fn a_broken_promise_that_the_search_meets_counts_against_the_mode() {
+    use shakedown_systems::quorum_cache::quorums::Quorums;
+
+    let [weak, strong] = ["n3-r1-w1", "n3-r2-w2"].map(|name| Quorums::named(name).unwrap().unwrap());
+    let workload = shakedown_workloads::Registers::default();
+    let pairings = [shakedown_engine::catalogue::pair_mode(weak.system(), ("boasting", ""), strong.claims(), workload)];
+
+    let mut row = rows(&pairings).remove(0);
+    let runs = complete(&pairings, &mut row);
+
+    let promise = row.guarantees.iter().find(|guarantee| guarantee.name == "read-your-writes").unwrap();
+    assert_eq!((row.failed, promise.claimed, promise.broken), (1, true, 1));
+    assert!(runs.iter().any(|run| Some(&run.record.run) == promise.example.as_ref().unwrap().run.as_ref()));
+}

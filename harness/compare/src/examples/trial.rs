@@ -1,5 +1,7 @@
 //! Runs plans in a mode, and judges them by guarantees that the mode does not claim.
 
+use std::sync::OnceLock;
+
 use shakedown_checkers::freshness::Reads;
 use shakedown_checkers::{Claim, Level};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
@@ -20,6 +22,8 @@ pub struct Trial<'a> {
     pub mode: &'a ModeInfo,
     pub design: Design,
     pairings: Vec<&'a dyn Pairing>,
+    /// The first run that broke a promise.
+    pub failure: OnceLock<JudgedRun>,
 }
 
 impl<'a> Trial<'a> {
@@ -29,7 +33,13 @@ impl<'a> Trial<'a> {
         let serving = *pairings.iter().find(|pairing| pairing.system().mode(mode).is_some())?;
 
         let system = serving.system();
-        Some(Trial { system: &system.name, mode: system.mode(mode)?, design: serving.design(mode), pairings })
+        Some(Trial {
+            system: &system.name,
+            mode: system.mode(mode)?,
+            design: serving.design(mode),
+            pairings,
+            failure: OnceLock::new(),
+        })
     }
 
     /// The pairings that can run the mode.
@@ -54,11 +64,12 @@ impl<'a> Trial<'a> {
     }
 
     /// Runs a plan, and adds the anomalies that break the `wanted` guarantees to its record. Returns nothing if the
-    /// plan is invalid, or if the run breaks a promise: that shows a bug, not a trade-off.
+    /// plan is invalid, or if the run breaks a promise: that shows a bug, not a trade-off, and is kept as [`Trial::failure`].
     pub fn run(&self, plan: Plan, wanted: &[String]) -> Option<JudgedRun> {
         let mut run = self.pairing(&plan.workload)?.run(plan).ok()?;
         let is_excused = run.plan.faults.iter().any(|fault| self.mode.excludes.contains(&fault.fault.name()));
         if run.record.verdict == VerdictWord::Invalid && !is_excused {
+            self.failure.get_or_init(|| run);
             return None;
         }
         let mut lent: Vec<(&str, Vec<AnomalyRecord>)> = Vec::new();

@@ -19,11 +19,12 @@ pub(crate) enum Setting {
     Search,
     Servers,
     Simulation,
+    Terms,
     Waits,
 }
 
 impl Setting {
-    const ALL: [Setting; 9] = [
+    const ALL: [Setting; 10] = [
         Setting::Deployment,
         Setting::Ending,
         Setting::Faults,
@@ -32,6 +33,7 @@ impl Setting {
         Setting::Search,
         Setting::Servers,
         Setting::Simulation,
+        Setting::Terms,
         Setting::Waits,
     ];
 
@@ -45,6 +47,7 @@ impl Setting {
             Setting::Search => "shakedown:search",
             Setting::Servers => "shakedown:servers",
             Setting::Simulation => "shakedown:simulation",
+            Setting::Terms => "shakedown:terms",
             Setting::Waits => "shakedown:waits",
         }
     }

@@ -8,7 +8,7 @@ use shakedown_system::Clock;
 
 use crate::chance::{Seed, mix};
 use crate::faults::{CLIENTS, HALVES};
-use crate::plan::{Deployment, Network, Region};
+use crate::plan::{Network, Region};
 use crate::simulation::choices::Chooser;
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::engine::{Driver, Engine, Process, SharedHost, Turmoil, UdpHosts};
@@ -72,8 +72,8 @@ pub(super) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Mach
         .map(|disk| Machine {
             disk,
             clock: match spec.harsh {
-                Some(_) => slowed(Clock::driving_timers(time::elapsed), &spec.deployment),
-                None => clock(&spec.deployment),
+                Some(_) => slowed(Clock::driving_timers(time::elapsed), spec),
+                None => clock(spec),
             },
             version: Rc::new(Cell::new(1)),
             second: Rc::default(),
@@ -82,13 +82,13 @@ pub(super) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Mach
 }
 
 /// Creates the clock of a machine, at the start of the run.
-pub(super) fn clock(deployment: &Deployment) -> Clock {
-    slowed(Clock::new(time::elapsed), deployment)
+pub(super) fn clock(spec: &RunSpec) -> Clock {
+    slowed(Clock::new(time::elapsed), spec)
 }
 
-fn slowed(clock: Clock, deployment: &Deployment) -> Clock {
-    if deployment.timeout_factor > 1 {
-        clock.speed_up(1.0 / f64::from(deployment.timeout_factor));
+fn slowed(clock: Clock, spec: &RunSpec) -> Clock {
+    if let Some(rate) = spec.slowdown().rate() {
+        clock.speed_up(rate);
     }
     clock
 }

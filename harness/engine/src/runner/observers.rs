@@ -5,6 +5,7 @@ use shakedown_checkers::{Claim, History};
 use shakedown_system::{Invariant, Observation, Violation};
 
 use super::{Finding, host_name};
+use crate::plan::Slowdown;
 use crate::simulation::host_context::TraceEvent;
 use crate::spec::RunSpec;
 
@@ -13,7 +14,7 @@ pub(super) struct Observers {
     invariants: Vec<(Box<dyn Invariant>, bool)>,
     nodes: Vec<String>,
     /// Invariants compare times with the system's timeouts, so their time passes as slowly as the system's.
-    timeout_factor: u64,
+    slowdown: Slowdown,
     /// The number of events so far.
     position: usize,
     /// The positions of the events that prove each violation, with the name of its invariant.
@@ -26,7 +27,7 @@ impl Observers {
         Observers {
             invariants,
             nodes: spec.nodes.to_vec(),
-            timeout_factor: spec.deployment.timeout_factor.into(),
+            slowdown: spec.slowdown(),
             position: 0,
             evidence: Vec::new(),
         }
@@ -38,8 +39,7 @@ impl Observers {
 
     /// Adds a finding for each invariant that the event breaks.
     pub fn observe(&mut self, event: &TraceEvent, findings: &mut Vec<Finding>) {
-        let observed =
-            Observed { event, position: self.position, nodes: &self.nodes, timeout_factor: self.timeout_factor };
+        let observed = Observed { event, position: self.position, nodes: &self.nodes, slowdown: self.slowdown };
         for (invariant, broken) in self.invariants.iter_mut().filter(|(_, broken)| !*broken) {
             if let Err(violation) = invariant.observe(&observed) {
                 *broken = true;
@@ -58,7 +58,7 @@ impl Observers {
 
     /// Adds a finding for each invariant that the history breaks.
     pub fn check_history(&mut self, history: &History, at: u64, findings: &mut Vec<Finding>) {
-        let slowdown = self.timeout_factor;
+        let slowdown = self.slowdown.rounded_up();
         self.check(at, findings, |invariant| invariant.check_history(history, slowdown));
     }
 
@@ -94,7 +94,7 @@ impl Observers {
         let mut figures: Vec<_> = self.invariants.iter().flat_map(|(invariant, _)| invariant.figures()).collect();
         for (name, figure) in &mut figures {
             if Measure::of_figure(name).unit == Unit::Nanoseconds {
-                *figure = figure.saturating_mul(self.timeout_factor);
+                *figure = self.slowdown.to_simulated(*figure);
             }
         }
         figures
@@ -105,12 +105,12 @@ struct Observed<'a> {
     event: &'a TraceEvent,
     position: usize,
     nodes: &'a [String],
-    timeout_factor: u64,
+    slowdown: Slowdown,
 }
 
 impl Observation for Observed<'_> {
     fn at(&self) -> u64 {
-        self.event.time / self.timeout_factor
+        self.slowdown.to_own(self.event.time)
     }
 
     fn node(&self) -> &str {

@@ -86,7 +86,7 @@ impl Processes {
             let clients = Rc::new(ClientHost {
                 run: self.clone(),
                 host,
-                clock: clock(&spec.deployment),
+                clock: clock(spec),
                 routes: Rc::clone(&routes),
                 shared: Rc::clone(shared),
                 begin: Rc::clone(begin),

@@ -23,6 +23,8 @@ use super::{host_context, spans};
 const CAPACITY: usize = 4096;
 /// The first port for automatic assignment.
 const FIRST_FREE_PORT: u16 = 49_152;
+/// A host with more open requests than free ports goes on here, as a machine that is tuned for load tests would.
+const FIRST_SPARE_PORT: u16 = 8_192;
 
 /// All ports of all hosts.
 pub struct Mailboxes {
@@ -138,8 +140,11 @@ impl Mailboxes {
         let free = |port: &u16| !state.ports.contains_key(&(process, *port));
         let next =
             state.assigned.get(&process).map_or(FIRST_FREE_PORT, |last| last.checked_add(1).unwrap_or(FIRST_FREE_PORT));
-        let found =
-            if port == 0 { (next..=u16::MAX).chain(FIRST_FREE_PORT..next).find(free) } else { Some(port).filter(free) };
+        let found = if port == 0 {
+            (next..=u16::MAX).chain(FIRST_FREE_PORT..next).chain(FIRST_SPARE_PORT..FIRST_FREE_PORT).find(free)
+        } else {
+            Some(port).filter(free)
+        };
         let number = found.ok_or_else(|| io::Error::new(ErrorKind::AddrInUse, format!("port {port} is taken")))?;
         if port == 0 {
             state.assigned.insert(process, number);

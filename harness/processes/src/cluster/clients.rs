@@ -8,8 +8,10 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use shakedown_engine::capture::label_of_json;
+use shakedown_engine::chance::Seed;
 use shakedown_engine::clients::Phase;
 use shakedown_engine::faults::CLIENTS;
+use shakedown_engine::plan::{NextNode, Policy};
 use shakedown_engine::runner::MILLISECOND;
 use shakedown_engine::simulation::host_context::{FieldValue, current_operation};
 use shakedown_engine::spec::RunSpec;
@@ -45,6 +47,8 @@ pub struct ClientPool {
     routes: RefCell<Vec<Vec<usize>>>,
     /// True in a load test, whose clients leave a node that does not serve. Otherwise they stay, to see what it does.
     fails_over: bool,
+    /// The policy of a comparison, whose clients retry.
+    policy: Option<Policy>,
     /// By client and node.
     idle: RefCell<BTreeMap<(u32, usize), Vec<ClientProcess>>>,
     /// True if the program protects itself against late answers, and is never replaced.
@@ -65,7 +69,15 @@ impl ClientPool {
     ) -> ClientPool {
         let (deployment, nodes) = (&spec.deployment, spec.nodes.len());
         let in_turn = |client: usize| (0..nodes).map(|nth| (client + nth) % nodes).collect();
-        let route = |client| deployment.route(spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
+        let policy = spec.terms.map(|terms| terms.policy);
+        let route = |client| {
+            let mut route: Vec<usize> = deployment.route(spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
+            if policy.is_some_and(|policy| policy.next_node == NextNode::Random) {
+                route[1..].sort_by_cached_key(|node| Seed(spec.seed).below(&format!("route/{client}/{node}")).0);
+            }
+            route
+        };
+
         ClientPool {
             recorder: Rc::clone(recorder),
             hosts: hosts.to_vec(),
@@ -73,6 +85,7 @@ impl ClientPool {
             timeout,
             routes: RefCell::new((0..spec.clients.len()).map(route).collect()),
             fails_over: deployment.open_load,
+            policy,
             idle: RefCell::default(),
             reconnects,
             restarts: RefCell::default(),
@@ -138,7 +151,26 @@ impl ClientPool {
         is_info || has_timed_out && bodies::only_reads(request)
     }
 
-    async fn perform(&self, client: u32, node: usize, request: &Json, accept: Accept<'_>) -> Result<(), NoReply> {
+    /// Under a policy, repeats a request at the next node if it has certainly changed nothing.
+    async fn perform_at_home(&self, client: u32, request: &Json, accept: Accept<'_>) -> Result<(), NoReply> {
+        let began = Instant::now();
+        loop {
+            let asked = Instant::now();
+            let reply = self.perform(client, self.home(client), request, accept).await?;
+            let Some(policy) = self.policy else { return Ok(()) };
+
+            let may_repeat =
+                bodies::is_outage(&reply) && (bodies::only_reads(request) || !bodies::is_indefinite(&reply));
+            let has_time = began.elapsed() < Duration::from_millis(policy.patience_ms());
+            if !may_repeat || !has_time || self.recorder.clients.phase.get() != Phase::Faults {
+                return Ok(());
+            }
+            self.recorder.moved.borrow_mut().extend(current_operation());
+            sleep_until(asked + Duration::from_millis(policy.pause_ms())).await;
+        }
+    }
+
+    async fn perform(&self, client: u32, node: usize, request: &Json, accept: Accept<'_>) -> Result<Json, NoReply> {
         let mut process = self.process(client, node).await?;
         let sent = self.recorder.now();
         let reply =
@@ -158,7 +190,7 @@ impl ClientPool {
         }
         if !bodies::is_outage(&reply) {
             self.record(node, sent, request, &reply);
-            return Ok(());
+            return Ok(reply);
         }
 
         if self.fails_over && self.home(client) == node {
@@ -170,7 +202,7 @@ impl ClientPool {
         if self.recorder.clients.phase.get() == Phase::Recovery {
             sleep(self.timeout / 5).await;
         }
-        Ok(())
+        Ok(reply)
     }
 
     /// Records a request that a node has answered, with the times at the client.
@@ -207,7 +239,10 @@ impl Transport for ClientPool {
             }
             let named = self.recorder.nodes.iter().position(|name| Some(name.as_str()) == node);
             self.open.update(|open| open + 1);
-            let done = self.perform(client, named.unwrap_or_else(|| self.home(client)), request, accept).await;
+            let done = match named {
+                Some(node) => self.perform(client, node, request, accept).await.map(drop),
+                None => self.perform_at_home(client, request, accept).await,
+            };
             self.open.update(|open| open - 1);
             done
         })

@@ -112,7 +112,9 @@ impl<'a> Servers<'a> {
         hosts: &mut Hosts,
     ) -> Result<Servers<'a>, Error> {
         let (count, mut clocks) = (spec.nodes.len(), Vec::new());
-        let mut recipes = Recipe::of_all(definition, spec.mode, &hosts.addresses[..count])?;
+        let compared = spec.terms.map(|terms| definition.detecting_after(terms.policy.detect_ms));
+        let mut recipes =
+            Recipe::of_all(compared.as_ref().unwrap_or(definition), spec.mode, &hosts.addresses[..count])?;
         let moves_clocks = spec.faults.iter().any(|fault| clock::is_moved_by(fault.kind().name()));
         for (recipe, address) in recipes.iter_mut().zip(&hosts.addresses).filter(|_| moves_clocks) {
             let clock = Clock::create(&address.directory.with_extension("clock"))?;
@@ -124,7 +126,9 @@ impl<'a> Servers<'a> {
         let programs = recipes.iter().map(|recipe| recipe.client.clone()).collect();
         // A transaction on a new connection takes many round trips.
         let rtt_ms = spec.deployment.rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0);
-        let timeout = Duration::from_millis(definition.client.timeout_ms + 10 * rtt_ms);
+        let timeout = Duration::from_millis(
+            spec.terms.map_or(definition.client.timeout_ms + 10 * rtt_ms, |terms| terms.policy.timeout_ms),
+        );
         let pool = Rc::new(ClientPool::new(
             recorder,
             spec,

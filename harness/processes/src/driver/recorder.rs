@@ -1,12 +1,14 @@
 //! The state that all tasks of a run share: its clock, its faults, and what has happened so far.
 
 use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
+use shakedown_checkers::History;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::clients::Shared;
 use shakedown_engine::ending::Ended;
@@ -44,6 +46,9 @@ pub struct Recorder {
     /// The millisecond that the nemesis handles next.
     pub step: Cell<u64>,
     pub ended: Cell<Ended>,
+    /// The indices of the operations that were repeated at another node.
+    pub moved: RefCell<BTreeSet<u64>>,
+    client_count: u32,
     launched: Instant,
     monitor: Cell<Option<Monitor>>,
 }
@@ -66,6 +71,8 @@ impl Recorder {
             phases: RefCell::default(),
             step: Cell::new(0),
             ended: Cell::default(),
+            moved: RefCell::default(),
+            client_count: spec.clients.len() as u32,
             launched,
             monitor: Cell::new(Some(Monitor::start(launched))),
         }
@@ -153,7 +160,7 @@ impl Recorder {
 
     /// The recording. An aborted run has the reason as its doubt.
     pub fn finish(&self) -> Ran {
-        let mut execution = Execution::of(self.clients.history.take().finish(), self.trace.take(), self.phases.take());
+        let mut execution = Execution::of(self.history(), self.trace.take(), self.phases.take());
         execution.quiet = self.clients.last_round();
         execution.record_ending(self.ended.take());
         execution.messages = self.packets.get();
@@ -174,6 +181,22 @@ impl Recorder {
             traffic: Traffic { messages, ..Traffic::default() },
             doubt: self.error.get().cloned().or(self.unfinished.take()),
         }
+    }
+
+    /// The guarantees of a session end with its node, so each moved operation gets a new process of its client.
+    fn history(&self) -> History {
+        let mut history = self.clients.history.take().finish();
+        let moved = self.moved.take();
+        let moved: Vec<_> =
+            history.operations().filter(|one| moved.contains(&one.index())).map(|one| one.id()).collect();
+
+        let mut process = history.operations().map(|one| one.process()).max().unwrap_or(0);
+        for id in moved {
+            let client = history.operation(id).process() % self.client_count;
+            process = (process + 1).next_multiple_of(self.client_count) + client;
+            history.set_process(id, process);
+        }
+        history
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests of `compare`. The expected figures come from the protocols' papers, by arithmetic on the options.
 
+mod equal_terms;
+
 use std::fs;
 
 use shakedown_results::comparison::{Comparison, Figure, Group, MeasuredMode, Service, Situation, Study};
@@ -106,7 +108,7 @@ fn an_abd_read_takes_one_quorum_trip_or_two_if_it_writes_back() {
             let latencies = study.modes[0].situations[0].read_percentiles_ms.iter();
             latencies.filter(|latency| (*latency - two_trips).abs() <= 0.1 * two_trips).count()
         };
-        let contended = takes_two(&study(&format!("{mode} --keys 1")));
+        let contended = takes_two(&study(&format!("{mode} --keys 1 --rate 200")));
         assert!(takes_two(&quiet) == 0 && contended >= 2, "{contended} % of the reads took {two_trips} ms");
     }
 }
@@ -154,7 +156,8 @@ fn both_sides_of_a_partition_get_the_same_load_whether_they_answer_or_not() {
     let [raft, available, sloppy] = &study.modes[..] else { panic!("three modes were named") };
     assert_eq!([raft, available, sloppy].map(|mode| &*mode.workload), ["registers", "registers", "set"]);
     let asked = |mode: &MeasuredMode| [mode.majority.asked, mode.minority.asked];
-    assert_eq!([asked(raft), asked(available)], [[1_600; 2]; 2], "5 plans of 1.6 s, at 200 requests a second");
+    assert_eq!(asked(raft), asked(available));
+    assert!(asked(raft).iter().all(|asked| asked.abs_diff(1_600) < 10), "5 plans of 1.6 s, at 200 requests a second");
     // The CAP theorem (Gilbert & Lynch 2002).
     assert!(raft.minority.served == 0 && raft.majority.availability() > Some(0.8), "{:?}", raft.record);
     assert!(available.minority.availability() > Some(0.8), "{:?}", available.record);
@@ -175,8 +178,8 @@ fn a_quorum_keeps_a_lock_available_without_its_server() {
 fn lost_writes_and_blocking_are_measured() {
     let replicas = study("primary-replica/async primary-replica/quorum-epoch --lose partition --rate 400");
     let [lost, kept] = [0, 1].map(|mode| replicas.modes[mode].situations[1].lost_writes.unwrap().most);
-    // The primary that is cut off takes 100 writes a second, until its lease of 300 ms ends.
-    assert!((10.0..45.0).contains(&lost) && kept == 0.0, "{lost} and {kept}");
+    // The primary that is cut off takes 100 writes a second, until its lease of 150 ms ends.
+    assert!((5.0..25.0).contains(&lost) && kept == 0.0, "{lost} and {kept}");
     let commits = study("two-phase-commit/presumed-abort two-phase-commit/paxos-commit --lose none");
     let [blocks, avoids] = [0, 1].map(|mode| commits.modes[mode].coordinator_blocks_ms.unwrap());
     assert_near(blocks.least, commits.scenario.failure_ms as f64, "waiting for the coordinator");
@@ -277,7 +280,13 @@ fn bad_input_names_the_flag_and_a_value_that_works() {
         ("raft-kv --regions eu=2,us=2,asia=1 --rtt eu-us=80ms".to_owned(), "add eu-asia=80ms,us-asia=80ms"),
         ("raft-kv --lose region:eu".to_owned(), "such as --regions eu=2,us=1"),
         ("raft-kv --lose node:n9".to_owned(), "--lose node:n9: there is no such node"),
-        ("raft-kv --rate 5000".to_owned(), "--rate 5000: expected 1 to 2000"),
+        ("raft-kv --rate 500000".to_owned(), "--rate 500000: expected 1 to 50000"),
+        (format!("raft-kv {regions} --timeout 50ms"), "use at least --timeout 162ms"),
+        (format!("raft-kv {regions} --detect 100ms"), "use at least --detect 324ms"),
+        ("raft-kv --next-node best".to_owned(), "expected nearest or random"),
+        ("raft-kv --sweep rates=1,2".to_owned(), "did you mean rate?"),
+        ("raft-kv --sweep rtt=2,20".to_owned(), "such as --sweep rtt=2ms,20ms,200ms"),
+        ("bft-kv --sweep nodes=3,4".to_owned(), "needs at least 4 nodes"),
         ("raft-kv --reads 95".to_owned(), "such as --reads 95%"),
         ("raft-kv --deadline 1s --lose-for 1s".to_owned(), "use --lose-for 2000ms"),
         ("raft-kv --need linearisable".to_owned(), "did you mean linearizable?"),

@@ -6,15 +6,12 @@ use crate::comparison::{MeasuredMode, Study};
 use crate::page::text::{grouped, listed, visible};
 
 const COLUMNS: [(&str, &str, &str); 5] = [
-    ("pairs of writes", "all", "pairs"),
-    ("pairs of writes", "effect first", "pairs-effect-first"),
-    ("pairs of writes", "later first", "pairs-later-first"),
-    ("pairs of writes", "undecided", "pairs-undecided"),
-    ("older", "won", "older-writes-won"),
+    ("pairs of", "writes", "pairs"),
+    ("effect ordered", "before cause", "pairs-effect-first"),
+    ("later write", "ordered first", "pairs-later-first"),
+    ("not", "ordered", "pairs-undecided"),
+    ("lost to an", "older write", "older-writes-won"),
 ];
-
-const LEGEND: &str = "Effect first: the clock orders an effect before its cause; later first: a later write before an \
-                      earlier one; older won: writes that lost to an older one";
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Clocks", modes);
@@ -22,7 +19,6 @@ pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> 
         table.add(NO_TOPIC, group, name, &|mode| cell(mode, figure));
     }
     Table {
-        legend: vec![LEGEND.to_owned()],
         result: Some(losses(modes)),
         note: "In each plan, one machine's clock is ahead and another one runs slow. Each pair consists of an earlier and \
                a later write, by the true time. Numbers are medians over the plans, in the situation with the most.",

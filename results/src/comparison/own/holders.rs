@@ -1,26 +1,29 @@
 //! The table for locks: how long two nodes held the lock at once, what that lost, and which locks outlive a lock server.
 
-use super::{cell, median};
-use crate::comparison::cell::{Cell, percent};
+use super::median;
+use crate::comparison::cell::{Cell, duration, percent};
 use crate::comparison::table::{NO_TOPIC, Table};
 use crate::comparison::{MeasuredMode, ModeRecord, Study};
 use crate::page::text::{counted, listed, visible};
 
-const HARMLESS: &str = "Two at once is harmless where the resource refuses or cuts off a former holder";
+const HARMLESS: &str = "Two holders are harmless where the resource refuses or cuts off a former holder";
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
     let mut table = Table::new(study, "Lock holders", modes);
-    table.add(NO_TOPIC, "two at", "once, ms", &|mode| {
-        // The median alone would hide a plan with a far longer overlap.
-        let cell = cell(mode, "several-holders-ns");
-        Cell { spread: if cell.range.is_empty() { String::new() } else { format!(" ({})", cell.range) }, ..cell }
+    table.add(NO_TOPIC, "", "two nodes held the lock at once", &|mode| {
+        // The median would hide a plan with a far longer overlap.
+        Cell::text(match mode.most.get("several-holders-ns").copied().unwrap_or(0) {
+            0 => "never".to_owned(),
+            time => format!("for up to {}", duration(time.div_ceil(1_000_000))),
+        })
     });
     let is_harmless = |mode: &&MeasuredMode| keeps_elements(mode) && median(mode, "holders-overlapped") > 0;
+    let harmless = modes.iter().any(is_harmless).then(|| HARMLESS.to_owned());
     Table {
-        legend: modes.iter().any(is_harmless).then(|| HARMLESS.to_owned()).into_iter().collect(),
-        result: Some(survivors(modes).into_iter().chain([losses(modes)]).collect::<Vec<_>>().join(". ")),
-        note: "For this time, two nodes believed that they held the lock. It is the median over the plans, in the \
-               situation in which it is longest.",
+        result: Some(
+            harmless.into_iter().chain(survivors(modes)).chain([losses(modes)]).collect::<Vec<_>>().join(". "),
+        ),
+        note: "For this time, two nodes believed that they held the lock. It is the most in any run.",
         ..table
     }
 }
@@ -34,7 +37,8 @@ fn survivors(modes: &[&MeasuredMode]) -> Option<String> {
     let share = |mode: &MeasuredMode| Some(mode.situation("node:lock-server")?.all.writes.availability?.mean);
     let going: Vec<&MeasuredMode> = modes.iter().copied().filter(|mode| share(mode) > Some(0.5)).collect();
     let stopped = modes.iter().filter_map(|mode| share(mode)).filter(|share| *share <= 0.5).reduce(f64::max)?;
-    let others = if stopped > 0.0 { format!("at most {} %", percent(100.0 * stopped)) } else { "none".to_owned() };
+    let others =
+        if stopped > 0.0 { format!("at most {} % of them", percent(100.0 * stopped)) } else { "none".to_owned() };
     let sentence = format!("With a lock server down, writes go on in {}; the others answer {others}", names(&going));
     (!going.is_empty()).then_some(sentence)
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 use shakedown_workloads::Outcome;
 
 use crate::parts::route::Route;
+use crate::parts::terms;
 use crate::raft::NodeId;
 
 use super::Holds;
@@ -205,7 +206,7 @@ impl Caller {
             (Call::Remove { element, .. }, Holds::Merged) => self.change(call, Change::Remove(element), now),
             // Other data types lack this change, so it becomes a read followed by a write.
             (Call::Read { .. } | Call::Count { .. } | Call::Insert { .. } | Call::Remove { .. }, _) => {
-                self.pending = Some(Pending { call, stage: Stage::Read, until: now + PATIENCE });
+                self.pending = Some(Pending { call, stage: Stage::Read, until: now + terms::patience(PATIENCE) });
                 self.read(call)
             }
         }
@@ -311,7 +312,7 @@ impl Caller {
     }
 
     fn change(&mut self, call: Call, change: Change, now: Duration) -> Step {
-        self.greet_or_ask(Pending { call, stage: Stage::Greet(change), until: now + PATIENCE }, now)
+        self.greet_or_ask(Pending { call, stage: Stage::Greet(change), until: now + terms::patience(PATIENCE) }, now)
     }
 
     fn greet_or_ask(&mut self, mut pending: Pending, now: Duration) -> Step {

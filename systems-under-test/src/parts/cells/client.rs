@@ -9,6 +9,7 @@ use shakedown_workloads::{
 
 use crate::parts::link::{Link, Parted};
 use crate::parts::route::Route;
+use crate::parts::terms;
 use crate::raft::NodeId;
 use crate::system::{self, Address};
 
@@ -61,13 +62,14 @@ impl<P: CellPacket> CellClient<P> {
 
     /// Performs an operation. If another write came first, it starts again with the new value.
     async fn call(&mut self, call: Call) -> Outcome<Vec<Value>> {
-        let until = self.context.clock.now() + call::PATIENCE;
-        loop {
+        let until = self.context.clock.now() + terms::patience(call::PATIENCE);
+        for _ in 0..terms::conflicts(usize::MAX) {
             match self.attempt(call).await {
                 Outcome::Fail(why) if why == call::CONFLICT && self.context.clock.now() < until => {}
                 outcome => return outcome,
             }
         }
+        Outcome::Fail(call::CONFLICT.to_owned())
     }
 
     async fn attempt(&mut self, call: Call) -> Outcome<Vec<Value>> {
@@ -98,7 +100,7 @@ impl<P: CellPacket> CellClient<P> {
             let answered = tokio::select! {
                 biased;
                 answered = answered => Some(answered),
-                () = clock.sleep(ATTEMPT) => None,
+                () = clock.sleep(terms::timeout(ATTEMPT)) => None,
             };
             step = match answered {
                 Some((reply, step)) => {

@@ -16,6 +16,7 @@ use std::time::Duration;
 use shakedown_workloads::Outcome;
 
 use crate::parts::route::Route;
+use crate::parts::terms;
 use crate::raft::{Index, NodeId};
 
 use super::Flaw;
@@ -129,7 +130,7 @@ impl Caller {
     /// Starts an operation. The previous one must be complete.
     pub fn begin(&mut self, operation: StoreOperation, now: Duration) -> Step {
         self.home = self.route.take_declined().unwrap_or(self.home);
-        self.request(operation, now + PATIENCE, now)
+        self.request(operation, now + terms::patience(PATIENCE), now)
     }
 
     /// Handles a reply. Returns `None` if it does not belong to the current request.
@@ -146,6 +147,9 @@ impl Caller {
             answer => {
                 self.seen = self.seen.max(reply.index);
                 self.followers_read |= bypasses_log && !reply.leads && !self.route.is_empty();
+                if bypasses_log && reply.leads && terms::apply() {
+                    self.leader = reply.node;
+                }
                 return Some(self.conclude(answer, now));
             }
         };
@@ -158,7 +162,7 @@ impl Caller {
         }
         let Some(leader) = leader.filter(|leader| *leader != reply.node) else {
             call.asked = None;
-            return Some(Step::Pause(PAUSE));
+            return Some(Step::Pause(terms::pause(PAUSE)));
         };
         call.earlier += 1;
         *self.target() = leader;
@@ -173,6 +177,15 @@ impl Caller {
         let failed = *self.target();
         let routed = self.next_on_route(failed);
         *self.target() = routed.unwrap_or(((u64::from(failed) + step) % nodes) as NodeId);
+
+        // Otherwise a read and a write would each wait for the silent node, unless the mode logs its reads.
+        if terms::apply() && self.call.as_ref().is_some_and(|call| call.asked.is_some()) {
+            let next = *self.target();
+            for node in [&mut self.home, &mut self.leader].into_iter().filter(|node| **node == failed) {
+                *node = next;
+            }
+        }
+
         if let Some(call) = &mut self.call {
             call.earlier += 1;
             call.routed = routed;

@@ -10,6 +10,7 @@ use shakedown_workloads::{
 
 use crate::parts::asker::Asker;
 use crate::parts::route::Route;
+use crate::parts::terms;
 use crate::raft::NodeId;
 use crate::system;
 
@@ -127,7 +128,7 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
             Heard::Reply(reply) => caller.reply(&reply, clock.now()).map(|step| (Some(reply), step)),
             Heard::Contradiction => Some((None, caller.contradiction(clock.now()))),
         };
-        match self.asker.ask_nodes(&questions, ATTEMPT, accept).await {
+        match self.asker.ask_nodes(&questions, terms::timeout(ATTEMPT), accept).await {
             Some((reply, step)) => {
                 reply.iter().for_each(|reply| self.report_answer(reply));
                 step

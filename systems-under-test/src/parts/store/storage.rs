@@ -244,6 +244,11 @@ impl Storage {
         self.journal.sync().await.map(drop)
     }
 
+    /// The journal, for commits in the background.
+    pub(crate) fn journal(&mut self) -> &mut Journal<Record> {
+        &mut self.journal
+    }
+
     /// Saves a snapshot, then deletes the data that it replaces. The retained log starts after `base`; with `None`, the
     /// whole log is discarded.
     ///

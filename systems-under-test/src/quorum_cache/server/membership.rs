@@ -11,6 +11,7 @@
 //! of its removal finds no quorum in its old ring.
 
 use crate::parts::node_set::NodeSet;
+use crate::parts::terms;
 
 use super::super::merkle::Range;
 use super::super::ring::token;
@@ -88,7 +89,11 @@ impl Server {
     /// Computes the rings of the current view and the data to hand over.
     pub(super) fn apply_view(&mut self, time: Time) {
         let members = [Some(&self.view.members), self.view.next.as_ref()];
-        self.rings = members.into_iter().flatten().map(|members| Ring::new(members, VIRTUAL_NODES)).collect();
+        self.rings = members
+            .into_iter()
+            .flatten()
+            .map(|members| Ring::new(members, VIRTUAL_NODES).over_zones(terms::zones()))
+            .collect();
         self.handover.clear();
         if self.view.next.is_none() {
             return;

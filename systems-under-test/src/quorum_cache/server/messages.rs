@@ -3,7 +3,7 @@
 use super::super::cell::{self, Cell};
 use super::super::defects::Bug;
 use super::super::epoch::Epochs;
-use super::super::message::{By, Envelope, How, Message, Seen};
+use super::super::message::{By, Envelope, How, Message, Packet, Seen};
 use super::super::operation::{OperationContext, Time};
 use super::super::record::Record;
 use super::super::ring::NodeId;
@@ -46,6 +46,21 @@ impl Server {
         }
         self.handle(from, message, time, out);
         self.settle(time, out);
+    }
+
+    /// The key of the operation that a packet belongs to.
+    pub(crate) fn key_of(&self, packet: &Packet) -> Option<u32> {
+        match packet {
+            Packet::Request(request) => Some(request.key),
+            Packet::Node(envelope) => match envelope.message {
+                Message::Look { key, .. } | Message::Store { key, .. } => Some(key),
+                Message::Seen { id, .. } | Message::Stored { id, .. } => {
+                    Some(self.operations.get(&id)?.operation.key())
+                }
+                _ => None,
+            },
+            _ => None,
+        }
     }
 
     /// Merges another node's knowledge of epochs.

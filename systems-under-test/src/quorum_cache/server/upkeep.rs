@@ -7,9 +7,9 @@ use super::super::hints;
 use super::*;
 
 /// The interval between comparisons with other nodes.
-const COMPARE_INTERVAL: Duration = Duration::from_millis(60);
+pub(crate) const COMPARE_INTERVAL: Duration = Duration::from_millis(60);
 /// The interval between deliveries of hints.
-const HINT_INTERVAL: Duration = Duration::from_millis(50);
+pub(crate) const HINT_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Server {
     /// Handles expired timers.

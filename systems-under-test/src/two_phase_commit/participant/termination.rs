@@ -14,7 +14,7 @@ use super::doubt::{DOUBT, Doubt};
 use super::{Open, Participant, Stage};
 
 /// The time to wait for the states of the other participants.
-pub(super) const ANSWERS: Duration = Duration::from_millis(50);
+pub(crate) const ANSWERS: Duration = Duration::from_millis(50);
 
 /// The next step of a participant that replaces the coordinator.
 #[derive(Debug, PartialEq, Eq)]

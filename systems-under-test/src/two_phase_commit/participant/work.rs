@@ -68,7 +68,8 @@ impl Participant {
     /// Sends the results of a round to the coordinator.
     fn answer(&self, id: TransactionId, round: u8, found: Result<Vec<Found>, Refusal>, context: &mut Context) {
         // The coordinator's oldest transaction that is still open here determines which epochs are settled.
-        let oldest = self.open.keys().find(|open| open.coordinator == id.coordinator);
+        let oldest = self.open.range(TransactionId { epoch: 0, number: 0, ..id }..).next().map(|(open, _)| open);
+        let oldest = oldest.filter(|open| open.coordinator == id.coordinator);
         let settled = oldest.map_or(id.epoch, |open| open.epoch.min(id.epoch));
         context.send(id.coordinator, id, Body::Executed { epoch: self.epoch, round, found, settled });
     }

@@ -41,7 +41,7 @@ pub(super) struct Options {
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     #[serde(deserialize_with = "list")]
     pub lose: Vec<String>,
-    /// The duration of each failure [default: 2s, times the factor by which timeouts are lengthened]
+    /// The duration of each failure [default: 2s; longer with long round trips or timeouts]
     #[arg(long, value_name = "D")]
     #[serde(deserialize_with = "text")]
     pub lose_for: Option<String>,
@@ -49,8 +49,8 @@ pub(super) struct Options {
     #[arg(long, value_name = "LIST")]
     #[serde(deserialize_with = "text")]
     pub regions: Option<String>,
-    /// The round-trip time of each pair of regions: eu-us=80ms,eu-asia=210ms,us-asia=150ms. Timeouts are lengthened to
-    /// suit the longest
+    /// The round-trip time of each pair of regions: eu-us=80ms,eu-asia=210ms,us-asia=150ms. Without regions, that of
+    /// all hosts: 10ms [default: 4ms]
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     #[serde(deserialize_with = "list")]
     pub rtt: Vec<String>,
@@ -58,11 +58,11 @@ pub(super) struct Options {
     #[arg(long, value_name = "REGION")]
     #[serde(deserialize_with = "text")]
     pub leader: Option<String>,
-    /// The duration of a sync to disk: 2ms [default: up to 1ms]
+    /// The duration of a sync to disk: 2ms, 0.5ms [default: up to 1ms]
     #[arg(long, value_name = "D")]
     #[serde(deserialize_with = "text")]
     pub sync: Option<String>,
-    /// Requests per second from all clients, up to 2000 [default: enough for every figure]
+    /// Requests per second from all clients, up to 50000 [default: enough for every figure]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     #[serde(deserialize_with = "text")]
     pub rate: Option<String>,
@@ -86,6 +86,36 @@ pub(super) struct Options {
     #[arg(long, value_name = "D")]
     #[serde(deserialize_with = "text")]
     pub deadline: Option<String>,
+    /// The time for which the clients of all modes wait for one node [default: 120ms, or a multiple that covers
+    /// eight round trips]
+    #[arg(long, value_name = "D", alias = "client-timeout")]
+    #[serde(deserialize_with = "text", alias = "client-timeout")]
+    pub timeout: Option<String>,
+    /// The number of further timeouts after which a client gives up [default: 6]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[serde(deserialize_with = "text")]
+    pub retries: Option<String>,
+    /// The node that a client asks after a timeout: nearest or random [default: nearest]
+    #[arg(long, value_name = "CHOICE")]
+    #[serde(deserialize_with = "text")]
+    pub next_node: Option<String>,
+    /// The time to detect a failure: the election timeout, or the lease of a primary [default: 150ms, or a multiple
+    /// that covers ten round trips]
+    #[arg(long, value_name = "D")]
+    #[serde(deserialize_with = "text")]
+    pub detect: Option<String>,
+    /// Repeat the comparison for several values of rate, rtt, reads or nodes, and draw a curve for each mode:
+    /// rate=100,1000,10000
+    #[arg(long, value_name = "OPTION=LIST")]
+    #[serde(deserialize_with = "text")]
+    pub sweep: Option<String>,
+    /// The longest round trip of a sweep, to which those between the regions are scaled.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub swept_rtt_ms: Option<f64>,
+    #[arg(skip)]
+    #[serde(skip)]
+    pub has_real_servers: bool,
     /// Compare strategies for changing the version instead of modes: all, or a list: see --rollout of `run`. The
     /// systems are then those with several versions, each in one mode
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
@@ -103,8 +133,8 @@ pub(super) struct Options {
     #[arg(long, value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub clients: Option<String>,
-    /// Simulated time that is measured without a failure: 6s, 1500ms [default: 2s, times the factor by which
-    /// timeouts are lengthened; 6s for rollouts and service-tiers]
+    /// Simulated time that is measured without a failure: 6s, 1500ms [default: 2s, longer with long round trips;
+    /// 6s for rollouts and service-tiers]
     #[arg(long, value_name = "D")]
     #[serde(deserialize_with = "text")]
     pub time: Option<String>,
@@ -144,6 +174,13 @@ impl Options {
             skew: self.skew.or(file.skew),
             workload: self.workload.or(file.workload),
             deadline: self.deadline.or(file.deadline),
+            timeout: self.timeout.or(file.timeout),
+            retries: self.retries.or(file.retries),
+            next_node: self.next_node.or(file.next_node),
+            detect: self.detect.or(file.detect),
+            sweep: self.sweep.or(file.sweep),
+            swept_rtt_ms: self.swept_rtt_ms,
+            has_real_servers: self.has_real_servers,
             seeds: self.seeds.or(file.seeds),
             nodes: self.nodes.or(file.nodes),
             clients: self.clients.or(file.clients),
@@ -164,6 +201,12 @@ impl Options {
             ("--skew", self.skew.is_some()),
             ("--workload", self.workload.is_some()),
             ("--deadline", self.deadline.is_some()),
+            ("--rtt", !self.rtt.is_empty()),
+            ("--timeout", self.timeout.is_some()),
+            ("--retries", self.retries.is_some()),
+            ("--next-node", self.next_node.is_some()),
+            ("--detect", self.detect.is_some()),
+            ("--sweep", self.sweep.is_some()),
         ];
         flags.into_iter().find(|(_, is_set)| *is_set).map(|(flag, _)| flag)
     }

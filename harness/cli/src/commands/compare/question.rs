@@ -5,15 +5,14 @@ use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
 
 use shakedown_compare::failure::Failure;
-use shakedown_compare::load::{Load, Requests};
+use shakedown_compare::load::{Load, MOST_RATE, Requests};
 use shakedown_compare::setting::Setting;
-use shakedown_engine::plan::{MOST_NODES, Regions, offered};
+use shakedown_engine::plan::{MOST_NODES, MOST_RETRIES, NextNode, Policy, Regions, offered};
 use shakedown_results::comparison::{LEAST_REQUESTS, LoadRecord, ScenarioRecord};
-use shakedown_workloads::OpenLoad;
 
+use super::hardware::{self, Rounding};
 use super::options::Options;
 use crate::commands::durations::{milliseconds, simulated_time};
-use crate::commands::regions::regions;
 use crate::commands::{CliError, seeds};
 
 const NODES: usize = 5;
@@ -22,6 +21,10 @@ const PLANS: usize = 5;
 const RATE: f64 = 200.0;
 /// A long run lowers the default rate. Below this rate it is refused, unless the figures get enough requests.
 const LEAST_RATE: f64 = 50.0;
+/// The least default of `--timeout` and `--detect` with real servers, which wait for cores and disks.
+const REAL_TIMEOUT_MS: u64 = 300;
+/// A run with more requests gets shorter default times.
+const MANY_REQUESTS: f64 = 150_000.0;
 const HOUR_MS: u64 = 3_600_000;
 
 /// The checked options.
@@ -35,7 +38,9 @@ pub(super) struct Question {
     pub time_ms: Option<u64>,
     /// The value of `--clients`, for rollouts and workloads with a load of their own.
     pub clients: u32,
-    rate: Option<f64>,
+    pub rounding: Rounding,
+    /// The value of `--rate`.
+    pub rate: Option<f64>,
     reads: f64,
     keys: Option<u32>,
     skew: f64,
@@ -45,7 +50,13 @@ impl Question {
     pub fn new(options: &Options) -> Result<Question, CliError> {
         let clients = number("--clients", &options.clients, 2..=1_000, "10")?.unwrap_or(10);
         let time_ms = options.time.as_deref().map(simulated_time).transpose()?;
-        let setting = setting(options, clients, time_ms)?;
+        let mut rounding = Rounding::default();
+        let mut setting = setting(options, clients, time_ms, &mut rounding)?;
+        let rate = number("--rate", &options.rate, 1.0..=MOST_RATE, "500")?;
+        if let Some(rate) = rate.filter(|rate| rate * setting.longest_ms(true) as f64 / 1e3 > MANY_REQUESTS) {
+            shorten(&mut setting, options, rate);
+        }
+
         let failure = |name: &String| {
             Failure::parse(name.trim(), &setting).map_err(|problem| CliError(format!("--lose {name}: {problem}")))
         };
@@ -61,20 +72,13 @@ impl Question {
             workload: options.workload.as_ref().map(workload).transpose()?,
             time_ms,
             clients,
-            rate: number("--rate", &options.rate, 1.0..=OpenLoad::MAX_RATE.into(), "500")?,
+            rate,
             reads: options.reads.as_deref().map_or(Ok(0.5), share_of_reads)?,
             keys: number("--keys", &options.keys, 1..=1_000_000, "1000")?,
             skew: number("--skew", &options.skew, 0.0..=4.0, "0.99")?.unwrap_or(0.0),
             setting,
+            rounding,
         })
-    }
-
-    /// Lowers the default rate of transactions and sets, which would overload real servers on a small machine.
-    pub fn limit_for_real_servers(&self, load: &mut Load) {
-        const REAL_RATE: f64 = 100.0;
-        if self.rate.is_none() && load.requests != Requests::Registers {
-            load.record.rate = load.record.rate.min(REAL_RATE);
-        }
     }
 
     /// The load of a table. Only the main table must carry the requested rate; the others state their own.
@@ -82,22 +86,27 @@ impl Question {
         let keys = requests.usual_keys().map(|usual| self.keys.unwrap_or(usual));
         let skew = if keys.is_some() { self.skew } else { 0.0 };
         let mut load = Load::new(requests, LoadRecord { rate: 0.0, reads: self.reads, keys, skew });
-        let most = load.most_rate(self.setting.longest_ms()).floor().max(1.0);
+
+        // Transactions are always measured without their coordinator.
+        let is_calm = self.failures.as_deref() == Some(&[Failure::None]) && requests == Requests::Registers;
+        let longest_ms = self.setting.longest_ms(!is_calm);
+        let most_waiting = if is_calm { f64::MAX } else { self.setting.most_rate_in_failure() };
+        let most = load.most_rate(longest_ms).min(most_waiting).floor().max(1.0);
         if let Some(rate) = self.rate.filter(|rate| is_main && *rate > most) {
-            let (name, seconds) = (requests.name(), self.setting.longest_ms().div_ceil(1_000));
+            let (name, seconds) = (requests.name(), longest_ms.div_ceil(1_000));
             return Err(CliError(format!(
                 "--rate {rate}: the simulation cannot carry that many requests of the workload {name} for {seconds} s; \
                  use --rate {most}, or shorten --time and --lose-for"
             )));
         }
         if self.rate.is_none() && is_main && most < LEAST_RATE.min(self.sufficient_rate(PLANS)) {
-            let seconds = self.setting.longest_ms().div_ceil(1_000);
+            let seconds = longest_ms.div_ceil(1_000);
             return Err(CliError(format!(
                 "--time, --lose-for: in a run of {seconds} s the simulation carries only {most} requests a second; \
                  leave them out, or use --rate {most}"
             )));
         }
-        let usual = (RATE / f64::from(self.setting.timeout_factor)).max(self.sufficient_rate(self.plans().min(PLANS)));
+        let usual = (RATE / self.setting.network_factor as f64).max(self.sufficient_rate(self.plans().min(PLANS)));
         load.record.rate = self.rate.unwrap_or(usual.ceil()).min(most);
         Ok(load)
     }
@@ -116,7 +125,8 @@ impl Question {
     }
 
     pub fn record(&self, need: Vec<String>, notes: Vec<String>) -> ScenarioRecord {
-        let Setting { sync_ms, deadline_ms, failure_ms, timeout_factor, ref regions, .. } = self.setting;
+        let Setting { sync_ms, deadline_ms, failure_ms, ref regions, .. } = self.setting;
+        let timeout_factor = self.setting.timeout_factor();
         let rtt_ms = regions.iter().flat_map(Regions::round_trips).cloned().collect();
         let regions = regions.iter().flat_map(Regions::sizes).cloned().collect();
         ScenarioRecord { need, regions, rtt_ms, sync_ms, deadline_ms, failure_ms, timeout_factor, notes }
@@ -128,19 +138,21 @@ fn usual_plans(nodes: usize) -> u64 {
     (if nodes > 3 * PLANS { PLANS } else { PLANS.next_multiple_of(nodes) }) as u64
 }
 
-fn setting(options: &Options, clients: u32, time_ms: Option<u64>) -> Result<Setting, CliError> {
+fn setting(
+    options: &Options,
+    clients: u32,
+    time_ms: Option<u64>,
+    rounding: &mut Rounding,
+) -> Result<Setting, CliError> {
     let nodes = number("--nodes", &options.nodes, 3..=MOST_NODES as u32, "5")?;
-    let rtt = (!options.rtt.is_empty()).then(|| options.rtt.join(","));
-    let regions = regions(options.regions.as_deref(), rtt.as_deref(), nodes)?;
-    let nodes = regions.as_ref().map_or(nodes.map_or(NODES, |nodes| nodes as usize), Regions::nodes);
+    let hardware = hardware::read(options, nodes, rounding)?;
+    let nodes = hardware.regions.as_ref().map_or(nodes.map_or(NODES, |nodes| nodes as usize), Regions::nodes);
     if nodes < 3 {
         return Err(CliError(format!("--regions: found {nodes} nodes, expected at least 3, such as eu=2,us=1")));
     }
-    let sync_ms = match options.sync.as_deref() {
-        Some("0" | "0ms") => Some(0),
-        _ => duration("--sync", &options.sync, 1_000, "2ms")?,
-    };
-    let mut setting = Setting::new(nodes, clients as usize, regions, sync_ms);
+
+    let mut setting = Setting::new(nodes, clients as usize, hardware);
+    setting.policy = policy(options, &setting)?;
     setting.leader = options.leader.as_deref().map(|name| region_of_leader(name, &setting)).transpose()?;
     setting.time_ms = time_ms.unwrap_or(setting.time_ms);
     setting.deadline_ms = duration("--deadline", &options.deadline, 60_000, "500ms")?.unwrap_or(setting.deadline_ms);
@@ -153,11 +165,49 @@ fn setting(options: &Options, clients: u32, time_ms: Option<u64>) -> Result<Sett
                  --deadline"
             )));
         }
-        time => time.unwrap_or(setting.failure_ms.max(least)),
+        time => time.unwrap_or(setting.failure_ms.max(least).max(setting.failover_ms())),
     };
     // The warm-up is part of the hour that a plan may last.
     setting.time_ms = setting.time_ms.min(HOUR_MS - setting.calm().start);
     Ok(setting)
+}
+
+/// Cuts the times that the user has not chosen. A failure still outlasts its failover.
+fn shorten(setting: &mut Setting, options: &Options, rate: f64) {
+    setting.is_brief = true;
+    if options.time.is_none() {
+        setting.time_ms = setting.time_ms.min((MANY_REQUESTS / 4.0 / rate * 1e3) as u64);
+    }
+    if options.lose_for.is_none() {
+        setting.failure_ms = setting.least_failure_ms();
+    }
+}
+
+fn policy(options: &Options, setting: &Setting) -> Result<Policy, CliError> {
+    let usual = setting.policy;
+    let time =
+        |flag: &str, text: &Option<String>, usual_ms: u64, least_ms: u64| match duration(flag, text, 60_000, "1s")? {
+            Some(time) if time < least_ms => Err(CliError(format!(
+                "{flag} {time}ms: too short for round trips of {} ms; use at least {flag} {least_ms}ms",
+                setting.rtt_ms
+            ))),
+            Some(time) => Ok(time),
+            None if options.has_real_servers => Ok(usual_ms.max(REAL_TIMEOUT_MS)),
+            None => Ok(usual_ms),
+        };
+
+    let next_node = match options.next_node.as_deref() {
+        None | Some("nearest") => NextNode::Nearest,
+        Some("random") => NextNode::Random,
+        Some(other) => return Err(CliError(format!("--next-node {other}: expected nearest or random"))),
+    };
+    Ok(Policy {
+        timeout_ms: time("--timeout", &options.timeout, usual.timeout_ms, setting.least_timeout_ms())?,
+        // The test of a winner doubles them.
+        retries: number("--retries", &options.retries, 0..=MOST_RETRIES / 2, "3")?.unwrap_or(usual.retries),
+        next_node,
+        detect_ms: time("--detect", &options.detect, usual.detect_ms, setting.least_detect_ms())?,
+    })
 }
 
 fn region_of_leader(name: &str, setting: &Setting) -> Result<usize, CliError> {
@@ -193,7 +243,7 @@ fn duration(flag: &str, text: &Option<String>, most_ms: u64, example: &str) -> R
 }
 
 /// Parses `95%` or `0.95`.
-fn share_of_reads(text: &str) -> Result<f64, CliError> {
+pub(super) fn share_of_reads(text: &str) -> Result<f64, CliError> {
     let (number, whole) = text.trim().strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
     let share = number.trim().parse::<f64>().ok().map(|number| number / whole);
     let invalid = || CliError(format!("--reads {text}: expected a share from 0% to 100%, such as --reads 95%"));

@@ -17,6 +17,7 @@ use crate::commands::progress::Progress;
 use crate::commands::{CliError, warn};
 
 /// The results of a mode.
+#[derive(Default)]
 pub(super) struct Outcome {
     pub mode: MeasuredMode,
     /// For each run in which a claim could not be decided, the reason.
@@ -25,6 +26,8 @@ pub(super) struct Outcome {
     sources: BTreeMap<(u64, String), usize>,
     /// The real runs with anomalies. Unlike simulated ones, they can't be repeated for their pages.
     kept: Vec<JudgedRun>,
+    /// The first run that broke a promise.
+    pub failure: Option<JudgedRun>,
 }
 
 /// Runs every mode in every situation. An error is the reason why a real run was aborted.
@@ -55,12 +58,12 @@ pub(super) fn measure(
             owners.push((mode, situation));
         }
     }
-    let mut results: Vec<_> =
-        contestants.iter().map(|one| (one.results(), Vec::new(), BTreeMap::new(), Vec::new())).collect();
+
+    let mut results: Vec<_> = contestants.iter().map(|one| (one.results(), Outcome::default())).collect();
     let mut owners = owners.into_iter();
     let records = campaign.run(&jobs, |judged, _| {
         let (mode, situation) = owners.next().expect("runs arrive in the order of their jobs");
-        let (results, undecided, sources, kept) = &mut results[mode];
+        let (results, Outcome { undecided, sources, kept, failure, .. }) = &mut results[mode];
         if judged.record.abort_reason().is_some() {
             return;
         }
@@ -70,35 +73,41 @@ pub(super) fn measure(
             true => progress.finished(&judged.record),
             false => progress.finished(&RunRecord { verdict: VerdictWord::Valid, ..judged.record.clone() }),
         }
+        if results.promises() && judged.record.verdict == VerdictWord::Invalid {
+            failure.get_or_insert_with(|| judged.clone());
+        }
+
         results.add(situation, judged);
-        undecided.extend(judged.record.undecided.clone().filter(|_| judged.record.verdict == VerdictWord::Unknown));
+        undecided.extend(why_undecided(&judged.record));
         for sentence in sentences(&judged.record) {
             sources.entry((judged.record.seed, sentence.clone())).or_insert(situation);
         }
     });
     progress.end();
     records.iter().find_map(RunRecord::abort_reason).map_or(Ok(()), Err)?;
-    let outcomes = results.into_iter().map(|(results, undecided, sources, kept)| Outcome {
-        mode: results.finish(),
-        undecided,
-        sources,
-        kept,
-    });
-    Ok(outcomes.collect())
+    Ok(results.into_iter().map(|(results, outcome)| Outcome { mode: results.finish(), ..outcome }).collect())
+}
+
+/// The advice of the checkers names flags that only `check` has.
+fn why_undecided(record: &RunRecord) -> Option<String> {
+    let reason = record.undecided.as_ref().filter(|_| record.verdict == VerdictWord::Unknown)?;
+    Some(match reason.split_once("What would help") {
+        Some((cause, _)) => format!("{cause}Use a lower --rate, or a shorter --time"),
+        None => reason.clone(),
+    })
 }
 
 fn sentences(record: &RunRecord) -> impl Iterator<Item = &String> {
     record.anomalies.iter().map(|anomaly| &anomaly.sentence).chain(record.ruled_out_by.iter().map(|out| &out.sentence))
 }
 
-/// Finds an example for each guarantee that a mode breaks, and saves its run below `out`. Returns the number of runs
-/// whose files could not be written.
-pub(super) fn save_examples(
+/// Finds an example for each guarantee that a mode breaks. Returns the runs that the examples name.
+pub(super) fn find_examples(
     contestants: &[Contestant<'_>],
     outcomes: &mut [Outcome],
     pairings: &[Box<dyn Pairing>],
-    (out, threads): (&Path, usize),
-) -> Result<usize, CliError> {
+    threads: usize,
+) -> Result<Vec<JudgedRun>, CliError> {
     let all: Vec<(&Contestant<'_>, &Outcome)> = contestants.iter().zip(&*outcomes).collect();
     let find = |(contestant, outcome): &(&Contestant<'_>, &Outcome)| {
         let mut record = outcome.mode.record.clone();
@@ -110,27 +119,38 @@ pub(super) fn save_examples(
         repeat_measured(contestant, outcome, &mut record, &mut runs).map(|()| (record, runs))
     };
     let found = parallel::map_until(threads, &all, find, |_| false);
-    let mut unwritten = 0;
+
+    let mut examples = Vec::new();
     for (outcome, found) in outcomes.iter_mut().zip(found) {
-        let (mut record, runs) = found?;
-        let mut folders = BTreeMap::new();
-        for mut run in runs {
-            match run.save(out, &campaign::replay) {
-                Ok(folder) => {
-                    folders.extend(folder.file_name().map(|name| (run.record.run, name.to_string_lossy().into_owned())))
-                }
-                Err(error) => {
-                    unwritten += 1;
-                    warn(format_args!("error: {} was not saved: {error}", run.record.run));
-                }
+        let (record, runs) = found?;
+        outcome.mode.record = record;
+        examples.extend(runs);
+    }
+    Ok(examples)
+}
+
+/// Saves the runs below `out`, and lets the examples name their folders. Returns the number of runs whose files could
+/// not be written.
+pub(super) fn save_examples(runs: Vec<JudgedRun>, modes: &mut [MeasuredMode], out: &Path) -> usize {
+    let mut unwritten = 0;
+    let mut folders = BTreeMap::new();
+    for mut run in runs {
+        match run.save(out, &campaign::replay) {
+            Ok(folder) => {
+                folders.extend(folder.file_name().map(|name| (run.record.run, name.to_string_lossy().into_owned())))
+            }
+            Err(error) => {
+                unwritten += 1;
+                warn(format_args!("error: {} was not saved: {error}", run.record.run));
             }
         }
-        for example in record.guarantees.iter_mut().filter_map(|guarantee| guarantee.example.as_mut()) {
-            example.run = example.run.take().and_then(|run| folders.get(&run).cloned());
-        }
-        outcome.mode.record = record;
     }
-    Ok(unwritten)
+
+    let guarantees = modes.iter_mut().flat_map(|mode| &mut mode.record.guarantees);
+    for example in guarantees.filter_map(|guarantee| guarantee.example.as_mut()) {
+        example.run = example.run.take().and_then(|run| folders.get(&run).cloned());
+    }
+    unwritten
 }
 
 /// Repeats the measured runs that are the only example of something, such as a broken promise.

@@ -36,6 +36,7 @@ pub(super) fn load(options: &mut Options) -> Result<Vec<Box<dyn Pairing>>, CliEr
         if options.sync.is_some() {
             return Err("--sync: the disks of real servers are not simulated".into());
         }
+        options.has_real_servers = true;
         options.seeds.get_or_insert_with(|| "3".to_owned());
         options.nodes = options.nodes.take().or_else(|| options.regions.is_none().then(|| "3".to_owned()));
     }
@@ -55,7 +56,14 @@ pub(super) fn contestants<'a>(
     pairings: &'a [Box<dyn Pairing>],
 ) -> Result<Vec<Contestant<'a>>, CliError> {
     let modes = modes(options, pairings)?;
-    let mut served: Vec<_> = modes.iter().map(|mode| workload(*mode, options, question, pairings)).collect();
+    let serve =
+        |preferred| -> Vec<_> { modes.iter().map(|mode| workload(*mode, options, preferred, pairings)).collect() };
+    let mut served = serve(question.workload);
+    // Sagas serve only orders, so transactions beside them do the same.
+    if question.workload.is_none() && served.iter().any(|(requests, _)| *requests == Some(Requests::Orders)) {
+        served = serve(Some(Requests::Orders));
+    }
+
     served.sort_by_key(|(requests, _)| (requests.is_none(), *requests != question.workload, *requests));
     let main = served.first().and_then(|(requests, _)| *requests);
     if let (Some(wanted), Some(main)) = (question.workload, main)
@@ -81,12 +89,9 @@ pub(super) fn contestants<'a>(
         };
         match requests {
             Some(requests) => {
-                let mut load = question.load(requests, Some(requests) == main)?;
+                let load = question.load(requests, Some(requests) == main)?;
                 let table: Vec<Mode<'_>> =
                     served.iter().filter(|(of, _)| *of == Some(requests)).map(|(_, mode)| *mode).collect();
-                if table.iter().any(|(pairing, _)| pairing.is_real()) {
-                    question.limit_for_real_servers(&mut load);
-                }
                 let failures = failures(pairing.design(&mode.name), &table, question)?;
                 contestants.push(contestant(scenario, Some(load), failures));
             }
@@ -191,7 +196,7 @@ fn named<'a>(name: &str, all: &[Mode<'a>]) -> Result<Vec<Mode<'a>>, CliError> {
 fn workload<'a>(
     first: Mode<'a>,
     options: &Options,
-    question: &Question,
+    preferred: Option<Requests>,
     pairings: &'a [Box<dyn Pairing>],
 ) -> (Option<Requests>, Mode<'a>) {
     let serving = |requests: Requests| {
@@ -199,7 +204,7 @@ fn workload<'a>(
         let mut with_workload = of_system.filter(|pairing| pairing.workload() == requests.name());
         with_workload.find_map(|pairing| Some((Some(requests), (&**pairing, pairing.system().mode(&first.1.name)?))))
     };
-    let mut candidates = question.workload.into_iter().chain(Requests::ALL).filter(|_| options.rollout.is_empty());
+    let mut candidates = preferred.into_iter().chain(Requests::ALL).filter(|_| options.rollout.is_empty());
     candidates.find_map(serving).unwrap_or((None, first))
 }
 

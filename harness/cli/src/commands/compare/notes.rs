@@ -1,0 +1,71 @@
+//! The caveats that stand below the tables of a comparison.
+
+use std::collections::BTreeSet;
+
+use shakedown_results::comparison::{LEAST_REQUESTS, MeasuredMode};
+use shakedown_results::plural;
+
+use super::question::Question;
+use super::runs::Outcome;
+
+pub(super) fn of(question: &Question, outcomes: &[Outcome]) -> Vec<String> {
+    let (plans, nodes) = (question.plans(), question.setting.nodes);
+    let loads = || outcomes.iter().filter_map(|outcome| outcome.mode.load.as_ref());
+    let mut notes = Vec::from_iter(provenance(outcomes));
+    notes.extend(question.rounding.sentence());
+    if plans < nodes && loads().next().is_some() {
+        notes.push(format!("Not every node had its turn to lead and to fail: use --seeds {nodes}"));
+    }
+    let short = outcomes
+        .iter()
+        .filter(|outcome| lacks_requests(&outcome.mode))
+        .filter_map(|outcome| outcome.mode.load.as_ref());
+    if let Some(rate) = short.map(|load| load.rate).reduce(f64::min) {
+        let enough = ((question.sufficient_rate(1) / rate).ceil() as usize).max(plans + 1).next_multiple_of(nodes);
+        notes.push(format!("Figures of fewer than {LEAST_REQUESTS} requests are left out: use --seeds {enough}"));
+    }
+    notes.extend(fatal_failures(outcomes));
+    if question.setting.leader.is_some() && outcomes.iter().any(|outcome| outcome.mode.is_real) {
+        notes.push("--leader places n1, but real servers may elect another node".to_owned());
+    }
+    for Outcome { mode, undecided, .. } in outcomes {
+        let Some(reason) = undecided.first() else { continue };
+        notes.push(format!(
+            "A promise of {} is undecided in {}: {reason}",
+            mode.name(),
+            plural(undecided.len(), "run")
+        ));
+    }
+    notes
+}
+
+/// Names the failures that stop the writes of all modes, since a winner could be taken to survive them.
+fn fatal_failures(outcomes: &[Outcome]) -> Option<String> {
+    let situations = || outcomes.iter().flat_map(|outcome| outcome.mode.situations.iter().skip(1));
+    let is_fatal = |name: &&str| {
+        let mut shares = situations().filter(|one| one.name == *name).map(|one| one.all.writes.availability);
+        shares.all(|share| share.is_some_and(|share| share.most < 0.01))
+    };
+
+    let fatal: BTreeSet<&str> = situations().map(|one| one.name.as_str()).filter(is_fatal).collect();
+    (!fatal.is_empty()).then(|| format!("No mode answers writes with --lose {}", Vec::from_iter(fatal).join(",")))
+}
+
+/// Says which figures are of real servers, if any are.
+fn provenance(outcomes: &[Outcome]) -> Option<String> {
+    let [real, simulated] = [true, false].map(|is_real| {
+        let modes = outcomes.iter().map(|outcome| &outcome.mode).filter(|mode| mode.is_real == is_real);
+        Vec::from_iter(modes.map(|mode| mode.record.system.as_str()).collect::<BTreeSet<_>>()).join(", ")
+    });
+    let simulated =
+        if simulated.is_empty() { simulated } else { format!(". Simulated, without time for computing: {simulated}") };
+    (!real.is_empty()).then(|| format!("Real: {real}, on this machine with the same network delays; its figures vary, and its messages are IP packets{simulated}"))
+}
+
+/// Returns true if a group of clients sent too few reads or writes, although the mix has both.
+fn lacks_requests(mode: &MeasuredMode) -> bool {
+    let reads = mode.load.as_ref().map_or(0.0, |load| load.reads);
+    let groups = mode.situations.iter().flat_map(|one| [&one.all].into_iter().chain(&one.regions).chain(&one.sides));
+    let mut services = groups.flat_map(|group| [(group.reads, reads), (group.writes, 1.0 - reads)]);
+    services.any(|(service, share)| share > 0.0 && service.requests < LEAST_REQUESTS)
+}

@@ -1,0 +1,63 @@
+//! The table for orders, which sagas and two-phase commit both carry out: blocking, compensations and half-done states.
+
+use super::median;
+use crate::comparison::cell::Cell;
+use crate::comparison::table::{NO_TOPIC, Table};
+use crate::comparison::{Figure, MeasuredMode, ModeRecord, Study};
+use crate::page::text::listed;
+
+const ORDERS: &str = "calm-orders";
+const COMPENSATED: &str = "calm-orders-compensated";
+const READS: &str = "calm-reads";
+const HALF_DONE: &str = "calm-reads-half-done";
+
+/// The orders and their answered reads in all plans without a failure.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct OrderCounts {
+    pub orders: u64,
+    pub compensated: u64,
+    pub reads: u64,
+    pub half_done: u64,
+}
+
+impl OrderCounts {
+    pub fn record_in(self, mode: &mut ModeRecord) {
+        let counts =
+            [(ORDERS, self.orders), (COMPENSATED, self.compensated), (READS, self.reads), (HALF_DONE, self.half_done)];
+        mode.figures.extend(counts.map(|(name, count)| (name.to_owned(), count)));
+    }
+}
+
+impl ModeRecord {
+    /// Returns `None` for another workload than orders.
+    pub(in crate::comparison) fn shows_half_done_orders(&self) -> Option<bool> {
+        self.figures.get(HALF_DONE).map(|reads| *reads > 0)
+    }
+}
+
+fn share(mode: &ModeRecord, part: &str, whole: &str) -> Cell {
+    let whole = median(mode, whole);
+    Cell::percent(Figure::of((whole > 0).then(|| median(mode, part) as f64 / whole as f64)))
+}
+
+pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {
+    let mut table = Table::new(study, "Orders", modes);
+    table.add(NO_TOPIC, "coordinator dies:", "locks held, s", &|mode| match study.blocks(mode) {
+        Some(false) if mode.coordinator_blocks_ms.is_none() => Cell::text("no locks"),
+        _ => Cell::seconds(mode.coordinator_blocks_ms),
+    });
+    table.add(NO_TOPIC, "compensated", "orders, %", &|mode| share(mode, COMPENSATED, ORDERS));
+    table.add(NO_TOPIC, "reads of half-", "done orders, %", &|mode| share(mode, HALF_DONE, READS));
+
+    let exposed = modes.iter().filter(|mode| mode.shows_half_done_orders() == Some(true));
+    let exposed: Vec<String> = exposed.map(|mode| study.label(mode)).collect();
+    Table {
+        result: (!exposed.is_empty())
+            .then(|| format!("No isolation in {}: clients saw half-done orders", listed(&exposed))),
+        note: "Each order reserves, charges and ships on three shards, and every tenth card is declined. A saga then \
+               compensates the reservation; a transaction aborts. Each read asks for a recent order. The shares are \
+               those without a failure.",
+        ..table
+    }
+}

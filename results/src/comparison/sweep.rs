@@ -1,0 +1,188 @@
+//! The same comparison for several values of one option, and the places at which the winner changes.
+
+use serde::Serialize;
+
+use super::cell::Cell;
+use super::table::{Table, Topic};
+use super::{Figure, Lead, MeasuredMode, Report, Study};
+use crate::page::text::{listed, visible};
+use crate::terminal::paragraph;
+
+#[derive(Serialize)]
+#[doc(hidden)]
+pub struct Sweep {
+    /// The name of the option, such as `rate`.
+    pub option: &'static str,
+    /// In ascending order.
+    pub points: Vec<SweepPoint>,
+}
+
+#[derive(Serialize)]
+#[doc(hidden)]
+pub struct SweepPoint {
+    /// The value as it would be typed.
+    value: String,
+    /// The name of the mode whose lead is confirmed.
+    best: Option<String>,
+    /// The name of the mode that is clearly faster than all others.
+    fastest: Option<String>,
+    /// The modes of the main table that qualify.
+    modes: Vec<SweptMode>,
+}
+
+#[derive(Serialize)]
+pub(super) struct SweptMode {
+    name: String,
+    latency_ms: Option<Figure>,
+    p99_ms: Option<Figure>,
+    write_outage_ms: Option<Figure>,
+    availability: Option<Figure>,
+}
+
+/// A figure with a curve for each mode.
+pub(super) struct Quantity {
+    pub topic: Topic,
+    pub of: fn(&SweptMode) -> Option<Figure>,
+    /// The factor from the figure to the unit of the topic.
+    pub scale: f64,
+    cell: fn(Option<Figure>) -> Cell,
+}
+
+const QUANTITIES: [Quantity; 4] = [
+    Quantity { topic: ["mean", "latency, ms"], of: |mode| mode.latency_ms, scale: 1.0, cell: Cell::number },
+    Quantity {
+        topic: ["p99 of reads or writes,", "whichever is slower, ms"],
+        of: |mode| mode.p99_ms,
+        scale: 1.0,
+        cell: Cell::number,
+    },
+    Quantity {
+        topic: ["mean outage in the", "worst failure, s"],
+        of: |mode| mode.write_outage_ms,
+        scale: 1e-3,
+        cell: Cell::seconds,
+    },
+    Quantity { topic: ["answered in", "failures, %"], of: |mode| mode.availability, scale: 100.0, cell: Cell::percent },
+];
+
+impl SweptMode {
+    fn of(mode: &MeasuredMode) -> SweptMode {
+        let calm = &mode.situations[0];
+        let tails = [calm.all.reads.p99_ms, calm.all.writes.p99_ms].into_iter().flatten();
+        SweptMode {
+            name: mode.name(),
+            latency_ms: Figure::of(calm.mean_latencies_ms.iter().copied()).filter(|_| !mode.is_withheld()),
+            p99_ms: tails.max_by(|one, other| one.mean.total_cmp(&other.mean)),
+            write_outage_ms: mode.worst(|situation| situation.write_outage_ms),
+            availability: mode.availability(),
+        }
+    }
+}
+
+impl Study {
+    /// The chosen modes of the first table that has any.
+    pub(super) fn swept(&self) -> Vec<&MeasuredMode> {
+        let mut tables = self.workloads().into_iter().map(|workload| self.chosen(&workload.modes));
+        tables.find(|modes| !modes.is_empty()).unwrap_or_default()
+    }
+}
+
+impl SweepPoint {
+    pub fn of(value: String, report: &Report) -> SweepPoint {
+        let modes = report.swept();
+        let is_best = |mode: &&&MeasuredMode| report.ahead.get(&mode.name()) == Some(&Lead::Confirmed);
+        let is_fastest =
+            |mode: &&&MeasuredMode| modes.iter().filter(|other| !mode.is_clearly_faster(other)).count() == 1;
+
+        SweepPoint {
+            value,
+            best: modes.iter().find(is_best).map(|mode| mode.name()),
+            fastest: modes
+                .iter()
+                .find(is_fastest)
+                .filter(|_| !modes.iter().any(|mode| mode.is_withheld()))
+                .map(|mode| mode.name()),
+            modes: modes.iter().map(|mode| SweptMode::of(mode)).collect(),
+        }
+    }
+
+    pub(super) fn value(&self) -> String {
+        visible(&self.value)
+    }
+
+    pub(super) fn figure(&self, mode: &MeasuredMode, quantity: &Quantity) -> Option<Figure> {
+        self.modes.iter().find(|swept| swept.name == mode.name()).and_then(quantity.of)
+    }
+
+    pub(super) fn winner(&self) -> String {
+        visible(&match (&self.best, &self.fastest) {
+            (Some(best), _) => format!("{best} is best"),
+            (None, Some(fastest)) => format!("no clear winner, {fastest} is fastest"),
+            (None, None) => "no clear winner".to_owned(),
+        })
+    }
+}
+
+impl Sweep {
+    /// A mode that broke a promise at any point wins none.
+    pub fn disqualify_broken(&mut self, study: &Study) {
+        for point in &mut self.points {
+            point.best.take_if(|best| study.modes.iter().any(|mode| mode.failed > 0 && mode.name() == *best));
+        }
+    }
+
+    pub(super) fn quantities(&self) -> impl Iterator<Item = &'static Quantity> {
+        let modes = || self.points.iter().flat_map(|point| &point.modes);
+        QUANTITIES.iter().filter(move |quantity| modes().any(|mode| (quantity.of)(mode).is_some()))
+    }
+
+    /// The indices of the two points around each change of the winner. Those between them have none.
+    pub(super) fn changes(&self) -> Vec<[usize; 2]> {
+        let won: Vec<usize> = (0..self.points.len()).filter(|at| self.points[*at].best.is_some()).collect();
+        let pairs = won.windows(2).map(|pair| [pair[0], pair[1]]);
+        pairs.filter(|[before, after]| self.points[*before].best != self.points[*after].best).collect()
+    }
+
+    /// Says to which point the tables belong.
+    pub(super) fn scope(&self) -> String {
+        format!("At --{} {}", self.option, self.points[0].value())
+    }
+
+    pub(super) fn sentences(&self) -> Vec<String> {
+        let Sweep { option, points } = self;
+        if points.iter().all(|point| point.modes.len() < 2) {
+            return Vec::new();
+        }
+
+        let winners = points.chunk_by(|one, other| one.winner() == other.winner()).map(|alike| {
+            let values: Vec<String> = alike.iter().map(SweepPoint::value).collect();
+            format!("At --{option} {}: {}", listed(&values), alike[0].winner())
+        });
+        let changes = self.changes().into_iter().map(|[before, after]| {
+            format!("The winner changes between {} and {}", points[before].value(), points[after].value())
+        });
+        winners.chain(changes).collect()
+    }
+}
+
+impl Report<'_> {
+    pub(super) fn sweep_table(&self) -> Option<Table<'_>> {
+        let sweep = self.sweep.as_ref()?;
+        let mut table = Table::new(self, format!("By --{}", sweep.option), &self.swept());
+        for quantity in sweep.quantities() {
+            for point in &sweep.points {
+                let cell =
+                    |mode: &MeasuredMode| Cell { wide_range: None, ..(quantity.cell)(point.figure(mode, quantity)) };
+                table.add(quantity.topic, "", &point.value(), &cell);
+            }
+        }
+        Some(table)
+    }
+
+    pub(super) fn sweep_text(&self, width: usize) -> Option<String> {
+        let table = self.sweep_table()?.simplified();
+        let sentences: String =
+            self.sweep.as_ref()?.sentences().iter().map(|sentence| format!("\n{}", paragraph(sentence))).collect();
+        Some(format!("{}\n{}\n{sentences}", table.title, table.blocks(width)).trim_end().to_owned())
+    }
+}
