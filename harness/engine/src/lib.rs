@@ -51,6 +51,8 @@ pub mod judge;
 #[doc(hidden)]
 pub mod kept;
 #[doc(hidden)]
+pub mod migrations;
+#[doc(hidden)]
 pub mod nemesis;
 #[doc(hidden)]
 pub mod reproduce;

@@ -1,7 +1,9 @@
 //! Translates the operations of workloads to the message bodies of Maelstrom, and replies to outcomes.
 
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, DeserializeSeed};
 use serde_json::{Value as Json, json};
+use shakedown_checkers::Value;
+use shakedown_history::internal::AValue;
 use shakedown_workloads::counter::CounterOperation;
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::{Found, Step, Transaction};
@@ -89,6 +91,11 @@ pub fn only_reads(request: &Json) -> bool {
         Some(steps) => steps.iter().all(|step| step[0] == "r"),
         None => matches!(request["type"].as_str(), Some("read" | "poll" | "list_committed_offsets")),
     }
+}
+
+/// The form of a part of a message in the history.
+pub fn value(json: &Json) -> Value {
+    AValue::outermost().deserialize(json).unwrap_or_else(|_| Value::text(&json.to_string()))
 }
 
 /// Null stands for the default, as Go writes it for an empty list.

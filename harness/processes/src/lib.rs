@@ -25,6 +25,7 @@ mod included;
 pub mod maelstrom;
 mod notes;
 mod overload;
+mod own_model;
 mod pairing;
 mod plans;
 mod reduce;
@@ -40,6 +41,8 @@ pub use dialogue::Dialogue;
 pub use included::INCLUDED;
 #[doc(hidden)]
 pub use notes::unused_settings;
+#[doc(hidden)]
+pub use own_model::own_model;
 #[doc(hidden)]
 pub use pairing::{is_real, pairings_of};
 pub use plans::{GRACEFUL_STOP, Origin};

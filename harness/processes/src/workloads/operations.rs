@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use serde::de::DeserializeSeed;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::Value;
-use shakedown_history::internal::AValue;
 use shakedown_results::visible;
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::{Step, Transaction};
@@ -15,7 +13,7 @@ use shakedown_workloads::{Invocation, Kv, ListAppend, Outcome, Workload as _};
 use super::commits::LogOffsets;
 use super::logs::{Offsets, Polled, committed, polled};
 use super::{Target, WorkloadKind};
-use crate::bodies::{self, Body, NO_SUCH_KEY, field};
+use crate::bodies::{self, Body, NO_SUCH_KEY, field, value};
 
 /// An operation in a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -75,11 +73,6 @@ pub fn items(value: &Value) -> &[Value] {
 
 pub fn number(value: &Value) -> Option<i64> {
     if let Value::Int(number) = value { Some(*number) } else { None }
-}
-
-/// The form of JSON in a history.
-fn value(json: &Json) -> Value {
-    AValue::outermost().deserialize(json).unwrap_or_else(|_| Value::text(&json.to_string()))
 }
 
 impl Operation {

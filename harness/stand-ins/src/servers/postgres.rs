@@ -1,6 +1,6 @@
 //! A real PostgreSQL.
 
-mod migrations;
+mod scripts;
 mod sessions;
 mod wire;
 
@@ -8,6 +8,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use shakedown_engine::migrations::{self, Script};
 use shakedown_engine::stand_ins::{ServerBuild, StandIn};
 use shakedown_system::{Failure, Local, Node};
 
@@ -16,7 +17,6 @@ use super::node;
 use super::scheduler::Launch;
 use super::settings::{LazyTemplate, Settings};
 use super::template::Template;
-use migrations::Script;
 use sessions::Sessions;
 
 const PRODUCT: Product = Product {
@@ -156,8 +156,8 @@ impl Postgres {
                 .args(["--encoding=UTF8", "--locale=C.UTF-8"]),
         )?;
         let mut server = template.open()?;
-        accounts.iter().try_for_each(|script| script.run(&mut server, ADMIN, ADMIN))?;
-        scripts.iter().try_for_each(|script| script.run(&mut server, user, database))?;
+        accounts.iter().try_for_each(|script| scripts::run(script, &mut server, ADMIN, ADMIN))?;
+        scripts.iter().try_for_each(|script| scripts::run(script, &mut server, user, database))?;
         server.finish().map(|()| template)
     }
 

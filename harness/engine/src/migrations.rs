@@ -1,10 +1,7 @@
-//! Reads a directory of migrations, and runs scripts on a template.
+//! Reads a directory of SQL migrations, in the layouts of the usual tools.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
-
-use super::wire;
-use crate::servers::template::Setup;
 
 /// The names of the script in a directory for each migration: Diesel and Prisma.
 const IN_DIRECTORY: [&str; 2] = ["up.sql", "migration.sql"];
@@ -16,42 +13,6 @@ pub struct Script {
     /// The name in messages.
     pub source: String,
     pub sql: String,
-}
-
-impl Script {
-    /// Runs the script on a connection of its own.
-    pub fn run(&self, server: &mut Setup, user: &str, database: &str) -> io::Result<()> {
-        let failed = |problem: String| io::Error::other(format!("{} failed{problem}", self.source));
-        let startup =
-            wire::startup(&[("user", user), ("database", database), ("default_transaction_read_only", "off")]);
-        let input = [startup, wire::query(&self.sql), wire::terminate()].concat();
-        let output = server.exchange(&input).map_err(|error| failed(format!(": {error}")))?;
-        let mut states = Vec::new();
-        for (kind, body) in wire::messages(&output, &mut 0) {
-            match kind {
-                b'E' => return Err(failed(self.describe(body))),
-                b'G' => return Err(failed(": `COPY … FROM STDIN` gets no data here; use `INSERT`".to_owned())),
-                b'Z' => states.extend_from_slice(body),
-                _ => {}
-            }
-        }
-        match states[..] {
-            [_, b'I'] => Ok(()),
-            [_, _] => Err(failed(": it begins a transaction, and does not commit it".to_owned())),
-            _ => Err(failed(": the server closed the connection".to_owned())),
-        }
-    }
-
-    /// The line and the message of an `ErrorResponse`.
-    fn describe(&self, error: &[u8]) -> String {
-        let position = wire::field(error, b'P').and_then(|position| position.parse::<usize>().ok());
-        let line = |position: usize| self.sql.chars().take(position.saturating_sub(1)).filter(|c| *c == '\n').count();
-        let place = position.map(|position| format!(" at line {}", line(position) + 1)).unwrap_or_default();
-        let [message, code] = [b'M', b'C'].map(|code| wire::field(error, code).unwrap_or_default());
-        let details = [b'D', b'H'].into_iter().filter_map(|code| wire::field(error, code));
-        let details = details.chain((code == "25001").then(|| "Give this statement a file of its own.".to_owned()));
-        details.fold(format!("{place}: {message} ({code})"), |text, detail| format!("{text} {detail}"))
-    }
 }
 
 /// A file or a directory among the migrations.
