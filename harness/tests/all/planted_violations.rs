@@ -187,7 +187,7 @@ const PLANTED: &[Planting] = &[
         what: "the effects of an order match neither a complete nor a compensated saga",
         applies_to: &["saga"],
         change: |run| last_reads(run, |read| Some(Value::List(items(read.result()).iter().skip(1).cloned().collect()))),
-        breaks: &["sagas-whole"],
+        breaks: &["sagas-whole", "read-atomic", "strict-serializable"],
         allowed: &[],
     },
     Planting {
@@ -246,7 +246,7 @@ const PLANTED: &[Planting] = &[
     },
     Planting {
         what: "a shard aborts a transaction that others commit",
-        applies_to: &["list-append", "rw-register", "write-skew", "long-fork", "bank"],
+        applies_to: &["list-append", "rw-register", "write-skew", "long-fork", "bank", "two-phase-commit/saga"],
         change: |run| {
             let commits = |event: &TraceEvent| event.event == "ended" && event.text("outcome") == Some("commit");
             change_event(run, commits, "outcome", FieldValue::Text("abort".to_owned()))

@@ -60,6 +60,12 @@ impl FinalState {
                 Check::Levels(Subject::Objects(_)) if !is_current => (Claim::Level(Level::Eventual), None),
                 Check::Claim { claim, .. } if is_current && claim == Claim::Rule(WRITES_KEPT) => continue,
                 Check::Claim { claim: claim @ Claim::Rule(_), judge, follows_from: [] } => (claim, Some(judge)),
+                // Without a level that implies it, the rule may hold only in the end, as for sagas.
+                Check::Claim { claim: claim @ Claim::Rule(_), judge, follows_from }
+                    if is_claimed(claim) && !follows_from.iter().any(|level| is_claimed(Claim::Level(*level))) =>
+                {
+                    (claim, Some(judge))
+                }
                 _ => continue,
             };
             conditions.push(Condition { claim, judge, is_claimed: is_claimed(claim), is_awaited: is_claimed(claim) });

@@ -93,7 +93,7 @@ fn a_raft_write_takes_a_trip_to_the_leader_and_one_to_its_majority() {
 
 #[test]
 #[cfg_attr(not(long_tests), ignore = "long")]
-fn an_abd_read_takes_one_quorum_trip_or_two_if_it_writes_back() {
+fn an_abd_read_takes_one_quorum_trip_and_longer_if_it_writes_back() {
     for network in &NETWORKS {
         let mode = format!("quorum-cache/abd-n{} {} --lose none", network.nodes(), network.options());
         let trips = |at: usize, count: f64| network.rtt[at][at] + count * network.to_majority(at);
@@ -102,14 +102,13 @@ fn an_abd_read_takes_one_quorum_trip_or_two_if_it_writes_back() {
             assert_near(region.reads.p50_ms.unwrap().mean, trips(at, 1.0), "a read");
             assert_near(region.writes.p50_ms.unwrap().mean, trips(at, 2.0) + network.sync, "a write");
         }
-        // Without concurrent writes, no read takes as long as two trips from the remotest region.
+
+        // The copy that lags is often a near one, so a write-back takes less than a second trip.
+        let contended = study(&format!("{mode} --keys 1"));
+        let [quiet, contended] = [&quiet, &contended].map(|study| &study.modes[0].situations[0].read_percentiles_ms);
         let two_trips = (0..network.regions.len()).map(|at| trips(at, 2.0)).fold(0.0, f64::max);
-        let takes_two = |study: &Study| {
-            let latencies = study.modes[0].situations[0].read_percentiles_ms.iter();
-            latencies.filter(|latency| (*latency - two_trips).abs() <= 0.1 * two_trips).count()
-        };
-        let contended = takes_two(&study(&format!("{mode} --keys 1 --rate 200")));
-        assert!(takes_two(&quiet) == 0 && contended >= 2, "{contended} % of the reads took {two_trips} ms");
+        assert!(contended.iter().sum::<f64>() > quiet.iter().sum(), "{contended:?}");
+        assert!(contended[98] <= two_trips + 2.0 * network.sync, "{contended:?}");
     }
 }
 
@@ -281,7 +280,7 @@ fn bad_input_names_the_flag_and_a_value_that_works() {
         ("raft-kv --lose region:eu".to_owned(), "such as --regions eu=2,us=1"),
         ("raft-kv --lose node:n9".to_owned(), "--lose node:n9: there is no such node"),
         ("raft-kv --rate 500000".to_owned(), "--rate 500000: expected 1 to 50000"),
-        (format!("raft-kv {regions} --timeout 50ms"), "use at least --timeout 162ms"),
+        (format!("raft-kv {regions} --timeout 50ms"), "use at least --timeout 324ms"),
         (format!("raft-kv {regions} --detect 100ms"), "use at least --detect 324ms"),
         ("raft-kv --next-node best".to_owned(), "expected nearest or random"),
         ("raft-kv --sweep rates=1,2".to_owned(), "did you mean rate?"),

@@ -91,7 +91,8 @@ impl Question {
         let is_calm = self.failures.as_deref() == Some(&[Failure::None]) && requests == Requests::Registers;
         let longest_ms = self.setting.longest_ms(!is_calm);
         let most_waiting = if is_calm { f64::MAX } else { self.setting.most_rate_in_failure() };
-        let most = load.most_rate(longest_ms).min(most_waiting).floor().max(1.0);
+        let most_usual = if self.rate.is_some() { f64::MAX } else { MANY_REQUESTS * 1e3 / longest_ms as f64 };
+        let most = load.most_rate(longest_ms).min(most_waiting).min(most_usual).floor().max(1.0);
         if let Some(rate) = self.rate.filter(|rate| is_main && *rate > most) {
             let (name, seconds) = (requests.name(), longest_ms.div_ceil(1_000));
             return Err(CliError(format!(
@@ -102,7 +103,7 @@ impl Question {
         if self.rate.is_none() && is_main && most < LEAST_RATE.min(self.sufficient_rate(PLANS)) {
             let seconds = longest_ms.div_ceil(1_000);
             return Err(CliError(format!(
-                "--time, --lose-for: in a run of {seconds} s the simulation carries only {most} requests a second; \
+                "--time, --lose-for: in a run of {seconds} s the default rate would be only {most} requests a second; \
                  leave them out, or use --rate {most}"
             )));
         }
