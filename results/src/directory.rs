@@ -118,7 +118,7 @@ pub fn write(root: &Path, run: &Run<'_>) -> Result<PathBuf, WriteError> {
 /// # Errors
 /// If it can't be written. No partial directory is left behind.
 pub fn write_with_spans(root: &Path, run: &Run<'_>, spans: &[SpanLine]) -> Result<PathBuf, WriteError> {
-    write_explained(root, run, spans, None)
+    write_explained(root, run, spans, None, None)
 }
 
 /// Like [`write_with_spans`], with the explanation of a failure.
@@ -128,6 +128,7 @@ pub fn write_explained(
     run: &Run<'_>,
     spans: &[SpanLine],
     explanation: Option<&Explanation>,
+    server_files: Option<&Path>,
 ) -> Result<PathBuf, WriteError> {
     let target = place(root, &run.record.run);
     let part = owned::new_folder(root).map_err(WriteError::at(root))?;
@@ -149,6 +150,10 @@ pub fn write_explained(
         }
     }
 
+    if let Some(folder) = server_files {
+        copy_files(folder, &part.path().join("servers")).map_err(WriteError::at(&target))?;
+    }
+
     let plan = serde_json::from_slice(run.plan.as_bytes()).unwrap_or_default();
     let Run { record, history, trace, messages, .. } = *run;
     let page = page::render_explained(&RunPage { record, history, trace, messages, plan: &plan }, explanation);
@@ -157,6 +162,15 @@ pub fn write_explained(
     owned::adopt(part.path()).map_err(WriteError::at(&target))?;
     Folder::lock(root)?.replace_folder(part, &target)?;
     Ok(target)
+}
+
+fn copy_files(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        fs::copy(entry.path(), to.join(entry.file_name()))?;
+    }
+    Ok(())
 }
 
 type Fill<'a> = &'a dyn Fn(&mut BufWriter<File>) -> io::Result<()>;

@@ -180,6 +180,11 @@ pub async fn probe(check: impl Future<Output = Result<()>>) -> Result<()> {
     tokio::time::timeout(PROBE_TIMEOUT, check).await?
 }
 
+/// The password of the run. It is no argument, because other users can read those.
+pub fn password() -> Option<String> {
+    std::env::var("SHAKEDOWN_PASSWORD").ok().filter(|password| !password.is_empty())
+}
+
 pub fn ensure(condition: bool, otherwise: impl Display) -> Result<()> {
     if condition { Ok(()) } else { Err(Error::other(otherwise)) }
 }

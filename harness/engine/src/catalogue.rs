@@ -182,7 +182,12 @@ impl JudgedRun {
         let trace = &self.read_trace().map_err(|source| WriteError { path: out.join(&record.run), source })?;
         let messages = &self.messages();
         let run = Run { record, history: &execution.history, trace, messages, plan: &plan };
-        directory::write_explained(out, &run, &self.spans(), self.explanation())
+
+        #[cfg(unix)]
+        let server_files = execution.server_files.as_ref().map(|folder| folder.path());
+        #[cfg(not(unix))]
+        let server_files = None;
+        directory::write_explained(out, &run, &self.spans(), self.explanation(), server_files)
     }
 }
 

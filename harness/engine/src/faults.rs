@@ -29,6 +29,7 @@ mod operator;
 mod partition;
 mod pause;
 mod process;
+mod real;
 mod released;
 mod ring;
 mod rollout;
@@ -91,6 +92,7 @@ lists::families! {
     // Each of these is a `Refinement` of a released fault.
     refined {
         graceful_stop::GracefulStop
+        real::Truncate real::PauseClients real::OwnCommand
     }
 }
 

@@ -44,6 +44,7 @@ fn has_mode(path: &Path, any_of: u32) -> bool {
 }
 
 /// A private temporary directory that is also removed if this program is killed.
+#[derive(Debug)]
 pub struct Scratch {
     path: PathBuf,
     /// Removes the directory when its standard input closes.
@@ -51,18 +52,22 @@ pub struct Scratch {
 }
 
 /// Without a line, this program was killed, and its servers need a moment to end.
-const JANITOR: &str = r#"trap '' HUP INT TERM; read -r _ || command -p sleep 1; for _ in 1 2 3 4 5; do command -p rm -rf -- "$1" && break; command -p sleep 1; done"#;
+const JANITOR: &str = r#"trap '' HUP INT TERM; read -r _ || command -p sleep 1; for _ in 1 2 3 4 5; do command -p rm -rf -- "$1" && break; command -p find "$1" -type d -user "$(command -p id -u)" -exec chmod u+rwx {} \; ; command -p sleep 1; done"#;
 
 impl Scratch {
-    /// Creates a directory that only `owner` can enter, or else this program's user.
-    pub fn new(owner: Option<u32>) -> io::Result<Scratch> {
+    /// Creates a directory that only this program's user can change. The group `guest` may enter it.
+    pub fn new(guest: Option<u32>) -> io::Result<Scratch> {
         let mut parent = std::path::absolute(env::temp_dir())?;
-        if owner.is_some() && !parent.ancestors().all(|directory| has_mode(directory, 0o001)) {
+        if guest.is_some() && !parent.ancestors().all(|directory| has_mode(directory, 0o001)) {
             parent = PathBuf::from("/tmp");
         }
         let private = fs::Permissions::from_mode(0o700);
         let directory = tempfile::Builder::new().prefix("shakedown-").permissions(private).tempdir_in(parent)?;
-        chown(directory.path(), owner, owner)?;
+        if guest.is_some() {
+            chown(directory.path(), None, guest)?;
+            fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o710))?;
+        }
+
         let janitor = Command::new("/bin/sh")
             .args(["-c", JANITOR, "shakedown-janitor"])
             .arg(directory.path())

@@ -486,6 +486,8 @@ impl Run {
 
         Execution {
             invoked_steps: Vec::new(),
+            #[cfg(unix)]
+            server_files: None,
             history,
             trace: self.trace,
             trace_file: self.trace_file.map(Arc::new),

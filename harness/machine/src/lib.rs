@@ -39,6 +39,19 @@ mod namespaces;
 mod process;
 mod quick_start;
 mod sockets;
+#[cfg(unix)]
+#[cfg_attr(
+    any(
+        not(all(target_os = "linux", target_env = "gnu", any(target_arch = "x86_64", target_arch = "aarch64"))),
+        shakedown_no_interception
+    ),
+    path = "no_sync_filter.rs"
+)]
+#[doc(hidden)]
+pub mod sync_filter;
+#[cfg(unix)]
+#[doc(hidden)]
+pub mod unix;
 
 // `--cfg shakedown_no_interception` selects the second branch on Linux too, so that CI compiles it.
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(shakedown_no_interception)))]

@@ -172,3 +172,26 @@ fn a_simulation_that_waits_forever_is_abandoned() {
     });
     assert!(stuck.is_err_and(|why| why.contains("it waits for a thread that never ends")));
 }
+
+#[test]
+fn a_thread_that_may_still_borrow_keeps_apart_from_returning() {
+    const NAME: &str = "a_thread_that_may_still_borrow_keeps_apart_from_returning";
+    if std::env::var_os(NAME).is_none() {
+        let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+        let ended = child.args([NAME, "--nocapture"]).env(NAME, "1").output().unwrap();
+        assert!(!ended.status.success() && String::from_utf8_lossy(&ended.stderr).contains("never ends"), "{ended:?}");
+        return;
+    }
+
+    let borrowed = Duration::from_secs(1);
+    let endless = || loop {
+        std::thread::sleep(borrowed);
+    };
+    _ = apart(|| {
+        std::thread::scope(|scope| {
+            scope.spawn(endless);
+            let _simulating = two_machines();
+            scope.spawn(endless).join().is_ok()
+        })
+    });
+}

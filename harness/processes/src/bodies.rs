@@ -4,6 +4,7 @@ use serde::de::{DeserializeOwned, DeserializeSeed};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::Value;
 use shakedown_history::internal::AValue;
+use shakedown_workloads::bank::BankOperation;
 use shakedown_workloads::counter::CounterOperation;
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::{Found, Step, Transaction};
@@ -15,6 +16,7 @@ pub const TIMEOUT: i64 = 0;
 const NOT_SUPPORTED: i64 = 10;
 pub const UNAVAILABLE: i64 = 11;
 pub const NO_SUCH_KEY: i64 = 20;
+pub const REFUSED: i64 = 22;
 /// The error codes with which a working node refuses an operation.
 const REFUSALS: [i64; 5] = [14, NO_SUCH_KEY, 21, 22, 30];
 
@@ -36,15 +38,24 @@ pub trait Body {
 /// # Errors
 /// If it is no reply to this request.
 pub fn outcome<B: Body>(operation: &B, request: &Json, reply: &Json) -> Result<Outcome<B::Result>, String> {
+    if reply["type"] == "error" && reply["code"] == NO_SUCH_KEY && request["type"] == "read" {
+        return Ok(Outcome::Ok(B::Result::default()));
+    }
+    outcome_with(request, reply, |reply| operation.result(request, reply))
+}
+
+/// Like [`outcome`], with a function that reads a successful reply.
+pub fn outcome_with<T>(
+    request: &Json,
+    reply: &Json,
+    result: impl Fn(&Json) -> Result<T, String>,
+) -> Result<Outcome<T>, String> {
     if reply["type"] != "error" {
         check_type(request, reply)?;
-        return operation.result(request, reply).map(Outcome::Ok);
+        return result(reply).map(Outcome::Ok);
     }
 
     let code = error_code(reply)?;
-    if code == NO_SUCH_KEY && request["type"] == "read" {
-        return Ok(Outcome::Ok(B::Result::default()));
-    }
     Ok(failure(code, error_text(reply).unwrap_or_else(|| format!("error {code}")), request))
 }
 
@@ -85,6 +96,11 @@ pub fn is_indefinite(reply: &Json) -> bool {
     reply["type"] == "error" && !reply["code"].as_i64().is_some_and(|code| DEFINITE.contains(&code))
 }
 
+/// True if a write has succeeded, or a rule of the application has refused it. A stale copy can refuse a `cas`.
+pub fn shows_service(request: &Json, reply: &Json) -> bool {
+    !only_reads(request) && (reply["type"] != "error" || reply["code"] == REFUSED && request["type"] != "cas")
+}
+
 /// True for a request that a node may serve without a leader or a quorum.
 pub fn only_reads(request: &Json) -> bool {
     match request["txn"].as_array() {
@@ -95,7 +111,17 @@ pub fn only_reads(request: &Json) -> bool {
 
 /// The form of a part of a message in the history.
 pub fn value(json: &Json) -> Value {
-    AValue::outermost().deserialize(json).unwrap_or_else(|_| Value::text(&json.to_string()))
+    AValue::outermost().deserialize(json).unwrap_or_else(|_| {
+        // A part that a history can't hold, such as a huge number, becomes text.
+        let parts = match json {
+            Json::Array(items) => Some(Value::List(items.iter().map(value).collect())),
+            Json::Object(fields) => {
+                Value::map(fields.iter().map(|(name, field)| (Value::text(name), value(field))).collect()).ok()
+            }
+            _ => None,
+        };
+        parts.unwrap_or_else(|| Value::text(&json.to_string()))
+    })
 }
 
 /// Null stands for the default, as Go writes it for an empty list.
@@ -148,6 +174,22 @@ impl Body for CounterOperation {
         match self {
             CounterOperation::Read { key } => json!({"type": "read", "key": key}),
             CounterOperation::Add { key, amount } => json!({"type": "add", "key": key, "delta": amount}),
+        }
+    }
+}
+
+impl Body for BankOperation {
+    type Result = Vec<i64>;
+
+    fn request(&self) -> Json {
+        match self {
+            BankOperation::Open { accounts, balance } => {
+                json!({"type": "open", "accounts": accounts, "balance": balance})
+            }
+            BankOperation::Read { accounts } => json!({"type": "read", "accounts": accounts}),
+            BankOperation::Transfer { from, to, amount } => {
+                json!({"type": "transfer", "from": from, "to": to, "amount": amount})
+            }
         }
     }
 }

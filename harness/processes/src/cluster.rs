@@ -11,6 +11,7 @@
 mod addresses;
 mod clients;
 pub mod clock;
+mod evidence;
 mod host;
 mod keeper;
 mod node;
@@ -18,11 +19,12 @@ mod output;
 mod recipe;
 mod router;
 mod run;
+mod servers;
 
-pub use host::{Host, Running, missing_namespaces};
+pub use host::{Host, Running, missing_namespaces, missing_sync_filter};
 pub use keeper::family::kill_descendants;
 pub use keeper::protocol::{Order, Program, Site};
 pub use keeper::serve_if_keeper;
 pub use output::{LONGEST_LINE, Lines, Tail, shortened};
-pub use recipe::check;
+pub use recipe::{check, outside};
 pub use run::execute;

@@ -1,7 +1,9 @@
 //! A system file: how to start the nodes of a real system and its client, and what its modes claim.
 //! `docs/test-your-server.md` describes each key.
 
+mod faults;
 mod placeholders;
+mod roles;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,10 +15,13 @@ use shakedown_workloads::set::WRITES_KEPT;
 use toml::Spanned;
 
 use crate::included::INCLUDED;
-use crate::plans::{Origin, all_kinds};
+use crate::plans::Origin;
+use crate::served::{self, Rules};
 use crate::terms::RECOVERS;
 use crate::workloads::checks::RULES;
-pub use placeholders::{Address, Placeholders};
+pub use faults::{Choice, OwnCommand};
+pub use placeholders::{Address, Circumstances, Placeholders};
+pub use roles::{Node, Probe, Restart, Role};
 
 /// A program and its arguments.
 pub type Words = Vec<String>;
@@ -43,10 +48,21 @@ pub struct Definition {
     pub(crate) ready_ms: u64,
     pub(crate) quiet_ms: u64,
     pub(crate) converge_ms: Option<u64>,
-    pub(crate) refuses_root: bool,
-    pub(crate) prepare: Vec<Words>,
-    pub(crate) node: Node,
-    pub(crate) follower: Option<Node>,
+    overlap: bool,
+    pub(crate) keep_data: bool,
+    refuses_root: bool,
+    prepare: Vec<Words>,
+    node: Option<Node>,
+    follower: Option<Node>,
+    /// In an included file, the keys that differ if it is a role.
+    as_role: Node,
+    #[serde(rename = "roles")]
+    role_tables: BTreeMap<Spanned<String>, Node>,
+    /// In the order of their nodes. A file with `[node]` has one role, without a name.
+    #[serde(skip)]
+    pub(crate) roles: Vec<Role>,
+    pub(crate) commands: BTreeMap<String, OwnCommand>,
+    pub(crate) rules: Option<Rules>,
     pub(crate) client: Client,
     modes: BTreeMap<Spanned<String>, Mode>,
     variables: Table,
@@ -56,6 +72,8 @@ pub struct Definition {
     /// The directory of the file.
     #[serde(skip)]
     pub(crate) here: PathBuf,
+    #[serde(skip)]
+    pub(crate) text: String,
 }
 
 impl Default for Definition {
@@ -76,41 +94,30 @@ impl Default for Definition {
             converge_ms: None,
             refuses_root: false,
             prepare: Vec::new(),
-            node: Node::default(),
+            overlap: false,
+            keep_data: false,
+            node: None,
             follower: None,
+            as_role: Node::default(),
+            role_tables: BTreeMap::new(),
+            roles: Vec::new(),
+            commands: BTreeMap::new(),
+            rules: None,
             client: Client::default(),
             modes: BTreeMap::new(),
             variables: Table::new(),
             lists: BTreeMap::new(),
             origin: Origin::default(),
             here: PathBuf::from("/"),
+            text: String::new(),
         }
     }
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Node {
-    pub setup: Option<Vec<Words>>,
-    pub files: Option<Table>,
-    pub start: Option<Words>,
-    pub sidecars: Option<Vec<Words>>,
-    pub ready: Option<Probe>,
-    pub leader: Option<Probe>,
-    pub env: Option<Table>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Probe {
-    pub log: Option<String>,
-    pub command: Option<Words>,
-    pub output: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Client {
+    role: Option<String>,
     pub start: Words,
     pub env: Table,
     pub timeout_ms: u64,
@@ -120,7 +127,7 @@ pub struct Client {
 
 impl Default for Client {
     fn default() -> Client {
-        Client { start: Words::new(), env: Table::new(), timeout_ms: 500, reconnects: false }
+        Client { role: None, start: Words::new(), env: Table::new(), timeout_ms: 500, reconnects: false }
     }
 }
 
@@ -133,6 +140,7 @@ pub struct Mode {
     pub may_block: bool,
     pub nodes: Option<usize>,
     pub faults: Option<Vec<String>>,
+    overlap: Option<bool>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -184,8 +192,37 @@ impl Definition {
             definition.here.pop();
         }
         definition.origin = origin;
-        definition.validate().map_err(|problem| format!("{source}: {problem}"))?;
+        definition.text = text.to_owned();
+
+        let located = |problem| format!("{source}: {problem}");
+        definition.resolve_roles(included.is_some()).map_err(located)?;
+        definition.add_defaults_of_rules();
+        definition.validate().map_err(located)?;
         Ok(definition)
+    }
+
+    /// Makes runs keep the data directories of their nodes.
+    #[doc(hidden)]
+    pub fn keep_data(&mut self) {
+        self.keep_data = true;
+    }
+
+    /// A file with rules needs to name neither their workload nor a mode.
+    fn add_defaults_of_rules(&mut self) {
+        if self.rules.is_none() {
+            return;
+        }
+
+        if !self.workloads.iter().any(|name| name == served::OWN) {
+            self.workloads.insert(0, served::OWN.to_owned());
+        }
+        if self.modes.is_empty() {
+            self.modes.insert(Spanned::new(0..0, "default".to_owned()), Mode::default());
+        }
+    }
+
+    pub(crate) fn overlaps(&self, mode: &str) -> bool {
+        self.mode(mode).and_then(|mode| mode.overlap).unwrap_or(self.overlap)
     }
 
     /// The modes, in the order of the file.
@@ -203,36 +240,23 @@ impl Definition {
     }
 
     pub(crate) fn has_leader(&self) -> bool {
-        self.follower.iter().chain([&self.node]).any(|node| node.leader.is_some())
+        self.roles.iter().any(|role| role.keys(1).leader.is_some())
     }
 
-    /// The claims of a mode, with those of `--claim`.
+    /// The claims of a mode, with those of `--claim` and the file's own rules.
     pub(crate) fn claims(&self, mode: &Mode) -> Result<Vec<Claim>, String> {
-        let rules = [WRITES_KEPT, RECOVERS].into_iter().chain(RULES).map(Claim::Rule);
+        let rules = [WRITES_KEPT, RECOVERS].into_iter().chain(RULES).chain(served::RULES).map(Claim::Rule);
         let known: Vec<Claim> = Level::ALL.iter().copied().map(Claim::Level).chain(rules).collect();
         let names: Vec<&str> = known.iter().map(|claim| claim.name()).collect();
         let added = self.origin.claims.iter().filter(|name| !mode.claims.contains(name));
-        added.chain(&mode.claims).map(|name| position("claim", name, &names).map(|at| known[at])).collect()
-    }
-
-    /// The keys of the node at this position.
-    pub(crate) fn node(&self, position: usize) -> Node {
-        let (own, all) = (self.follower.clone().filter(|_| position > 0).unwrap_or_default(), self.node.clone());
-        Node {
-            setup: own.setup.or(all.setup),
-            files: own.files.or(all.files),
-            start: own.start.or(all.start),
-            sidecars: own.sidecars.or(all.sidecars),
-            ready: own.ready.or(all.ready),
-            leader: own.leader.or(all.leader),
-            env: own.env.or(all.env),
-        }
+        let stated = added.chain(&mode.claims).map(|name| position("claim", name, &names).map(|at| known[at]));
+        stated.chain(self.rules.iter().flat_map(Rules::claims).map(Ok)).collect()
     }
 
     fn validate(&self) -> Result<(), String> {
         let required = [
             (self.workloads.is_empty(), r#"`workloads`, such as workloads = ["kv"]"#),
-            (self.node.start.is_none(), "[node] with `start`"),
+            (self.roles.is_empty(), "[node] with `start`"),
             (self.client.start.is_empty(), "[client] with `start`"),
             (self.modes.is_empty(), r#"a mode, such as [modes.default] with claims = ["linearizable"]"#),
         ];
@@ -240,6 +264,8 @@ impl Definition {
             return Err(format!("the file lacks {what}"));
         }
         check_name(&self.name)?;
+        self.rules.iter().try_for_each(Rules::validate)?;
+        self.validate_commands()?;
 
         let times = [
             ("fault_ms", 10, self.fault_ms),
@@ -266,7 +292,7 @@ impl Definition {
                 return Err(format!("the mode {name} has no `claims`, so nothing would be judged"));
             }
             for kind in self.faults.iter().chain(&mode.faults).flatten() {
-                position("fault of real processes", kind, &all_kinds())?;
+                self.choices(kind)?;
             }
         }
         Ok(())

@@ -29,13 +29,13 @@ pub struct Dialogue {
 impl Dialogue {
     /// Starts a command of the shell. Its standard error is that of this process.
     pub fn start(command: &str) -> io::Result<Dialogue> {
+        Dialogue::with(Command::new("sh").args(["-c", command]))
+    }
+
+    pub(crate) fn with(command: &mut Command) -> io::Result<Dialogue> {
         let (questions, input) = UnixStream::pair()?;
         let (answers, output) = UnixStream::pair()?;
-        let child = Command::new("sh")
-            .args(["-c", command])
-            .stdin(OwnedFd::from(input))
-            .stdout(OwnedFd::from(output))
-            .spawn()?;
+        let child = command.stdin(OwnedFd::from(input)).stdout(OwnedFd::from(output)).spawn()?;
         Ok(Dialogue { child, questions, answers: BufReader::with_capacity(BATCH, answers), patience: Duration::ZERO })
     }
 

@@ -14,9 +14,10 @@ use shakedown_engine::clients::{self, Inspector, Phase, Task};
 use shakedown_engine::nemesis::Action;
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::spec::RunSpec;
+use shakedown_results::visible;
 use shakedown_system::Local;
 use tokio::task::{JoinHandle, spawn_local};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::session::{Clients, Session, Transport};
 use crate::terms::Terms;
@@ -41,6 +42,21 @@ pub trait Nodes {
     /// The nodes that a client reaches only in another session.
     fn beyond_session_of(&self, _client: u32) -> Vec<String> {
         Vec::new()
+    }
+
+    /// False for a node at which clients neither read nor write in the ending.
+    fn serves(&self, _node: usize) -> bool {
+        true
+    }
+
+    /// True if a node did not get ready again after its power loss, or after its own exits.
+    fn has_lost_node(&self) -> bool {
+        false
+    }
+
+    /// The reason why the system need not recover.
+    fn excuse_for_outage(&self) -> Option<String> {
+        None
     }
 
     /// Waits until all nodes are ready after the faults.
@@ -72,12 +88,18 @@ impl Driver<'_> {
     }
 
     async fn through_all_phases(&self) -> Result<(), Error> {
+        self.clients.check()?;
         let tasks = self.tasks()?;
         self.nodes.start().await?;
 
+        // Without a setup, the clients must not run before the next phase.
+        let clients = tasks.into_iter().map(|task| self.spawn(task)).collect();
+        if self.clients.has_setup() {
+            self.await_setup().await?;
+        }
+
         self.recorder.begin();
         self.recorder.clients.enter(Phase::Faults);
-        let clients = tasks.into_iter().map(|task| self.spawn(task)).collect();
         sleep(Duration::from_millis(self.spec.stop_ms)).await;
         until(|| !self.recorder.nemesis.borrow().needs_more_time()).await;
 
@@ -85,6 +107,16 @@ impl Driver<'_> {
             self.recorder.unfinished.set(Some(reason.to_string()));
         }
         Ok(())
+    }
+
+    async fn await_setup(&self) -> Result<(), String> {
+        let shared = &self.recorder.clients;
+        let finished =
+            timeout(Duration::from_millis(self.spec.recovery_ms), until(|| shared.all_finished(Phase::Setup)));
+        finished.await.map_err(|_| {
+            let error = shared.last_error.take().unwrap_or_default();
+            format!("the first operation of the workload did not succeed within `ready_ms`: {}", visible(&error))
+        })
     }
 
     /// Clients beyond those of the plan take part only in the ending.

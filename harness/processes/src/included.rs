@@ -36,12 +36,17 @@ pub fn client(program: &str) -> Option<Result<PathBuf, String>> {
     )
 }
 
-fn cached(program: &str, system: &str) -> io::Result<PathBuf> {
+/// Shakedown's folder in the user's cache.
+pub fn cache() -> io::Result<PathBuf> {
     let chosen = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|cache| cache.is_absolute());
     let cache = chosen.or_else(|| Some(env::home_dir()?.join(".cache"))).ok_or(io::Error::other("HOME is not set"))?;
+    Ok(cache.join("shakedown"))
+}
+
+fn cached(program: &str, system: &str) -> io::Result<PathBuf> {
     let hash = xxh3_64(SOURCES.map(|(_, text)| text).concat().as_bytes());
-    let package = cache.join(format!("shakedown/clients-{hash:016x}"));
-    let built = package.join("target/release").join(program);
+    let package = cache()?.join(format!("clients-{hash:016x}"));
+    let built = package.join("bin").join(program);
     if !built.is_file() {
         _ = writeln!(io::stderr(), "note: building the client for {system} once, in {}", package.display());
         build(&package, system)?;
@@ -54,8 +59,11 @@ fn build(package: &Path, system: &str) -> io::Result<()> {
     let lock = fs::File::create(package.join("lock"))?;
     lock.lock()?;
     SOURCES.iter().try_for_each(|(file, text)| fs::write(package.join(file), text))?;
+
+    // The user's configuration may name another target, which also changes the place of the binary.
     let status = Command::new("cargo")
-        .args(["build", "--quiet", "--release", "--locked", "--target-dir=target", "--features", system])
+        .args(["install", "--quiet", "--locked", "--path=.", "--root=.", "--no-track", "--force"])
+        .args(["--target=host-tuple", "--target-dir=target", "--features", system])
         .current_dir(package)
         .stdin(Stdio::null())
         .status()

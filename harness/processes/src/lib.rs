@@ -14,6 +14,7 @@
 mod bodies;
 #[cfg_attr(not(unix), path = "no_cluster.rs")]
 mod cluster;
+mod consent;
 mod definition;
 #[cfg_attr(not(unix), path = "no_dialogue.rs")]
 mod dialogue;
@@ -30,12 +31,15 @@ mod pairing;
 mod plans;
 mod reduce;
 mod repeat;
+mod served;
 mod session;
 mod starter;
 mod terms;
 mod workloads;
 
 pub use cluster::{missing_namespaces, serve_if_keeper};
+#[doc(hidden)]
+pub use consent::Programs;
 pub use definition::Definition;
 pub use dialogue::Dialogue;
 pub use included::INCLUDED;
@@ -44,7 +48,7 @@ pub use notes::unused_settings;
 #[doc(hidden)]
 pub use own_model::own_model;
 #[doc(hidden)]
-pub use pairing::{is_real, pairings_of};
+pub use pairing::{REFUSALS, RESTARTS, is_real};
 pub use plans::{GRACEFUL_STOP, Origin};
 pub use repeat::{Repeated, repeat, shrink};
-pub use starter::{LANGUAGES, starter_files, starter_model};
+pub use starter::{LANGUAGES, starter_files, starter_model, starter_service};

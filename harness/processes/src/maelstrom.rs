@@ -26,6 +26,8 @@ mod topology;
 mod transport;
 mod warnings;
 
+use std::path::PathBuf;
+
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
@@ -34,6 +36,7 @@ use shakedown_engine::judge::judge_by;
 use shakedown_engine::plan::{PLAN_SCHEMA, Plan, PlanError};
 use shakedown_engine::reproduce::{Repetitions, Reproducer};
 use shakedown_engine::scenario::Scenario;
+use shakedown_engine::shell::quoted;
 use shakedown_engine::spec::RunSpec;
 use shakedown_results::cause::wrong_operation;
 use shakedown_results::diagram::Diagram;
@@ -109,6 +112,25 @@ impl Maelstrom {
     pub fn of(plan: &Plan) -> Option<Result<Maelstrom, String>> {
         let options = Options::deserialize(plan.parameters.get(KEY)?);
         Some(options.map_err(|error| format!("parameters.{KEY}: {error}")).and_then(Maelstrom::new))
+    }
+
+    /// Notes that the user has named the program, so that its plans may start it.
+    #[doc(hidden)]
+    pub fn note_consent(&self) {
+        crate::consent::note(&self.program_options());
+    }
+
+    /// The options of `replay` that name the program and its arguments.
+    pub(crate) fn program_options(&self) -> String {
+        let Options { bin, arguments, .. } = &self.options;
+        let arguments: String = arguments.iter().map(|argument| format!(" {}", quoted(argument))).collect();
+        format!("--bin {}{}{arguments}", quoted(&bin.to_string_lossy()), if arguments.is_empty() { "" } else { " --" })
+    }
+
+    /// The system keeps its name, which the plan states.
+    pub(crate) fn set_program(&mut self, bin: PathBuf, arguments: Vec<String>) {
+        self.options.bin = bin;
+        self.options.arguments = arguments;
     }
 
     /// Draws the plan of a seed.

@@ -21,6 +21,14 @@ pub fn missing_namespaces() -> Option<&'static str> {
     Some(REFUSAL)
 }
 
+pub fn missing_sync_filter() -> Option<&'static str> {
+    Some(REFUSAL)
+}
+
+pub fn outside(_: &Definition, _: &str, _: &[String]) -> Result<std::process::Command, String> {
+    Err(REFUSAL.to_owned())
+}
+
 pub fn check(_: &Definition, _: &RunSpec, _: &[Kind]) -> Result<(), String> {
     Err(REFUSAL.to_owned())
 }

@@ -12,6 +12,10 @@ impl Dialogue {
         Err(io::Error::other("that needs Linux or macOS"))
     }
 
+    pub(crate) fn with(_: &mut std::process::Command) -> io::Result<Dialogue> {
+        Dialogue::start("")
+    }
+
     /// Cannot be called.
     pub fn ask(
         &mut self,

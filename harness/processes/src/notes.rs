@@ -23,7 +23,8 @@ pub fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> 
         notes.push(format!("{name} runs on {} instead of {stated}, because of `{limit}`", plural(nodes, "node")));
     }
 
-    let mut left_out = plans::stated_kinds(definition, scenario).unwrap_or_default();
+    let mut left_out =
+        Vec::from_iter(plans::stated_faults(definition, scenario).into_iter().flatten().filter_map(Kind::named));
     left_out.retain(|kind| !kind.is_felt_by(nodes));
     if !left_out.is_empty() {
         notes.push(format!("on {}, {name} runs without {}", plural(nodes, "node"), Kind::names(&left_out).join(", ")));

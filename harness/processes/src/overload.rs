@@ -99,8 +99,11 @@ impl Deadline {
         match (claim, anomaly) {
             (_, "missing-echo" | "unavailable") => Some(Deadline::Request),
             (_, "garbage-read" | "aborted-read" | "future-read" | "unexpected-element" | "duplicated-element") => None,
+            (_, crate::served::lost_commits::LOST_COMMIT) => None,
             ("eventual" | "writes-kept" | "delivery" | "counting" | "recovers", _) => Some(Deadline::Ending),
-            (_, "no-recovery" | "divergence" | "lost-message") => Some(Deadline::Ending),
+            (_, "no-recovery" | "divergence" | "lost-message" | crate::served::WRONG_FINAL_STATE) => {
+                Some(Deadline::Ending)
+            }
             _ => None,
         }
     }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use shakedown_checkers::{Claim, read_rounds};
+use shakedown_checkers::{Claim, Rule, read_rounds};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::ending::FinalState;
-use shakedown_engine::faults::{Kind, Runner};
-use shakedown_engine::judge::{judge_hashed, judged_claims};
+use shakedown_engine::ending::{FinalState, NO_RECOVERY};
+use shakedown_engine::faults::{Group, Kind, Runner};
+use shakedown_engine::judge::{judge_by, judged_claims};
 use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::reproduce::Reproducer;
 use shakedown_engine::runner::Execution;
@@ -19,18 +19,25 @@ use shakedown_results::real::RealRun;
 use shakedown_results::traffic::Traffic;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{Constant, Design, ModeInfo, Properties, SystemInfo};
-use shakedown_workloads::{Check, Counter, Kv, ListAppend, Registers, RwRegister, Set};
+use shakedown_workloads::set::WRITES_KEPT;
+use shakedown_workloads::{Bank, Check, Counter, Kv, ListAppend, Registers, RwRegister, Set, Workload, interned};
 
-use crate::Origin;
 use crate::cluster;
 use crate::definition::{Definition, position};
 use crate::further_load::FurtherLoad;
 use crate::overload::{self, Load};
 use crate::repeat::Sampling;
+use crate::served::lost_commits::{Commits, LOST_COMMIT};
+use crate::served::{Lock, Own, Queue};
 use crate::session::{Clients, Served};
 use crate::terms::{RECOVERS, Recovery, Terms};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
 use crate::{notes, plans};
+
+/// The figure that counts the exits after which a server's policy has started it again.
+pub const RESTARTS: &str = "real-restarts";
+/// The figure that counts the nodes which have refused their damaged files.
+pub const REFUSALS: &str = "real-refusals";
 
 /// The recording of a real run.
 pub struct Ran {
@@ -40,22 +47,6 @@ pub struct Ran {
     pub traffic: Traffic,
     /// The reason why the run can't count as a pass.
     pub doubt: Option<String>,
-}
-
-/// The pairings of the programs that a plan names; none for a simulated plan. `locate` finds a system file.
-///
-/// # Errors
-/// If the system file or Maelstrom's flags are invalid.
-pub fn pairings_of(plan: &Plan, locate: &dyn Fn(String) -> String) -> Result<Vec<Box<dyn Pairing>>, String> {
-    #[cfg(unix)]
-    if let Some(test) = crate::maelstrom::Maelstrom::of(plan) {
-        return Ok(vec![Box::new(test?)]);
-    }
-
-    match RunSpec::decode(plan).map_err(|error| error.to_string())?.origin {
-        Some(origin) => Definition::load(Origin { system: locate(origin.system), ..origin })?.pairings(),
-        None => Ok(Vec::new()),
-    }
 }
 
 impl Definition {
@@ -74,13 +65,18 @@ impl Definition {
             pair(system, Counter::default()),
             pair(system, ListAppend::default()),
             pair(system, RwRegister::default()),
+            pair(system, Bank::default()),
+            pair(system, Queue::default()),
+            pair(system, Lock),
         ];
+        all.extend(system.rules.iter().map(|_| pair(system, Own::new(system))));
         for kind in WorkloadKind::value_variants() {
             all.push(pair(system, MaelstromWorkload::for_servers(*kind)));
         }
 
         let mut served = Vec::new();
         for name in &system.workloads {
+            let name = if name == "log" { "kafka" } else { name };
             let names: Vec<&str> = all.iter().map(|pairing| pairing.workload()).collect();
             served.push(all.remove(position("workload for real processes", name, &names).map_err(located)?));
         }
@@ -98,13 +94,18 @@ impl Definition {
         Ok(served)
     }
 
-    fn info(&self, checks: &[Check]) -> SystemInfo {
+    fn info(&self, checks: &[Check], goals: &[Rule]) -> SystemInfo {
+        let mut endured = vec![Kind::Wipe, Kind::GracefulStop, Kind::Rot, Kind::Truncate, Kind::PauseClients];
+        endured.extend((!self.commands.is_empty()).then_some(Kind::OwnCommand));
+
         let usual = ModeInfo {
+            marks: Vec::from_iter(goals.iter().map(|goal| (goal.name, goal.summary))).leak(),
+            operator: Vec::from_iter(self.commands.keys().map(|name| interned(name))).leak(),
             roles: if self.has_leader() { &["leader"] } else { &[] },
             least_nodes: self.least_nodes,
             most_nodes: self.most_nodes,
             client_waits: Some(Duration::from_millis(self.client.timeout_ms)),
-            endures: Kind::names(&[Kind::Wipe, Kind::GracefulStop]),
+            endures: Kind::names(&endured),
             never_meets: Kind::missing_in(Runner::Processes),
             ..ModeInfo::new(Properties::default(), "", "", &[])
         };
@@ -122,7 +123,7 @@ impl Definition {
         SystemInfo { name: self.name.clone(), summary: self.summary.clone(), modes, defects: Vec::new() }
     }
 
-    fn terms(&self, spec: &RunSpec, mode: &ModeInfo, state: FinalState) -> Terms {
+    fn terms(&self, spec: &RunSpec, mode: &ModeInfo, state: FinalState, has_faketime: bool) -> Terms {
         let recovery = if mode.claims.contains(&RECOVERS.into()) {
             Recovery::Claimed
         } else if self.mode(spec.mode).is_some_and(|mode| mode.may_block) {
@@ -130,7 +131,7 @@ impl Definition {
         } else {
             Recovery::Expected
         };
-        Terms { state: state.awaiting_agreement(), convergence_ms: self.converge_ms, recovery }
+        Terms { state: state.awaiting_agreement(), convergence_ms: self.converge_ms, recovery, has_faketime }
     }
 
     fn invalid(&self, problem: String) -> PlanError {
@@ -145,7 +146,20 @@ struct RealPair<W> {
 }
 
 fn pair<W: Served>(definition: &Arc<Definition>, workload: W) -> Box<dyn Pairing> {
-    Box::new(RealPair { definition: Arc::clone(definition), info: definition.info(&workload.checks()), workload })
+    let info = definition.info(&checks(&workload), &workload.goals());
+    Box::new(RealPair { definition: Arc::clone(definition), info, workload })
+}
+
+fn appends(workload: &impl Workload) -> bool {
+    workload.name().ends_with("list-append")
+}
+
+fn checks(workload: &impl Workload) -> Vec<Check> {
+    let mut checks = workload.checks();
+    if appends(workload) {
+        checks.push(Check::claim(WRITES_KEPT, |history, _| Commits::of(history).verdict()));
+    }
+    checks
 }
 
 impl<W: Served> Pairing for RealPair<W> {
@@ -190,8 +204,10 @@ impl<W: Served> Pairing for RealPair<W> {
     }
 
     fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
+        // Some stores of artifacts refuse a colon.
+        let name = scenario.run_name(self.workload(), seed).replace(':', "-");
         let claims = self.definition.origin.claims.iter();
-        claims.fold(scenario.run_name(self.workload(), seed), |name, claim| format!("{name}-as-{claim}"))
+        claims.fold(name, |name, claim| format!("{name}-as-{claim}"))
     }
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
@@ -199,22 +215,70 @@ impl<W: Served> Pairing for RealPair<W> {
         let nodes = Some(plans::nodes(definition, scenario) as u32);
         let stop_ms = plans::stop_ms(definition, scenario);
         let calm = Scenario { nodes, stop_ms, faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
-        let plan =
-            Plan { name: self.run_name(scenario, &seed.to_string()), ..calm.plan(&self.workload, seed, &self.info) };
+        let workload = self.workload.in_mode(&scenario.mode);
+        let plan = Plan { name: self.run_name(scenario, &seed.to_string()), ..calm.plan(&workload, seed, &self.info) };
 
         let spec = RunSpec::of(&plan)?;
         let mode = spec.mode_in(&self.info, self.workload())?;
-        let kinds = plans::kinds(definition, scenario).map_err(|problem| definition.invalid(problem))?;
+        let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
+        let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
         cluster::check(definition, &spec, &kinds).map_err(|problem| definition.invalid(problem))?;
-        Ok(plans::adapt(plan, definition, mode, kinds))
+
+        let plan = plans::adapt(plan, definition, mode, &choices);
+        plan.validate()?;
+        Ok(plan)
     }
 
-    fn run(&self, mut plan: Plan) -> Result<JudgedRun, PlanError> {
+    /// Some programs break under libfaketime alone. So if a plan with faults of the clock fails, it runs without them,
+    /// with the library and without.
+    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
+        let mut other_faults = RunSpec::of(&plan)?.faults;
+        other_faults.retain(|fault| fault.kind().group() != Group::Clock);
+        if other_faults.len() == plan.faults.len() {
+            return self.run_once(plan, false);
+        }
+
+        let control = plan.clone().with_faults(&other_faults);
+        let mut judged = self.run_once(plan, true)?;
+        if broke_down(&judged)
+            && broke_down(&self.run_once(control.clone(), true)?)
+            && !broke_down(&self.run_once(control, false)?)
+        {
+            blame_faketime(&mut judged.record);
+        }
+        Ok(judged)
+    }
+}
+
+/// True if the servers did not start, exited or stopped serving, and gave no wrong answer.
+fn broke_down(JudgedRun { record, .. }: &JudgedRun) -> bool {
+    let mut failures = record.anomalies.iter().filter(|anomaly| anomaly.claimed);
+    (record.verdict == VerdictWord::Invalid || record.abort_reason().is_some())
+        && failures.all(|anomaly| ["failure", NO_RECOVERY].contains(&anomaly.name.as_str()))
+}
+
+fn blame_faketime(record: &mut RunRecord) {
+    let symptom = record.anomalies.drain(..).next().map(|anomaly| anomaly.sentence).or(record.undecided.take());
+    record.undecided = Some(format!(
+        "libfaketime breaks this server: it also failed while no clock moved, but not without the library: {}",
+        symptom.unwrap_or_default()
+    ));
+    record.verdict = VerdictWord::Unknown;
+    record.claims.iter_mut().for_each(|claim| claim.verdict = VerdictWord::Unknown);
+    record.ruled_out_by.clear();
+    record.fingerprint.clear();
+}
+
+impl<W: Served> RealPair<W> {
+    fn run_once(&self, mut plan: Plan, has_faketime: bool) -> Result<JudgedRun, PlanError> {
         let definition = &*self.definition;
         let mut spec = RunSpec::of(&plan)?;
         let mode = spec.mode_in(&self.info, self.workload())?;
-        let workload =
-            self.workload.with_parameters(&spec.workload_parameters).map_err(|problem| definition.invalid(problem))?;
+        let workload = self
+            .workload
+            .in_mode(spec.mode)
+            .with_parameters(&spec.workload_parameters)
+            .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
         let clients: Arc<dyn Clients> = Arc::new(workload.clone());
         clients.steps(&spec)?;
@@ -225,7 +289,7 @@ impl<W: Served> Pairing for RealPair<W> {
             waits.serve_ms = 0;
         }
 
-        let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload));
+        let terms = definition.terms(&spec, mode, FinalState::of(mode, &workload), has_faketime);
         let mut ran = cluster::execute(definition, &spec, &clients, further.clone(), &terms);
         // The ending judges this claim, if it gets as far as the probes.
         if read_rounds::before_probes(&ran.execution.history).is_some() {
@@ -235,10 +299,31 @@ impl<W: Served> Pairing for RealPair<W> {
             plan = further.record_in(plan, &ran.execution.invoked_steps);
         }
 
-        let spec = RunSpec::decode(&plan)?;
-        let record = judge_hashed(&spec, spec.content_hash(), mode, &workload, &ran.execution);
+        let record = judge(&RunSpec::decode(&plan)?, mode, &workload, &mut ran);
         Ok(conclude(plan, record, ran))
     }
+}
+
+fn judge(spec: &RunSpec, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {
+    let execution = &mut ran.execution;
+    execution.figures.extend(workload.figures(&execution.history));
+    if !ran.facts.is_aborted {
+        execution.reach.extend(workload.reached(&execution.history).into_iter().map(|goal| (goal, 1)));
+    }
+    if appends(workload) {
+        let Commits { acknowledged, lost, .. } = Commits::of(&execution.history);
+        execution.figures.extend([("acknowledged", acknowledged), ("lost", lost)]);
+    }
+
+    let mut record = judge_by(spec, mode, &checks(workload), execution);
+    // The cycles that a lost commit causes are only its symptoms.
+    record.anomalies.sort_by_key(|anomaly| (!anomaly.claimed, anomaly.name != LOST_COMMIT));
+
+    if let Some(mistake) = workload.mistake().filter(|_| !ran.facts.is_aborted) {
+        ran.facts.is_aborted = true;
+        ran.doubt = Some(mistake);
+    }
+    record
 }
 
 /// True if a plan is for real processes. It starts and reads nothing.

@@ -3,8 +3,9 @@
 
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
+use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_engine::chance::Seed;
-use shakedown_engine::faults::{Draw, Focus, Group, Kind, Need, Runner, largest_minority};
+use shakedown_engine::faults::{AnyFault, Draw, Focus, Group, Kind, Need, largest_minority};
 use shakedown_engine::plan::{ClientPlan, Moment, Plan, Simulation};
 use shakedown_engine::scenario::Scenario;
 #[doc(inline)]
@@ -12,14 +13,19 @@ pub use shakedown_engine::spec::Origin;
 use shakedown_engine::spec::{FaultSpec, Waits};
 use shakedown_system::ModeInfo;
 
-use crate::cluster::missing_namespaces;
-use crate::definition::Definition;
+use crate::cluster::{missing_namespaces, missing_sync_filter};
+use crate::definition::{Choice, Definition};
 
 /// The name of the fault that sends SIGTERM, and kills only at its end.
 pub const GRACEFUL_STOP: &str = Kind::GracefulStop.name();
 
+/// The time for which the disk hangs before the power fails.
+pub const HANG_MS: u64 = 500;
+
 const USUAL_NODES: usize = 3;
 const USUAL_FAULT_MS: u64 = 2_000;
+/// The duration of a fault that overlaps one without a duration.
+const AROUND_INSTANT_MS: u64 = 1_000;
 /// MongoDB with its stock timeouts was measured at 22 s.
 const USUAL_FAILOVER_MS: u64 = 30_000;
 
@@ -41,12 +47,11 @@ const USUAL: [Kind; 14] = [
     Kind::Duplicate,
 ];
 
-pub fn all_kinds() -> Vec<&'static str> {
-    Kind::names(&Kind::of(Runner::Processes))
-}
-
 /// The reason why this machine can't inject a kind of fault.
 pub fn impossible(kind: Kind) -> Option<String> {
+    if kind.needs(Need::SyncFilter) {
+        return missing_sync_filter().map(|error| format!("{kind} needs the seccomp listeners of Linux 5.19: {error}"));
+    }
     if !kind.needs(Need::Namespaces) {
         return None;
     }
@@ -54,44 +59,53 @@ pub fn impossible(kind: Kind) -> Option<String> {
 }
 
 pub fn nodes(definition: &Definition, scenario: &Scenario) -> usize {
-    let usual = definition.stated_nodes(&scenario.mode).unwrap_or(USUAL_NODES);
-    scenario.nodes.map_or(usual.clamp(definition.least_nodes, definition.most_nodes), |nodes| nodes as usize)
+    scenario.nodes.map_or(usual_nodes(definition, &scenario.mode), |nodes| nodes as usize)
+}
+
+pub fn usual_nodes(definition: &Definition, mode: &str) -> usize {
+    definition.stated_nodes(mode).unwrap_or(USUAL_NODES).clamp(definition.least_nodes, definition.most_nodes)
 }
 
 /// The planned duration of the load. It has room for one whole fault of the stated duration.
 pub fn stop_ms(definition: &Definition, scenario: &Scenario) -> u64 {
-    let has_faults = stated_kinds(definition, scenario).is_none_or(|kinds| !kinds.is_empty());
+    let has_faults = stated_faults(definition, scenario).is_none_or(|kinds| !kinds.is_empty());
     match definition.fault_ms {
         Some(fault_ms) if has_faults => scenario.stop_ms.max(2 * fault_ms),
         _ => scenario.stop_ms,
     }
 }
 
-/// The kinds of `--faults`, or else those of the mode or the system file.
-pub fn stated_kinds(definition: &Definition, scenario: &Scenario) -> Option<Vec<Kind>> {
+/// The entries of `--faults`, or else those of the mode or the system file.
+pub fn stated_faults<'a>(definition: &'a Definition, scenario: &Scenario) -> Option<Vec<&'a str>> {
     let listed = definition.mode(&scenario.mode).and_then(|mode| mode.faults.as_ref()).or(definition.faults.as_ref());
-    scenario.fault_kinds().or_else(|| Some(listed?.iter().filter_map(|name| Kind::named(name)).collect()))
+    scenario.kinds().or_else(|| Some(listed?.iter().map(String::as_str).collect()))
 }
 
-/// The kinds to draw for a plan. Those of `--faults` must all be possible on this machine.
-pub fn kinds(definition: &Definition, scenario: &Scenario) -> Result<Vec<Kind>, String> {
-    if let Some(problem) = scenario.fault_kinds().into_iter().flatten().find_map(impossible) {
-        return Err(problem);
+/// The faults to draw for a plan. Those of `--faults` must all be possible on this machine.
+pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Vec<Choice<'a>>, String> {
+    let usual = || Kind::names(&USUAL).into_iter().chain(definition.commands.keys().map(String::as_str)).collect();
+    let mut choices = Vec::new();
+    for entry in stated_faults(definition, scenario).unwrap_or_else(usual) {
+        choices.extend(definition.choices(entry)?);
     }
+    let Some(&Choice { kind: first, .. }) = choices.first() else { return Ok(choices) };
 
-    let mut kinds = stated_kinds(definition, scenario).unwrap_or_else(|| USUAL.to_vec());
-    let Some(&first) = kinds.first() else { return Ok(kinds) };
+    // A note explains why faults of the network are left out.
+    let mut demanded = choices.iter().filter(|one| scenario.kinds().is_some() || !one.kind.needs(Need::Namespaces));
+    demanded.find_map(|choice| impossible(choice.kind)).map_or(Ok(()), Err)?;
 
     let nodes = nodes(definition, scenario);
-    kinds.retain(|kind| kind.is_felt_by(nodes) && impossible(*kind).is_none());
-    if kinds.is_empty() {
+    choices.retain(|choice| choice.kind.is_felt_by(nodes) && impossible(choice.kind).is_none());
+    if choices.is_empty() {
         return Err(impossible(first).unwrap_or_else(|| format!("{first} needs more than {nodes} nodes")));
     }
-    Ok(kinds)
+    Ok(choices)
 }
 
 /// Sets the times, the faults and the origin of a plan that was drawn without faults.
-pub fn adapt(mut plan: Plan, definition: &Definition, mode: &ModeInfo, kinds: Vec<Kind>) -> Plan {
+pub fn adapt(mut plan: Plan, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) -> Plan {
+    plan.nodes = definition.node_names(plan.nodes.len());
+    plan.healed = plan.nodes.clone();
     plan.latency_ms = [0, 0];
     plan.sync_ms = [0, 0];
     plan.recovery_ms = definition.ready_ms;
@@ -104,10 +118,13 @@ pub fn adapt(mut plan: Plan, definition: &Definition, mode: &ModeInfo, kinds: Ve
     }
 
     let usual_ms = definition.fault_ms.unwrap_or((plan.stop_ms / 2).clamp(10, USUAL_FAULT_MS));
-    let faults = faults(&plan, mode.roles, usual_ms, |turn, chance| {
+    let mut faults = faults(&plan, mode.roles, usual_ms, |turn, chance| {
         // The first kind takes turns with the others, so that a few runs are enough to see it.
-        if turn.is_multiple_of(2) { kinds.first().copied() } else { any(&kinds, chance) }
+        if turn.is_multiple_of(2) { choices.first().copied() } else { any(choices, chance) }
     });
+    if definition.overlaps(&mode.name) {
+        add_overlapping(&mut faults, &plan, mode.roles, choices);
+    }
 
     if !faults.is_empty() {
         // A system that serves at once does so for longer than this in every calm time, and never waits.
@@ -132,15 +149,12 @@ fn spread(client: &mut ClientPlan, stop_ms: u64) {
 
 /// Draws a series of faults with calm times between them, numbered from 0. `kind_at` gets consecutive numbers, which
 /// begin with the seed.
-pub fn faults(
+pub fn faults<'a, C: Into<Choice<'a>>>(
     plan: &Plan,
     roles: &[&str],
     usual_ms: u64,
-    kind_at: impl Fn(usize, &mut dyn Rng) -> Option<Kind>,
+    kind_at: impl Fn(usize, &mut dyn Rng) -> Option<C>,
 ) -> Vec<FaultSpec> {
-    // Most systems survive the loss of only a minority of their disks.
-    let frail = &plan.nodes[plan.nodes.len() - largest_minority(&plan.nodes)..];
-
     let mut faults = Vec::new();
     let mut at_ms = 0;
     for id in 0.. {
@@ -153,12 +167,9 @@ pub fn faults(
         }
 
         let turn = (plan.seed as usize).wrapping_add(id as usize);
-        let Some(kind) = kind_at(turn, chance) else { break };
-        let focus = match roles.first() {
-            Some(&leader) if chance.random_bool(0.5) => Focus::Alone(leader.to_owned()),
-            _ => Focus::Nobody,
-        };
-        let fault = kind.draw(Draw { nodes: &plan.nodes, frail, roles, drift_bound: None, focus, chance });
+        let Some(choice @ Choice { kind, .. }) = kind_at(turn, chance).map(C::into) else { break };
+        let fault = draw(choice, &plan.nodes, roles, chance);
+        let lasts_ms = if kind == Kind::PowerLoss { lasts_ms.max(2 * HANG_MS) } else { lasts_ms };
         faults.push(FaultSpec::new(id, fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
 
         // Nobody serves the clients while a single node starts again, so it gets more time.
@@ -168,12 +179,57 @@ pub fn faults(
     faults
 }
 
-/// Draws one of the kinds after the first, if there are any. The group is drawn first, so that the many faults of the
+fn draw(choice: Choice<'_>, all: &[String], mut roles: &[&str], chance: &mut Xoshiro256PlusPlus) -> AnyFault {
+    let mut nodes = all;
+    let mut focus = Focus::Nobody;
+    if let Some(role) = choice.role {
+        let members = &all[role.among(all.len())];
+        roles = &[];
+        match members.choose(chance) {
+            Some(member) if choice.kind.group() == Group::Network => focus = Focus::Alone(member.clone()),
+            _ => nodes = members,
+        }
+    } else if let Some(&leader) = roles.first()
+        && chance.random_bool(0.5)
+    {
+        focus = Focus::Alone(leader.to_owned());
+    }
+
+    // Most systems survive the loss of only a minority of their disks.
+    let frail = &nodes[nodes.len() - largest_minority(nodes)..];
+    let mut fault = choice.kind.draw(Draw { nodes, frail, roles, drift_bound: None, focus, chance });
+    if let (AnyFault::OwnCommand(drawn), Some((name, command))) = (&mut fault, choice.command) {
+        drawn.name.clone_from(name);
+        drawn.stops = command.stops();
+    }
+    fault
+}
+
+/// Gives each fault a companion of another kind, if there is one. Either of them begins while the other lasts.
+fn add_overlapping(faults: &mut Vec<FaultSpec>, plan: &Plan, roles: &[&str], choices: &[Choice<'_>]) {
+    for at in 0..faults.len() {
+        let FaultSpec { begins: Moment::At { at_ms }, lasts_ms, seed, .. } = faults[at] else { continue };
+        let seed = Seed(seed).below("companion");
+        let chance = &mut seed.stream("what");
+
+        let others: Vec<_> = choices.iter().filter(|choice| choice.kind != faults[at].kind()).collect();
+        let choice = others.choose(chance).map_or(choices[at % choices.len()], |choice| **choice);
+        let (at_ms, lasts_ms) = match lasts_ms {
+            0 => (at_ms.saturating_sub(AROUND_INSTANT_MS / 4).max(at_ms / 2), AROUND_INSTANT_MS),
+            _ => (at_ms + chance.random_range(0..=lasts_ms / 2), lasts_ms * 3 / 4),
+        };
+
+        let fault = draw(choice, &plan.nodes, roles, chance);
+        faults.push(FaultSpec::new(faults.len() as u32, seed.0, Moment::At { at_ms }, lasts_ms, fault));
+    }
+}
+
+/// Draws one of the choices after the first, if there are any. The group is drawn first, so that the many faults of the
 /// network do not crowd out the others.
-fn any(kinds: &[Kind], chance: &mut dyn Rng) -> Option<Kind> {
-    let (network, others): (Vec<Kind>, Vec<Kind>) =
-        kinds.iter().skip(1).partition(|kind| kind.group() == Group::Network);
+fn any<'a>(choices: &[Choice<'a>], chance: &mut dyn Rng) -> Option<Choice<'a>> {
+    let (network, others): (Vec<Choice>, Vec<Choice>) =
+        choices.iter().skip(1).partition(|choice| choice.kind.group() == Group::Network);
 
     let group = if others.is_empty() || !network.is_empty() && chance.random_bool(0.4) { network } else { others };
-    group.choose(chance).or(kinds.first()).copied()
+    group.choose(chance).or(choices.first()).copied()
 }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use serde::Deserialize;
 use serde_json::Value as Json;
+use shakedown_checkers::History;
 use shakedown_engine::chance::Seed;
 use shakedown_engine::clients::{ClientRun, Step, steps_of};
 use shakedown_engine::plan::PlanError;
@@ -29,6 +30,11 @@ pub trait Transport {
         request: &'a Json,
         accept: Accept<'a>,
     ) -> Local<'a, Result<(), NoReply>>;
+
+    /// Waits while a fault pauses the client.
+    fn unpaused(&self, _client: u32) -> Local<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 pub type Accept<'a> = &'a mut dyn FnMut(&Json) -> Result<(), String>;
@@ -82,6 +88,21 @@ pub trait Served: Workload {
     /// Further final reads, which depend on what earlier ones return. Nodes get at least until the deadline to
     /// serve them. They must end without a timeout, which would cut off slow nodes with many keys.
     async fn read_the_rest(&self, _clients: &mut [&mut ClientRun], _nodes: &[String], _deadline: Instant) {}
+
+    /// The workload for one plan or one run of a mode.
+    fn in_mode(&self, _mode: &str) -> Self {
+        self.clone()
+    }
+
+    /// The first mistake of a program that draws or judges for the workload.
+    fn mistake(&self) -> Option<String> {
+        None
+    }
+
+    /// The `sometimes` rules that a history has reached.
+    fn reached(&self, _history: &History) -> Vec<&'static str> {
+        Vec::new()
+    }
 }
 
 /// Workloads in which each operation is one request.
@@ -104,6 +125,11 @@ pub trait Clients: Send + Sync {
 
     fn open(&self, session: Session) -> Box<dyn AnyClient>;
 
+    fn has_setup(&self) -> bool;
+
+    /// Fails after a [`Served::mistake`].
+    fn check(&self) -> Result<(), String>;
+
     /// See [`Served::read_the_rest`].
     fn finish_reading<'a>(
         &'a self,
@@ -121,6 +147,14 @@ impl<W: Served> Clients for W {
     fn draw(&self, seed: u64, client: u32, clients: u32, positions: Range<usize>) -> Vec<Json> {
         let all = self.plan(client, clients, positions.end, &mut operations_stream(Seed(seed), client));
         all.iter().skip(positions.start).map(|operation| serde_json::json!(operation)).collect()
+    }
+
+    fn has_setup(&self) -> bool {
+        !self.setup().is_empty()
+    }
+
+    fn check(&self) -> Result<(), String> {
+        self.mistake().map_or(Ok(()), Err)
     }
 
     fn decode(&self, operation: Json) -> Planned {

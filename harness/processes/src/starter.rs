@@ -46,3 +46,15 @@ pub fn starter_model(language: &str) -> Result<(&'static str, [File; 2]), String
     let files = [(name, model), ("history.jsonl", include_str!("../templates/history.jsonl"))];
     Ok((runs, files.map(|(name, content)| (name.to_owned(), content.to_owned()))))
 }
+
+/// A ticket shop over PostgreSQL with a test of its own rules. The system file comes first.
+pub fn starter_service(name: &str) -> Result<[File; 4], String> {
+    check_name(name)?;
+    let files = [
+        (&*format!("{name}.toml"), include_str!("../templates/shop.toml")),
+        ("client.py", include_str!("../templates/shop_client.py")),
+        ("shop.py", include_str!("../templates/shop.py")),
+        ("migrations/1_tickets.sql", "CREATE TABLE tickets (id bigint PRIMARY KEY, show int NOT NULL);\n"),
+    ];
+    Ok(files.map(|(name, content)| (name.to_owned(), content.to_owned())))
+}

@@ -12,6 +12,8 @@ pub struct Terms {
     /// The time for which the final reads repeat until they show that state. The default depends on the faults.
     pub convergence_ms: Option<u64>,
     pub recovery: Recovery,
+    /// True if the servers read the date through libfaketime.
+    pub has_faketime: bool,
 }
 
 /// The outages after the faults that fail a run. The others leave it undecided.

@@ -29,7 +29,7 @@ const CLAIMS: [(&str, &str); 17] = [
 ];
 
 /// On an overloaded machine, a run that has missed a deadline names the claim, but stays undecided.
-fn breaks(record: &Value, claim: &str) -> bool {
+pub fn breaks(record: &Value, claim: &str) -> bool {
     if record["verdict"] == "invalid" {
         return record["anomalies"].as_array().unwrap().iter().any(|anomaly| anomaly["breaks"] == claim);
     }
@@ -74,10 +74,10 @@ fn every_workload_tells_the_broken_stores_from_the_correct_one() {
 
 #[test]
 fn the_table_has_every_workload() {
-    // The error offers the workloads that the file has not named yet.
+    // The error offers the workloads that the file has not named yet. `disks.rs` tests the other three on Redis.
     let names = CLAIMS.map(|(workload, _)| format!("{workload:?}, ")).concat();
     let project = store("further", "echo", "correct").edit(FILE, "workloads = [", &format!("workloads = [{names}"));
-    project.expect(RUN, 2, "\"further\"; none are available");
+    project.expect(RUN, 2, "\"further\"; available: bank, queue, lock");
 }
 
 #[test]

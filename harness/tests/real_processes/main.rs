@@ -3,13 +3,16 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
+mod application;
 mod broken_stores;
+mod disks;
 mod faults;
 mod included;
 mod maelstrom;
 mod maelstrom_stores;
 mod mistakes;
 mod project;
+mod safety;
 mod store;
 mod waits;
 mod workloads;

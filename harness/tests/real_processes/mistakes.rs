@@ -35,7 +35,7 @@ fn new_overwrites_nothing() {
 #[test]
 fn faults_that_are_impossible_are_refused() {
     let mut project = Project::new("python");
-    project.expect(&format!("{RUN} --faults power-loss"), 2, "store does not support power-loss");
+    project.expect(&format!("{RUN} --faults misread"), 2, "store does not support misread");
     project.namespaces = "off";
     project.expect(&format!("{RUN} --faults loss"), 2, "loss needs namespaces");
 }

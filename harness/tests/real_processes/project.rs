@@ -42,6 +42,15 @@ impl Project {
         )
     }
 
+    /// A project with the files of `harness/trials/findings`.
+    pub fn of_findings() -> Project {
+        let project = Project::empty();
+        for entry in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/trials/findings")).unwrap().flatten() {
+            _ = fs::copy(entry.path(), project.path("").join(entry.file_name()));
+        }
+        project
+    }
+
     pub fn path(&self, file: &str) -> PathBuf {
         self.directory.path().join(file)
     }
@@ -72,6 +81,13 @@ impl Project {
         let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(output.status.code() == Some(status) && line.contains(part), "{arguments}: {}\n{text}", output.status);
         line
+    }
+
+    /// Checks that the final reads break a claim. An overloaded machine names the claim, but leaves the run undecided.
+    #[track_caller]
+    pub fn expect_loss(&self, arguments: &str, claim: &str) {
+        let output = self.command(arguments).output().unwrap();
+        assert!(crate::broken_stores::breaks(&self.record(), claim), "{arguments}: {output:?}");
     }
 
     /// The record of the latest run.

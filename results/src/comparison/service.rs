@@ -6,7 +6,7 @@ use super::{Figure, Group, MeasuredMode, ModeRecord, Service, ServiceRecord, Sit
 use crate::page::text::{counted, listed, visible};
 
 const OUTAGES: Topic = ["outage of all", "writes, seconds"];
-const LATENCIES: Topic = ["no failure:", "latency, ms"];
+const LATENCIES: Topic = ["normal", "latency, ms"];
 const LATENCY: Topic = ["median", "latency, ms"];
 const TAIL: Topic = ["p99", "latency, ms"];
 const ANSWERED: Topic = ["answered", "in time, %"];

@@ -133,13 +133,14 @@ pub fn what_failed(record: &RunRecord) -> String {
     };
     let planted = if record.defect.is_some() { " (planted bug)" } else { "" };
     let Some(anomaly) = failing(record) else {
-        return format!("{subject}{planted}: {}", visible(record.undecided.as_deref().unwrap_or("no reason recorded")));
+        let reason = record.undecided.as_deref().unwrap_or("no reason recorded").replace("\n  |", " |");
+        return format!("{subject}{planted}: {}", visible(&reason));
     };
     let words = anomaly_words(&anomaly.name);
     let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.name);
     match &*anomaly.name {
         "panic" => format!("panic: a node of {subject} panicked{planted}"),
-        "failure" if record.is_real() => format!("exit: a server of {subject} ended without a fault"),
+        "failure" if record.is_real() => format!("exit: a server of {subject} ended, and no fault had stopped it"),
         "no-recovery" => format!("no recovery: {subject} {}{planted}", no_recovery(record)),
         _ if is_claim => format!("{subject} {}{planted}", broken(&anomaly.name)),
         _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {

@@ -62,7 +62,9 @@ impl Overview<'_> {
         // Each with the command that repeats it.
         let mut others: Vec<(String, String)> = Vec::new();
         for failure in self.failures {
-            let other = headline(failure).lines().next().unwrap_or_default().to_owned();
+            // The reason for `unknown` appears nowhere else.
+            let length = if failure.verdict == VerdictWord::Unknown { 3 } else { 1 };
+            let other = headline(failure).lines().take(length).collect::<Vec<_>>().join("\n");
             if !first.starts_with(&other) && others.iter().all(|(known, _)| *known != other) {
                 others.push((other, format!("{DIM}Replay{DIM:#}  {}", visible(&failure.replay))));
             }

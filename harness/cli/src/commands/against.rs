@@ -10,6 +10,7 @@ use shakedown_checkers::parallel;
 use shakedown_engine::campaign::cause;
 use shakedown_engine::kept::{Finding, KeptFailure, Trial};
 use shakedown_engine::plan::Plan;
+use shakedown_processes::Programs;
 use shakedown_results::journal::{EARLIER_SUMMARY, Journal, SUMMARY};
 use shakedown_results::kept::KeptResult;
 use shakedown_results::{RunRecord, Tally, VerdictWord, directory, plural, visible};
@@ -96,7 +97,7 @@ impl EarlierCampaign {
         });
         failure.plant(alike.ok_or("this campaign tests something else")?.defect.as_deref());
 
-        Ok(failure.try_again(&*pairing_of(&failure.plan, &self.path)?, parallel::cores()))
+        Ok(failure.try_again(&*pairing_of(&failure.plan, &self.path, &Programs::default())?, parallel::cores()))
     }
 }
 

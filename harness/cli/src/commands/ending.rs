@@ -75,14 +75,19 @@ impl Ending<'_> {
                 false => self.print(&summary, status, &reports, since, out),
             }
         }
-        for mark in &gaps.unreached {
-            warn(format_args!("error: no run reached {mark}, which --require-reach demands"));
+        for mark in gaps.unreached.iter().take_while(|_| aborted.is_none()) {
+            warn(format_args!("error: no run reached {mark}, which --require-reach or a rule demands"));
         }
         if let Some(CliError(error)) = unwritten {
             warn(format_args!("error: {error}"));
             status = if status == Status::Held { Status::Bad } else { status };
         }
-        Ok(aborted.map_or(status, real::print_error))
+        let Some(reason) = aborted else { return Ok(status) };
+
+        let status = real::print_error(reason);
+        let mut runs = self.runs.listed().iter().filter(|run| run.abort_reason().is_some());
+        runs.find_map(real::logs).into_iter().for_each(warn);
+        Ok(status)
     }
 
     /// Prints the first failure, and a short summary of the results.

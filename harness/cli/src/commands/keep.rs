@@ -8,6 +8,7 @@ use shakedown_checkers::parallel;
 use shakedown_engine::campaign::Job;
 use shakedown_engine::kept::{FOLDER, Keeper};
 use shakedown_engine::scenario::Scenario;
+use shakedown_processes::Programs;
 
 use super::replay::{Found, find};
 use super::{CliError, Status, kept, print, print_line, real, warn};
@@ -28,10 +29,12 @@ pub(super) struct KeepArguments {
     /// Directory of the runs
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
     out: PathBuf,
+    #[command(flatten)]
+    programs: Programs,
 }
 
 pub(super) fn keep(arguments: &KeepArguments, json: bool) -> Result<Status, CliError> {
-    let Found { file, plan, pairing } = find(&arguments.run, &arguments.out)?;
+    let Found { file, plan, pairing } = find(&arguments.run, &arguments.out, &arguments.programs)?;
 
     let mut workloads = real::pairings(&[&plan.mode], &[]).unwrap_or_default();
     workloads.retain(|other| other.system().name == plan.system && other.system().mode(&plan.mode).is_some());

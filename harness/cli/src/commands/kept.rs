@@ -9,6 +9,7 @@ use shakedown_engine::kept::{Accepting, FOLDER, KeptError, KeptFile};
 use shakedown_engine::plan::Plan;
 use shakedown_engine::shrink::Effort;
 use shakedown_engine::spec::RunSpec;
+use shakedown_processes::Programs;
 use shakedown_results::journal::{CampaignRecord, Journal};
 use shakedown_results::kept::KeptResult;
 use shakedown_results::{directory, plural};
@@ -110,7 +111,7 @@ fn check(file: &KeptFile) -> Result<(), CliError> {
     file.failure.plans().try_for_each(limits::check_plan)?;
 
     if !shakedown_processes::is_real(plan) {
-        RunSpec::of(plan)?.mode_in(pairing_of(plan, &file.path)?.system(), &plan.workload)?;
+        RunSpec::of(plan)?.mode_in(pairing_of(plan, &file.path, &Programs::default())?.system(), &plan.workload)?;
     }
     Ok(())
 }

@@ -88,7 +88,10 @@ fn test(arguments: &TestArguments, json: bool) -> ExitCode {
     let seeds = arguments.seeds.as_deref().map_or(Ok(seed..seed + 1), seeds::range);
     let time = chrono::DateTime::from_timestamp_nanos(now.as_nanos() as i64).format("%Y%m%dT%H%M%S%.3fZ").to_string();
     let status = match seeds.and_then(|seeds| Ok((Maelstrom::new(arguments.options.clone())?, seeds))) {
-        Ok((test, seeds)) => run(&test, seeds, &time, arguments, json).map_err(|error| (CRASHED, error)),
+        Ok((test, seeds)) => {
+            test.note_consent();
+            run(&test, seeds, &time, arguments, json).map_err(|error| (CRASHED, error))
+        }
         Err(error) => Err((USAGE, error)),
     };
     ExitCode::from(match status {

@@ -10,7 +10,7 @@ use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
 use shakedown_engine::scenario::Scenario;
-use shakedown_processes::{Definition, INCLUDED, Origin, missing_namespaces};
+use shakedown_processes::{Definition, INCLUDED, Origin, Programs, REFUSALS, RESTARTS, missing_namespaces};
 use shakedown_results::terminal::wrapped;
 use shakedown_results::worth::Worth;
 use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, directory, plural};
@@ -27,9 +27,25 @@ pub(super) fn origin(name: &str, claims: &[String]) -> Option<Origin> {
 
 /// The pairings of the built-in systems, with these modes, and those of some real systems.
 pub(super) fn pairings(modes: &[&str], real: &[Origin]) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    pairings_that_keep(modes, real, false)
+}
+
+/// Like [`pairings`]. With `data`, real runs keep the directories of their nodes.
+pub(super) fn pairings_that_keep(
+    modes: &[&str],
+    real: &[Origin],
+    data: bool,
+) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    if data && real.is_empty() {
+        return Err("--keep-data is for real processes".into());
+    }
+
     let mut all = pairings_with(modes)?;
     for (_, origin) in real.iter().enumerate().filter(|(at, origin)| !real[..*at].contains(origin)) {
-        let definition = Definition::load(origin.clone())?;
+        let mut definition = Definition::named(origin.clone())?;
+        if data {
+            definition.keep_data();
+        }
         if all.iter().any(|pairing| pairing.system().name == definition.name) {
             return Err(CliError(format!(
                 "{}: another system is named {}; set `name`",
@@ -42,8 +58,12 @@ pub(super) fn pairings(modes: &[&str], real: &[Origin]) -> Result<Vec<Box<dyn Pa
 }
 
 /// The pairings that may run the plan in `file`: those of the programs that it names, or the built-in ones.
-pub(super) fn pairings_of_plan(plan: &Plan, file: &Path) -> Result<Vec<Box<dyn Pairing>>, CliError> {
-    let real = shakedown_processes::pairings_of(plan, &|system| near(file, system))?;
+pub(super) fn pairings_of_plan(
+    plan: &Plan,
+    file: &Path,
+    programs: &Programs,
+) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    let real = programs.pairings(plan, file)?;
     if real.is_empty() {
         return pairings(&[&plan.mode], &[]);
     }
@@ -68,7 +88,7 @@ pub(super) fn system_name(name: &str) -> Result<String, CliError> {
     Ok(Definition::load(origin)?.name + mode)
 }
 
-/// Looks for a system file that a plan or a suite names: in the current directory, and then from that file upwards.
+/// Looks for a system file that a suite names: in the current directory, and then from that file upwards.
 pub(super) fn near(file: &Path, system: String) -> String {
     let file = std::path::absolute(file).unwrap_or_default();
     let mut folders = [Path::new("")].into_iter().chain(file.ancestors());
@@ -150,6 +170,9 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
             pages.extend(run.directory.as_ref().filter(|folder| !pages.contains(folder)));
         }
         lines.extend(final_state(runs));
+        lines.extend(exits(runs));
+        let worst = runs.iter().rev().map(|(run, _)| *run).max_by_key(|run| run.verdict);
+        lines.extend(worst.and_then(logs));
         lines.extend(pages.iter().map(|folder| format!("Page    {folder}/report.html")));
     }
     let sum = |of: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| of(&run.operations)).sum::<usize>();
@@ -163,6 +186,21 @@ pub(super) fn notes(runs: &Tally) -> Vec<String> {
             .then(|| "Real runs do not repeat: `replay` and `shrink` run a plan several times".to_owned()),
     );
     lines
+}
+
+/// The line that leads to the files of the servers, for a kept run that did not pass.
+pub(super) fn logs(run: &RunRecord) -> Option<String> {
+    let folder = Path::new(run.directory.as_ref()?).join("servers");
+    (run.verdict != VerdictWord::Valid && folder.is_dir()).then(|| format!("Logs    {}", folder.display()))
+}
+
+/// Lines on the exits that did not fail a run.
+fn exits(runs: &[(&RunRecord, usize)]) -> impl Iterator<Item = String> {
+    let most =
+        |figure, noun| Some(plural(*runs.iter().filter_map(|(run, _)| run.figures.get(figure)).max()? as usize, noun));
+    let restarts = most(RESTARTS, "exit").map(|exits| format!("`restart` started a server again after {exits}"));
+    let refusals = most(REFUSALS, "node").map(|nodes| format!("{nodes} stayed down with damaged files"));
+    restarts.into_iter().chain(refusals).map(|text| format!("Exits   {text}, in the worst run"))
 }
 
 /// Lines on the losses and differences that final reads have shown.
@@ -180,7 +218,9 @@ fn final_state(runs: &[(&RunRecord, usize)]) -> Vec<String> {
 
     let mut lines = Vec::new();
     if let Some((lost @ 1.., all)) = worst {
-        lines.push(format!("Lost    {lost} of {all} acknowledged writes, in the worst run"));
+        let has_commits = runs.iter().flat_map(|(run, _)| &run.anomalies).any(|anomaly| anomaly.name == "lost-commit");
+        let writes = if has_commits { "commits" } else { "writes" };
+        lines.push(format!("Lost    {lost} of {all} acknowledged {writes}, in the worst run"));
     }
     if has_diverged {
         lines.push("Limit   replicas still differed at the end. If they may lag, see `converge_ms`".to_owned());

@@ -12,6 +12,7 @@ use shakedown_engine::explain::investigate;
 use shakedown_engine::kept::{Accepting, KeptFile, fails_nearby};
 use shakedown_engine::plan::{Moment, Plan};
 use shakedown_engine::reproduce::{Repetitions, Replay, RunError};
+use shakedown_processes::Programs;
 use shakedown_results::directory::{self, write_lines};
 use shakedown_results::record::reduced_name;
 use shakedown_results::replay::ReplayCommand;
@@ -31,11 +32,13 @@ pub(super) struct ReplayArguments {
     /// For real processes: the number of runs of the plan
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
+    #[command(flatten)]
+    programs: Programs,
 }
 
 pub(super) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, CliError> {
     let out = &arguments.out;
-    let Found { file, plan, pairing } = find(&arguments.run, out)?;
+    let Found { file, plan, pairing } = find(&arguments.run, out, &arguments.programs)?;
     if KeptFile::is_at(&file) {
         return replay_kept(&file, &*pairing, out, json);
     }
@@ -222,7 +225,7 @@ pub(super) struct Found {
 }
 
 /// Finds the plan for a name or path given by the user, and the pairing that runs it.
-pub(super) fn find(typed: &Path, out: &Path) -> Result<Found, CliError> {
+pub(super) fn find(typed: &Path, out: &Path, programs: &Programs) -> Result<Found, CliError> {
     let candidates = [typed.to_owned(), typed.join("plan.json"), out.join(typed), out.join(typed).join("plan.json")];
     let file = candidates.into_iter().find(|path| path.is_file()).ok_or_else(|| {
         CliError(format!(
@@ -233,14 +236,14 @@ pub(super) fn find(typed: &Path, out: &Path) -> Result<Found, CliError> {
     })?;
     let plan = if KeptFile::is_at(&file) { KeptFile::read(&file)?.failure.plan } else { Plan::read(&file)? };
 
-    match limits::check_plan(&plan).and_then(|()| pairing_of(&plan, &file)) {
+    match limits::check_plan(&plan).and_then(|()| pairing_of(&plan, &file, programs)) {
         Ok(pairing) => Ok(Found { file, plan, pairing }),
         Err(CliError(problem)) => Err(CliError(format!("{}: {problem}", file.display()))),
     }
 }
 
-pub(super) fn pairing_of(plan: &Plan, file: &Path) -> Result<Box<dyn Pairing>, CliError> {
-    let pairings = real::pairings_of_plan(plan, file)?;
+pub(super) fn pairing_of(plan: &Plan, file: &Path, programs: &Programs) -> Result<Box<dyn Pairing>, CliError> {
+    let pairings = real::pairings_of_plan(plan, file, programs)?;
     let (served, others): (Vec<_>, Vec<_>) =
         pairings.into_iter().partition(|pairing| pairing.system().name == plan.system);
     if served.is_empty() {

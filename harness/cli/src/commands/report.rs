@@ -146,7 +146,7 @@ fn warn_of_gaps(journal: &Journal) {
 
 /// Reruns the plan with other message timings, and stores the turning point with the run.
 fn look_for_turning_point(folder: &Path) -> Result<(), CliError> {
-    let Found { file, plan, pairing } = find(folder, folder)?;
+    let Found { file, plan, pairing } = find(folder, folder, &shakedown_processes::Programs::default())?;
     super::real::refuse(&*pairing, "--turning-point")?;
     let failing = pairing.run(plan).map_err(|error| CliError(format!("{}: {error}", file.display())))?;
     let threads = parallel::cores();

@@ -22,6 +22,7 @@ use shakedown_engine::kept::{Accepting, KeptFile};
 use shakedown_engine::plan::Network;
 use shakedown_engine::scenario::Scenario;
 use shakedown_engine::shrink::{Effort, shrink_and_report};
+use shakedown_processes::Programs;
 use shakedown_results::directory::WriteError;
 use shakedown_results::index::Again;
 use shakedown_results::journal::{CAMPAIGN_SCHEMA, CampaignRecord, Subject, write_whole};
@@ -70,7 +71,7 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     let rows = arguments.suite.as_deref().map_or_else(|| vec![arguments.what.clone()], suite::rows);
     let modes: Vec<&str> = rows.iter().filter_map(ScenarioArguments::named_mode).collect();
     let origins: Vec<_> = rows.iter().filter_map(ScenarioArguments::origin).collect();
-    let pairings = real::pairings(&modes, &origins)?;
+    let pairings = real::pairings_that_keep(&modes, &origins, arguments.keep_data)?;
     let request = Request::read(arguments, &pairings)?;
     let mut of = request.record()?;
     // After a change of a system file, `--resume` and `merge` must not mix old and new runs.
@@ -470,7 +471,9 @@ fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], argume
             continue;
         }
         // The files may have been removed since the run.
-        let Ok(super::replay::Found { plan, pairing, .. }) = super::replay::find(Path::new(folder), out) else {
+        let Ok(super::replay::Found { plan, pairing, .. }) =
+            super::replay::find(Path::new(folder), out, &Programs::default())
+        else {
             continue;
         };
         let pairing = Accepting::new(&*pairing, known);

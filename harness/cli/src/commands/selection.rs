@@ -35,7 +35,8 @@ pub(super) struct ScenarioArguments {
     #[arg(long)]
     pub(super) workload: Option<String>,
     /// The kinds of faults to inject: `all`, `none`, or a comma-separated list of names and groups (network, process,
-    /// disk, clock, clients, cluster, rollout)
+    /// disk, clock, clients, cluster, rollout). For a system file, `all` is its own list, and its commands and
+    /// kill:ROLE work too
     #[arg(long, default_value = "all", value_name = "LIST")]
     pub(super) faults: String,
     /// Number of nodes [default: mostly 3, sometimes more]
@@ -435,10 +436,20 @@ pub(super) fn faults(
     }
 
     let mut kinds: Vec<Kind> = Vec::new();
+    let mut of_system_file = Vec::new();
+    let has_system_file = Kind::Truncate.is_in(&mode.endures);
     for name in list.split(',').map(str::trim) {
+        // The system file checks its roles and its commands.
+        if has_system_file && (name.contains(':') || mode.operator.contains(&name)) {
+            of_system_file.push(shakedown_workloads::interned(name));
+            continue;
+        }
+
         if let Some((_, group)) = Group::ALL.iter().find(|(known, _)| *known == name) {
             let supported =
                 Kind::ALL.iter().filter(|kind| kind.group() == *group && kind.refusal(system, mode).is_none());
+            // Few real servers promise anything about damaged files.
+            let supported = supported.filter(|kind| !has_system_file || ![Kind::Rot, Kind::Truncate].contains(kind));
             // A group includes `twin` only for Byzantine systems. Other systems need `--faults twin`.
             kinds.extend(supported.filter(|kind| **kind != Kind::Twin || kind.is_in(&mode.endures)));
             continue;
@@ -455,7 +466,9 @@ pub(super) fn faults(
     }
 
     // Removes duplicates, and sorts as `shakedown list` does.
-    Ok(Some(Kind::ALL.iter().filter(|kind| kinds.contains(kind)).map(|kind| kind.name()).collect()))
+    Ok(Some(
+        Kind::ALL.iter().filter(|kind| kinds.contains(kind)).map(|kind| kind.name()).chain(of_system_file).collect(),
+    ))
 }
 
 #[cfg(test)]

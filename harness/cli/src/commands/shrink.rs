@@ -9,6 +9,7 @@ use shakedown_engine::campaign;
 use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::reproduce::{Reduction, Repetitions};
 use shakedown_engine::shrink::Effort;
+use shakedown_processes::Programs;
 use shakedown_results::{RunRecord, VerdictWord, directory};
 
 use crate::turning::quick_turning_point;
@@ -36,10 +37,12 @@ pub(super) struct ShrinkArguments {
     /// For real processes: the number of runs that measure how often a plan fails
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     times: u32,
+    #[command(flatten)]
+    programs: Programs,
 }
 
 pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, CliError> {
-    let Found { file, plan, pairing } = find(&arguments.run, &arguments.out)?;
+    let Found { file, plan, pairing } = find(&arguments.run, &arguments.out, &arguments.programs)?;
     let threads = arguments.jobs.map_or_else(|| pairing.reproducer().usual_jobs(), |jobs| jobs as usize);
     let effort = Effort { runs: arguments.runs as usize, threads, interrupted: None };
     let repetitions = Repetitions::new(arguments.times as usize, &real::print_progress);

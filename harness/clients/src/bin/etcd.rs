@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use serde::Deserialize;
-use shakedown_clients::{Attempt, Code, Driver, Error, Reply, Result, ensure, probe, run, serve};
+use shakedown_clients::{Attempt, Code, Driver, Error, Reply, Result, ensure, password, probe, run, serve};
 use tonic::client::Grpc;
 use tonic::transport::{Channel, Endpoint};
 use tonic_prost::ProstCodec;
@@ -13,9 +13,10 @@ fn main() -> ExitCode {
         ["serve", address, "linearizable-reads"] => serve(Etcd { address, serializable: false }).await,
         ["serve", address, "serializable-reads"] => serve(Etcd { address, serializable: true }).await,
         ["ready", address] => probe(ready(address)).await,
+        ["protect", address] => protect(address).await,
         ["leader", address] => probe(leader(address)).await,
         _ => {
-            Err(Error::other("usage: serve ADDRESS {linearizable,serializable}-reads | ready ADDRESS | leader ADDRESS"))
+            Err(Error::other("usage: serve ADDRESS {linearizable,serializable}-reads | {ready,leader,protect} ADDRESS"))
         }
     })
 }
@@ -23,6 +24,20 @@ fn main() -> ExitCode {
 /// A linearizable read succeeds once the member has a leader and has caught up.
 async fn ready(address: &str) -> Result<()> {
     Member::connect(address).await?.read(0, false).await.map(drop)
+}
+
+/// Makes the cluster ask for the password, if the run has one.
+async fn protect(address: &str) -> Result<()> {
+    let Some(password) = password() else { return Ok(()) };
+    let mut member = Member::connect(address).await?;
+    member.call::<()>("/etcdserverpb.Auth/UserAdd", root_with(&password)).await?;
+    member.call::<()>("/etcdserverpb.Auth/RoleAdd", root_with("")).await?;
+    member.call::<()>("/etcdserverpb.Auth/UserGrantRole", root_with("root")).await?;
+    member.call("/etcdserverpb.Auth/AuthEnable", ()).await
+}
+
+fn root_with(detail: &str) -> rpc::AuthRequest {
+    rpc::AuthRequest { name: "root".to_owned(), detail: detail.to_owned() }
 }
 
 async fn leader(address: &str) -> Result<()> {
@@ -85,11 +100,25 @@ fn equals(key: i64, value: Option<i64>) -> rpc::Compare {
     }
 }
 
-struct Member(Grpc<Channel>);
+struct Member {
+    channel: Grpc<Channel>,
+    token: Option<String>,
+}
 
 impl Member {
     async fn connect(address: &str) -> Result<Self> {
-        Ok(Self(Grpc::new(Endpoint::from_shared(format!("http://{address}"))?.connect().await?)))
+        let channel = Grpc::new(Endpoint::from_shared(format!("http://{address}"))?.connect().await?);
+        let mut member = Self { channel, token: None };
+
+        if let Some(password) = password() {
+            match member.call("/etcdserverpb.Auth/Authenticate", root_with(&password)).await {
+                Ok(rpc::AuthenticateResponse { token }) => member.token = Some(token),
+                // `protect` has not run yet.
+                Err(Error::Other(text)) if text.contains("authentication is not enabled") => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(member)
     }
 
     async fn read(&mut self, key: i64, serializable: bool) -> Result<Option<i64>> {
@@ -102,8 +131,13 @@ impl Member {
     where
         R: prost::Message + Default + 'static,
     {
-        self.0.ready().await?;
-        Ok(self.0.unary(tonic::Request::new(request), path.parse()?, ProstCodec::default()).await?.into_inner())
+        let mut request = tonic::Request::new(request);
+        if let Some(token) = &self.token {
+            request.metadata_mut().insert("token", token.parse()?);
+        }
+
+        self.channel.ready().await?;
+        Ok(self.channel.unary(request, path.parse()?, ProstCodec::default()).await?.into_inner())
     }
 }
 
@@ -114,6 +148,21 @@ mod rpc {
 
     pub const TARGET_VERSION: i32 = 0;
     pub const TARGET_VALUE: i32 = 3;
+
+    /// A user with a password or a role, or a role alone.
+    #[derive(Message)]
+    pub struct AuthRequest {
+        #[prost(string, tag = 1)]
+        pub name: String,
+        #[prost(string, tag = 2)]
+        pub detail: String,
+    }
+
+    #[derive(Message)]
+    pub struct AuthenticateResponse {
+        #[prost(string, tag = 2)]
+        pub token: String,
+    }
 
     #[derive(Message)]
     pub struct RangeRequest {

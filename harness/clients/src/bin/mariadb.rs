@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
 use serde::Deserialize;
-use shakedown_clients::{Attempt, Code, Driver, Error, Reply, Result, Step, probe, run, serve};
+use shakedown_clients::{Attempt, Code, Driver, Error, Reply, Result, Step, password, probe, run, serve};
 
 const SCHEMA: [&str; 2] = [
     "CREATE DATABASE IF NOT EXISTS shakedown",
@@ -49,7 +49,7 @@ impl Driver for MariaDb {
     async fn connect(&self) -> Result<Conn> {
         let options = OptsBuilder::default().ip_or_hostname(self.0.ip().to_string()).tcp_port(self.0.port());
         // By default, the driver switches to the server's Unix socket, which no network fault reaches.
-        Ok(Conn::new(options.user(Some("root")).prefer_socket(false)).await?)
+        Ok(Conn::new(options.user(Some("root")).pass(password()).prefer_socket(false)).await?)
     }
 
     async fn execute(&self, connection: &mut Conn, mut request: Request, attempt: &mut Attempt) -> Result<Reply> {

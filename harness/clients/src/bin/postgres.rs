@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 
 use serde::Deserialize;
-use shakedown_clients::{Attempt, Code, Driver, Error, Reply, Result, Step, ensure, probe, run, serve};
+use shakedown_clients::{Attempt, Code, Driver, Error, Reply, Result, Step, ensure, password, probe, run, serve};
 use tokio::task::JoinHandle;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{PgLsn, Type};
@@ -166,8 +166,9 @@ struct Session {
 
 impl Session {
     async fn connect(address: SocketAddr) -> Result<Self> {
-        let (client, socket) =
-            Config::new().hostaddr(address.ip()).port(address.port()).user("postgres").connect(NoTls).await?;
+        let mut config = Config::new();
+        config.hostaddr(address.ip()).port(address.port()).user("postgres").password(password().unwrap_or_default());
+        let (client, socket) = config.connect(NoTls).await?;
         Ok(Self { client, socket_task: tokio::spawn(socket) })
     }
 }

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Client, FromRedisValue, InfoDict, cmd};
 use serde::Deserialize;
-use shakedown_clients::{Attempt, Driver, Error, Reply, Result, ensure, probe, run, serve};
+use shakedown_clients::{Attempt, Driver, Error, Reply, Result, ensure, password, probe, run, serve};
 
 /// The name under which the Sentinels monitor the primary.
 const SERVICE: &str = "shakedown";
@@ -118,7 +118,8 @@ struct Connection {
 impl Connection {
     async fn open(address: &str) -> Result<Self> {
         let config = AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
-        let client = Client::open(format!("redis://{address}"))?;
+        let login = password().map(|password| format!(":{password}@")).unwrap_or_default();
+        let client = Client::open(format!("redis://{login}{address}"))?;
         Ok(Self {
             address: address.into(),
             socket: client.get_multiplexed_async_connection_with_config(&config).await?,

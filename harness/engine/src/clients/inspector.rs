@@ -28,7 +28,8 @@ struct Queue {
 /// A client in the ending of a run.
 pub struct Inspector {
     pub client: ClientRun,
-    nodes: Arc<[String]>,
+    /// The nodes at which it reads and probes.
+    pub nodes: Arc<[String]>,
     visits: Vec<String>,
     /// The session for each node of `visits`, once it was needed.
     visitors: Vec<Option<ClientRun>>,

@@ -16,8 +16,8 @@ impl FaultFamily for SlowSync {
     const NAME: &'static str = "slow-sync";
     const SUMMARY: &'static str = "fsync takes longer";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
-    const NEEDS: &[Need] = &[Need::SimulatedDisk];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::SyncFilter];
     const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> SlowSync {
@@ -59,8 +59,8 @@ impl FaultFamily for FailingSync {
     const NAME: &'static str = "failing-sync";
     const SUMMARY: &'static str = "fsync fails and persists nothing; a process may exit because of it";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
-    const NEEDS: &[Need] = &[Need::SimulatedDisk];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::SyncFilter];
     const TAGS: &[Tag] = &[];
 
     fn draw(draw: &mut Draw<'_>) -> FailingSync {
@@ -195,7 +195,7 @@ impl FaultFamily for Rot {
     const NAME: &'static str = "rot";
     const SUMMARY: &'static str = "a few stored bits flip permanently";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
     const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::Tolerance];
     const TAGS: &[Tag] = &[Tag::BeyondMost, Tag::Instant, Tag::Damages];
 

@@ -6,6 +6,7 @@ use crate::simulation::host::Host;
 /// The private form of [`Effect`], which describes the variants of the same names.
 ///
 /// `Terminate` sends SIGTERM, and kills the processes that still run when the fault ends.
+/// `Real` leaves the work to the runner of real processes. With `stops`, the hosts are down meanwhile.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Impact {
     Network(LinkRule),
@@ -22,6 +23,7 @@ pub(crate) enum Impact {
     Burst { more: u32 },
     Operate { command: &'static str, nodes: Vec<String>, undo: Option<(&'static str, Vec<String>)> },
     Churn,
+    Real { hosts: Vec<Host>, stops: bool },
 }
 
 impl Impact {
@@ -29,7 +31,9 @@ impl Impact {
     pub(super) fn released(self) -> Effect {
         match self {
             Impact::Network(rule) => Effect::Network(rule),
-            Impact::Terminate { nodes } => Effect::Stop { nodes, loss: DiskLoss::Nothing },
+            Impact::Terminate { nodes } | Impact::Real { hosts: nodes, .. } => {
+                Effect::Stop { nodes, loss: DiskLoss::Nothing }
+            }
             Impact::Stop { nodes, loss } => Effect::Stop { nodes, loss },
             Impact::Repeat { nodes, every_ms } => Effect::Repeat { nodes, every_ms },
             Impact::Rolling { nodes, each_ms } => Effect::Rolling { nodes, each_ms },

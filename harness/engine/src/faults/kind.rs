@@ -76,6 +76,10 @@ pub enum Need {
     SimulatedDisk,
     /// For the processes of a system file, the machine offers namespaces.
     Namespaces,
+    /// For those processes, the machine can filter their syncs.
+    SyncFilter,
+    /// The nodes are such processes, and their mode lists the fault as tolerated.
+    SystemFile,
 }
 
 /// A property that decides how a fault is scheduled.
@@ -194,7 +198,9 @@ impl Kind {
             "has no flag".to_owned()
         } else if self.needs(Need::Versions) && mode.versions < 2 {
             "has only one version".to_owned()
-        } else if self.is_in(&mode.never_meets) && self.group() != Group::Rollout {
+        } else if self.is_in(&mode.never_meets) && self.group() != Group::Rollout
+            || self.needs(Need::SystemFile) && !self.is_in(&mode.endures)
+        {
             format!("does not support {self} ({})", self.summary())
         } else if self.needs(Need::NoStreams) && !Kind::Stall.is_in(&mode.never_meets) {
             format!("does not support {self}, because it can use streams")

@@ -72,8 +72,8 @@ impl FaultFamily for PowerLoss {
     const NAME: &'static str = "power-loss";
     const SUMMARY: &'static str = "machines lose power: unsynced writes are lost, and the last write may be torn";
     const GROUP: Group = Group::Disk;
-    const RUNNERS: &[Runner] = &[Runner::Simulation];
-    const NEEDS: &[Need] = &[Need::SimulatedDisk];
+    const RUNNERS: &[Runner] = &[Runner::Simulation, Runner::Processes];
+    const NEEDS: &[Need] = &[Need::SimulatedDisk, Need::SyncFilter];
     const TAGS: &[Tag] = &[Tag::Kills];
 
     fn draw(draw: &mut Draw<'_>) -> PowerLoss {

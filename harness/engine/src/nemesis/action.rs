@@ -66,6 +66,8 @@ pub enum Action {
         /// True if the command ends the fault.
         ends_fault: bool,
     },
+    /// Begins or ends a fault that only real processes meet.
+    Real { host: Host, fault: u32, begins: bool },
     /// Adds a note to the history.
     Note {
         /// For example `start-partition` or `stop-partition`.

@@ -70,6 +70,14 @@ impl Nemesis {
                 let command = Command { name: command, nodes: nodes.clone() };
                 actions.push(Action::Operate { fault: id, command, ends_fault: false });
             }
+            Impact::Real { hosts, stops } => {
+                for &host in hosts {
+                    if *stops {
+                        self.take_down(host, DiskLoss::Nothing, id, actions);
+                    }
+                    actions.push(Action::Real { host, fault: id, begins: true });
+                }
+            }
             Impact::Repeat { .. } | Impact::Rolling { .. } => {}
         }
     }
@@ -174,6 +182,12 @@ impl Nemesis {
                 Some(
                     Impact::Stop { .. } | Impact::Terminate { .. } | Impact::Install { .. } | Impact::Rolling { .. },
                 ) => self.bring_up(node, actions),
+                Some(Impact::Real { stops, .. }) => {
+                    actions.push(Action::Real { host: node, fault: id, begins: false });
+                    if *stops {
+                        self.bring_up(node, actions);
+                    }
+                }
                 Some(Impact::Twin { .. }) => self.end_twin(node, id, actions),
                 Some(Impact::Pause { rhythm_ms, .. }) => {
                     if rhythm_ms.is_none_or(|(still, running)| since == 0 || (since - 1) % (still + running) < still) {
@@ -270,6 +284,7 @@ fn affected_nodes(effect: &Impact) -> Vec<Host> {
         Impact::Stop { nodes, .. }
         | Impact::Terminate { nodes }
         | Impact::Install { nodes, .. }
+        | Impact::Real { hosts: nodes, .. }
         | Impact::Twin { nodes, .. }
         | Impact::Pause { nodes, .. }
         | Impact::Disk { nodes, .. }

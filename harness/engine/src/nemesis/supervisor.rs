@@ -28,7 +28,7 @@ impl Nemesis {
     }
 
     /// Starts a process that has [died](Nemesis::died) after this time, unless a fault keeps it down.
-    pub(crate) fn restart_after(&mut self, node: Host, milliseconds: u64) {
+    pub fn restart_after(&mut self, node: Host, milliseconds: u64) {
         self.restarting.push((self.now + milliseconds * self.timeout_factor, node));
     }
 

@@ -77,6 +77,7 @@ impl Run {
                 }
                 Action::Churn => self.shared.churns.set(self.shared.churns.get() + 1),
                 Action::Burst { by } => self.shared.more.set(self.shared.more.get().saturating_add_signed(by)),
+                Action::Real { .. } => unreachable!("no simulated mode supports such a fault"),
                 Action::Note { function, value } => self.shared.note(function, &value),
             }
         }

@@ -55,6 +55,10 @@ pub struct Execution {
     /// The steps of the plan that were invoked, in order. Only real runs record them.
     #[doc(hidden)]
     pub invoked_steps: Vec<InvokedStep>,
+    /// The logs and the configuration of real servers.
+    #[cfg(unix)]
+    #[doc(hidden)]
+    pub server_files: Option<Arc<crate::installed::Scratch>>,
     /// The totals of the network.
     pub messages: Messages,
     /// All messages, in the order in which they were sent.
@@ -110,6 +114,8 @@ impl Execution {
             before_probes: Vec::new(),
             unread: None,
             invoked_steps: Vec::new(),
+            #[cfg(unix)]
+            server_files: None,
             messages: Messages::default(),
             passages: Vec::new(),
             spans: Vec::new(),

@@ -143,7 +143,8 @@ impl Scenario {
     }
 
     /// The kinds of faults to draw from, without the rollout. `None` stands for all that the mode supports.
-    pub(crate) fn kinds(&self) -> Option<Vec<&'static str>> {
+    #[doc(hidden)]
+    pub fn kinds(&self) -> Option<Vec<&'static str>> {
         let rollout = self.rollout().map(Rollout::entry);
         let kinds = self.faults.iter().flatten().copied().filter(|entry| Some(*entry) != rollout).collect();
         self.faults.as_ref().filter(|faults| !faults.contains(&ALL_KINDS)).map(|_| kinds)

@@ -3,7 +3,7 @@
 use shakedown_system::{ModeInfo, SystemInfo};
 
 use super::{FaultSpec, RunSpec};
-use crate::faults::{AnyFault, Group, LateMessage, THERE, is_of_clients};
+use crate::faults::{AnyFault, Group, Kind, LateMessage, THERE, is_of_clients};
 use crate::plan::{Moment, PlanError, invalid_at, offered};
 
 impl RunSpec<'_> {
@@ -86,6 +86,9 @@ impl RunSpec<'_> {
     }
 
     fn can_target(&self, fault: &FaultSpec, name: &String, mode: &ModeInfo) -> bool {
+        if fault.kind() == Kind::PauseClients {
+            return is_of_clients(name);
+        }
         if self.nodes.contains(name) || mode.roles.contains(&name.as_str()) {
             return true;
         }

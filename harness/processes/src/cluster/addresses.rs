@@ -1,21 +1,22 @@
 //! Gives the hosts of a run their addresses, ports and directories, and starts their keepers.
 
-use std::fs::{self, DirBuilder};
-use std::io;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::{DirBuilderExt, chown};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, chown};
 use std::path::Path;
 use std::rc::Rc;
 
-use shakedown_engine::faults::Kind;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use shakedown_engine::faults::{Kind, Need};
 use shakedown_engine::installed::{NOBODY, Scratch};
 use shakedown_engine::runner::host_names;
 use shakedown_engine::spec::RunSpec;
 
 use super::host::{Host, missing_namespaces};
 use super::keeper::protocol::Site;
-use crate::definition::Address;
+use crate::definition::{Address, Circumstances, Definition};
 
 /// The first three bytes of all addresses in namespaces. The last one is the number of the host, from 1.
 pub const NETWORK: [u8; 3] = [10, 77, 0];
@@ -23,6 +24,7 @@ pub const NETWORK: [u8; 3] = [10, 77, 0];
 /// The hosts of a run: the nodes, and then those of the clients.
 pub struct Hosts {
     pub addresses: Vec<Address>,
+    pub circumstances: Circumstances,
     pub all: Vec<Rc<Host>>,
     /// Empty without namespaces.
     pub links: Vec<OwnedFd>,
@@ -39,10 +41,18 @@ pub fn isolated(position: usize, name: &str, below: &Path) -> Address {
 }
 
 impl Hosts {
-    pub fn open(spec: &RunSpec, refuses_root: bool) -> io::Result<Hosts> {
+    pub fn open(spec: &RunSpec, definition: &Definition) -> io::Result<Hosts> {
+        raise_limit_of_files();
         let is_isolated = missing_namespaces().is_none();
+        let refuses_root = definition.roles.iter().any(|role| role.refuses_root);
         let user = (refuses_root && !is_isolated && rustix::process::geteuid().is_root()).then_some(NOBODY);
         let scratch = Scratch::new(user)?;
+
+        let password_file = scratch.path().join("password.txt");
+        let password = draw_password(&password_file, user)?;
+        let has_sync_faults = spec.has_fault_that_needs(Need::SyncFilter);
+        let circumstances = Circumstances { password, password_file, is_exposed: !is_isolated, has_sync_faults };
+
         let names = host_names(spec);
         let mut addresses: Vec<Address> =
             names.iter().enumerate().map(|(at, name)| isolated(at, name, scratch.path())).collect();
@@ -52,21 +62,49 @@ impl Hosts {
             reservations.push(reservation);
             (address.host, address.ports) = (Ipv4Addr::LOCALHOST, ports);
         }
+
         let hosts_file = scratch.path().join("hosts.txt");
         let lines: String = addresses.iter().map(|Address { host, name, .. }| format!("{host} {name}\n")).collect();
         fs::write(&hosts_file, format!("127.0.0.1 localhost\n{lines}"))?;
+
         let can_fill = spec.faults.iter().any(|fault| fault.kind() == Kind::DiskFull);
         let (mut all, mut links) = (Vec::new(), Vec::new());
-        for Address { name, host: address, directory, .. } in addresses.iter().cloned() {
-            DirBuilder::new().mode(0o700).create(&directory)?;
-            chown(&directory, user, user)?;
-            let (hosts_file, user) =
-                (is_isolated.then(|| hosts_file.clone()), user.filter(|_| spec.nodes.contains(&name)));
-            let (host, link) = Host::open(&Site { name, address, directory, hosts_file, can_fill, user })?;
+        for (at, Address { name, host: address, directory, .. }) in addresses.iter().cloned().enumerate() {
+            let is_node = at < spec.nodes.len();
+            let user = if is_node && definition.role_at(at).refuses_root { user } else { None };
+            let copy = (is_node && has_sync_faults).then(|| directory.with_extension("copy"));
+            for directory in copy.iter().chain([&directory]) {
+                DirBuilder::new().mode(0o700).create(directory)?;
+                chown(directory, user, user)?;
+            }
+
+            let hosts_file = is_isolated.then(|| hosts_file.clone());
+            let (host, link) = Host::open(&Site { name, address, directory, hosts_file, can_fill, copy, user })?;
             all.push(Rc::new(host));
             links.extend(link);
         }
-        Ok(Hosts { addresses, all, links, _reservations: reservations, _scratch: scratch })
+        Ok(Hosts { addresses, circumstances, all, links, _reservations: reservations, _scratch: scratch })
+    }
+}
+
+/// The seed is public, so the password does not come from it.
+fn draw_password(file: &Path, reader: Option<u32>) -> io::Result<String> {
+    let mut bytes = [0; 16];
+    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+    let password = format!("{:032x}", u128::from_le_bytes(bytes));
+
+    File::options().write(true).create_new(true).mode(0o600).open(file)?.write_all(password.as_bytes())?;
+    chown(file, reader, reader).map(|()| password)
+}
+
+/// Each client program takes three descriptors, and macOS allows 256 by default.
+fn raise_limit_of_files() {
+    /// macOS refuses more.
+    const WANTED: u64 = 10_240;
+
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    if current.is_some_and(|current| current < WANTED) {
+        _ = setrlimit(Resource::Nofile, Rlimit { current: Some(maximum.unwrap_or(WANTED).min(WANTED)), maximum });
     }
 }
 

@@ -19,13 +19,13 @@ use shakedown_results::traffic::Message;
 use shakedown_system::Local;
 use tokio::io::AsyncWriteExt;
 use tokio::net::unix::pipe;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::host::{Host, Running};
-use super::keeper::protocol::{Program, Reply};
+use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{LONGEST_LINE, Lines, Tail, shortened};
 use crate::bodies;
-use crate::driver::Recorder;
+use crate::driver::{Recorder, until};
 use crate::session::{Accept, NoReply, Transport};
 
 /// A program that is silent for this time beyond its own timeout hangs.
@@ -40,8 +40,10 @@ const RESTART_INTERVAL: Duration = Duration::from_millis(500);
 pub struct ClientPool {
     recorder: Rc<Recorder>,
     hosts: Vec<Rc<Host>>,
-    /// The command for each node.
-    programs: Vec<Program>,
+    /// For each host, the number of faults that pause it.
+    pauses: Vec<Rc<Cell<u32>>>,
+    /// The command for each node that serves clients.
+    programs: BTreeMap<usize, Program>,
     timeout: Duration,
     /// For each client, the nodes in the order of its preference.
     routes: RefCell<Vec<Vec<usize>>>,
@@ -63,15 +65,17 @@ impl ClientPool {
         recorder: &Rc<Recorder>,
         spec: &RunSpec,
         hosts: &[Rc<Host>],
-        programs: Vec<Program>,
+        programs: BTreeMap<usize, Program>,
         timeout: Duration,
         reconnects: bool,
     ) -> ClientPool {
-        let (deployment, nodes) = (&spec.deployment, spec.nodes.len());
-        let in_turn = |client: usize| (0..nodes).map(|nth| (client + nth) % nodes).collect();
+        let deployment = &spec.deployment;
+        let serving: Vec<usize> = programs.keys().copied().collect();
+        let in_turn = |client: usize| serving.iter().cycle().skip(client).take(serving.len()).copied().collect();
         let policy = spec.terms.map(|terms| terms.policy);
         let route = |client| {
             let mut route: Vec<usize> = deployment.route(spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
+            route.retain(|node| serving.contains(node));
             if policy.is_some_and(|policy| policy.next_node == NextNode::Random) {
                 route[1..].sort_by_cached_key(|node| Seed(spec.seed).below(&format!("route/{client}/{node}")).0);
             }
@@ -81,6 +85,7 @@ impl ClientPool {
         ClientPool {
             recorder: Rc::clone(recorder),
             hosts: hosts.to_vec(),
+            pauses: hosts.iter().map(|_| Rc::default()).collect(),
             programs,
             timeout,
             routes: RefCell::new((0..spec.clients.len()).map(route).collect()),
@@ -97,6 +102,18 @@ impl ClientPool {
         self.routes.borrow()[client as usize][0]
     }
 
+    /// Begins or ends a pause of the programs on one of the clients' hosts.
+    pub fn pause(&self, host: usize, fault: u32, begins: bool) {
+        let pauses = &self.pauses[host];
+        pauses.update(|count| if begins { count + 1 } else { count - 1 });
+        self.hosts[host].tell(if pauses.get() > 0 { &Order::Pause } else { &Order::Resume });
+
+        if begins {
+            let clients = (host..self.routes.borrow().len()).step_by(self.hosts.len()).count();
+            self.recorder.nemesis.borrow_mut().count_effect(fault, "clients paused", clients as u64);
+        }
+    }
+
     /// Starts the first process of a client, so that its first operation does not wait for that.
     pub async fn prepare(&self, client: u32) -> Reply {
         let node = self.home(client);
@@ -106,15 +123,25 @@ impl ClientPool {
     }
 
     async fn start(&self, client: u32, node: usize) -> Result<ClientProcess, String> {
-        let started = self.hosts[client as usize % self.hosts.len()].run(&self.programs[node]);
+        self.unpaused(client).await;
+        let host = client as usize % self.hosts.len();
+        let started = self.hosts[host].run(&self.programs[&node]);
         let Running { input, output, errors, ended } =
             started.map_err(|error| format!("the client can't start: {error}"))?;
         let tail = Rc::<RefCell<Tail>>::default();
-        let mut process =
-            ClientProcess { input, output, ended, tail: Rc::clone(&tail), last_id: 0, started: Instant::now() };
+        let mut process = ClientProcess {
+            input,
+            output,
+            ended,
+            tail: Rc::clone(&tail),
+            last_id: 0,
+            started: Instant::now(),
+            pauses: Rc::clone(&self.pauses[host]),
+        };
         tokio::task::spawn_local(errors.for_each(move |line| tail.borrow_mut().push(line)));
         let (nodes, timeout_ms) = (&self.recorder.nodes, self.timeout.as_millis() as u64);
-        let init = json!({"type": "init", "node_id": nodes[node], "node_ids": nodes, "timeout_ms": timeout_ms});
+        let serving: Vec<&String> = self.programs.keys().map(|at| &nodes[*at]).collect();
+        let init = json!({"type": "init", "node_id": nodes[node], "node_ids": serving, "timeout_ms": timeout_ms});
         process.exchange(&init, START_LIMIT, &mut |reply| bodies::check_type(&init, reply)).await?;
         Ok(process)
     }
@@ -185,7 +212,7 @@ impl ClientPool {
             self.idle.borrow_mut().entry((client, node)).or_default().push(process);
         }
 
-        if reply["type"] != "error" && !bodies::only_reads(request) {
+        if bodies::shows_service(request, &reply) {
             self.recorder.nemesis.borrow_mut().observe_write(sent / MILLISECOND);
         }
         if !bodies::is_outage(&reply) {
@@ -223,6 +250,10 @@ impl ClientPool {
 }
 
 impl Transport for ClientPool {
+    fn unpaused(&self, client: u32) -> Local<'_, ()> {
+        Box::pin(until(move || self.pauses[client as usize % self.hosts.len()].get() == 0))
+    }
+
     fn call<'a>(
         &'a self,
         client: u32,
@@ -237,7 +268,7 @@ impl Transport for ClientPool {
             if self.fails_over && self.open.get() >= MOST_OPEN {
                 return Err(NoReply::NotSent("too many requests are open"));
             }
-            let named = self.recorder.nodes.iter().position(|name| Some(name.as_str()) == node);
+            let named = self.programs.keys().copied().find(|at| Some(self.recorder.nodes[*at].as_str()) == node);
             self.open.update(|open| open + 1);
             let done = match named {
                 Some(node) => self.perform(client, node, request, accept).await.map(drop),
@@ -249,6 +280,14 @@ impl Transport for ClientPool {
     }
 }
 
+/// Sleeps for a time in which the client's host is not paused.
+async fn sleep_unpaused(time: Duration, pauses: &Cell<u32>) {
+    for _ in 0..10 {
+        until(|| pauses.get() == 0).await;
+        sleep(time / 10).await;
+    }
+}
+
 struct ClientProcess {
     input: pipe::Sender,
     output: Lines,
@@ -256,6 +295,7 @@ struct ClientProcess {
     tail: Rc<RefCell<Tail>>,
     last_id: u64,
     started: Instant,
+    pauses: Rc<Cell<u32>>,
 }
 
 impl ClientProcess {
@@ -272,13 +312,18 @@ impl ClientProcess {
                 None => Err((&mut self.ended).await.err().unwrap_or_else(|| "exit status 0".to_owned())),
             }
         };
-        let problem = match timeout(limit, answer).await {
-            Ok(Ok(line)) => match self.parse(&line).and_then(|reply| accept(&reply).map(|()| reply)) {
+        let answered = tokio::select! {
+            biased;
+            answer = answer => Some(answer),
+            () = sleep_unpaused(limit, &self.pauses) => None,
+        };
+        let problem = match answered {
+            Some(Ok(line)) => match self.parse(&line).and_then(|reply| accept(&reply).map(|()| reply)) {
                 Ok(reply) => return Ok(reply),
                 Err(problem) => format!("answered {request} with `{}`: {}", shortened(&line), shortened(&problem)),
             },
-            Ok(Err(how)) => format!("ended ({how}) instead of answering {request}"),
-            Err(_) => {
+            Some(Err(how)) => format!("ended ({how}) instead of answering {request}"),
+            None => {
                 format!("did not answer {request} within {limit:?}; it must flush each line, and time out by itself")
             }
         };

@@ -2,11 +2,13 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::net::{Ipv4Addr, Shutdown};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, Command};
 use std::rc::Rc;
 use std::sync::{LazyLock, mpsc};
@@ -15,7 +17,7 @@ use std::{env, thread};
 use tokio::net::unix::pipe;
 use tokio::sync::oneshot;
 
-use super::keeper::protocol::{self, ARGUMENT, Order, Program, Reply, Site};
+use super::keeper::protocol::{self, ARGUMENT, Answer, Order, Program, Reply, Site};
 use super::output::Lines;
 
 const GONE: &str = "the keeper of the host has ended";
@@ -27,13 +29,21 @@ pub fn missing_namespaces() -> Option<&'static str> {
             return Some("SHAKEDOWN_NAMESPACES is off".to_owned());
         }
         let (address, hosts_file) = (Ipv4Addr::new(10, 77, 0, 1), Some("/etc/hosts".into()));
-        let site =
-            Site { name: "trial".to_owned(), address, directory: "/".into(), hosts_file, can_fill: false, user: None };
+        let site = Site { address, hosts_file, ..Site::plain("trial", Path::new("/")) };
         match Host::open(&site) {
             // Removing namespaces takes longer than creating them.
             Ok(trial) => thread::Builder::new().spawn(|| drop(trial)).err().map(|error| error.to_string()),
             Err(error) => Some(error.to_string()),
         }
+    });
+    REASON.as_deref()
+}
+
+/// The reason why this machine can't filter the syncs of nodes.
+pub fn missing_sync_filter() -> Option<&'static str> {
+    static REASON: LazyLock<Option<String>> = LazyLock::new(|| {
+        let site = Site { copy: Some("/nowhere".into()), ..Site::plain("trial", Path::new("/")) };
+        Host::open(&site).err().map(|error| error.to_string())
     });
     REASON.as_deref()
 }
@@ -44,7 +54,7 @@ pub struct Host {
     orders: UnixStream,
     files: UnixStream,
     last_order: Cell<u64>,
-    awaited: mpsc::Sender<(u64, oneshot::Sender<Reply>)>,
+    awaited: mpsc::Sender<(u64, oneshot::Sender<Answer>)>,
 }
 
 impl Host {
@@ -61,7 +71,7 @@ impl Host {
             .process_group(0)
             .spawn()?;
         let lines = BufReader::new(orders.try_clone()?).lines();
-        let mut replies = lines.map_while(|line| serde_json::from_str::<(u64, Reply)>(&line.ok()?).ok());
+        let mut replies = lines.map_while(|line| serde_json::from_str::<(u64, Answer)>(&line.ok()?).ok());
         let (awaited, new) = mpsc::channel();
         let host = Host { keeper, orders, files, last_order: Cell::new(0), awaited };
         replies.next().map_or(Err(GONE.to_owned()), |(_, reply)| reply).map_err(io::Error::other)?;
@@ -78,6 +88,12 @@ impl Host {
 
     /// Sends an order at once. The future only waits for the reply.
     pub fn ask(&self, order: &Order) -> impl Future<Output = Reply> + use<> {
+        let answer = self.query(order);
+        async { answer.await.map(drop) }
+    }
+
+    /// Like [`Host::ask`], for an order that returns a text.
+    pub fn query(&self, order: &Order) -> impl Future<Output = Answer> + use<> {
         let (waiter, reply) = oneshot::channel();
         _ = self.awaited.send((self.last_order.get() + 1, waiter));
         self.tell(order);
@@ -88,6 +104,13 @@ impl Host {
     pub fn tell(&self, order: &Order) {
         self.last_order.update(|last| last + 1);
         _ = protocol::send(&self.orders, &(self.last_order.get(), order));
+    }
+
+    /// Runs a program without input, and with its standard output in a file.
+    pub async fn run_into(&self, program: &Program, output: &File) -> io::Result<()> {
+        let nothing = File::options().read(true).write(true).open("/dev/null")?;
+        protocol::send_files(&self.files, &[nothing.as_fd(), output.as_fd(), nothing.as_fd()])?;
+        self.ask(&Order::Run(program.clone())).await.map_err(io::Error::other)
     }
 
     /// Starts a program.

@@ -3,13 +3,18 @@
 //! Only a process with one thread can create a user namespace. And when the run ends in any way, the keeper reads the end
 //! of its orders, and takes all its processes with it.
 
+mod damage;
 pub mod family;
+mod power;
 pub mod protocol;
+mod segments;
+mod syncs;
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 use std::net::TcpStream;
 use std::os::fd::AsFd;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -23,7 +28,9 @@ use shakedown_machine::Namespaces;
 use signal_hook::iterator::Signals;
 
 use super::router::MTU;
-use protocol::{ARGUMENT, Order, Program, Reply, Site};
+use protocol::{ARGUMENT, Answer, Order, Program, Site};
+use segments::Segments;
+use syncs::Syncs;
 
 /// Acts as a keeper and exits, if a run has started this process as one. Call it before any thread is started.
 pub fn serve_if_keeper() {
@@ -35,10 +42,9 @@ pub fn serve_if_keeper() {
 fn serve() -> io::Result<()> {
     let replies = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let site: Site = serde_json::from_str(&env::args().nth(2).unwrap_or_default())?;
-    let namespaces = site.hosts_file.as_deref().map(|hosts| isolate(&site, hosts)).transpose();
-    protocol::send(&replies, &(0, namespaces.as_ref().map(drop).map_err(String::clone)))?;
-    let namespaces = namespaces.map_err(io::Error::other)?;
-    let mut keeper = Keeper { site, namespaces, replies, children: BTreeMap::new(), capacity: None };
+    let keeper = Keeper::new(site, replies.try_clone()?);
+    protocol::send(&replies, &(0, keeper.as_ref().map(|_| "")))?;
+    let mut keeper = keeper.map_err(io::Error::other)?;
     family::adopt_orphans()?;
 
     enum Input {
@@ -66,6 +72,7 @@ fn serve() -> io::Result<()> {
         }
     }
     keeper.kill_all();
+    keeper.segments.iter().for_each(Segments::remove_own);
     Ok(())
 }
 
@@ -107,9 +114,32 @@ struct Keeper {
     children: BTreeMap<u64, Pid>,
     /// The usual size of the disk, while it is full.
     capacity: Option<u64>,
+    is_paused: bool,
+    syncs: Option<Syncs>,
+    /// `None` in namespaces, which take their segments with them.
+    segments: Option<Segments>,
 }
 
 impl Keeper {
+    fn new(site: Site, replies: UnixStream) -> Result<Keeper, String> {
+        // Root must not follow the links that a server puts into its directory.
+        if let Some(user) = site.user {
+            shakedown_machine::unix::become_user(user).map_err(|error| format!("can't become `nobody`: {error}"))?;
+        }
+
+        let namespaces = site.hosts_file.as_deref().map(|hosts| isolate(&site, hosts)).transpose()?;
+        Ok(Keeper {
+            syncs: site.copy.is_some().then(Syncs::supervise).transpose().map_err(|error| error.to_string())?,
+            segments: namespaces.is_none().then(Segments::watch),
+            site,
+            namespaces,
+            replies,
+            children: BTreeMap::new(),
+            capacity: None,
+            is_paused: false,
+        })
+    }
+
     fn obey(&mut self, id: u64, order: Order) {
         let any = |found| if found { Ok(()) } else { Err(io::Error::other("the host has no process")) };
         let done = match order {
@@ -120,21 +150,38 @@ impl Keeper {
             Order::Cancel(id) => {
                 any(self.children.get(&id).is_some_and(|child| kill_process_group(*child, Signal::KILL).is_ok()))
             }
-            Order::Pause => any(self.signal_all(Signal::STOP)),
-            Order::Resume => any(self.signal_all(Signal::CONT)),
+            Order::Pause => any(self.pause(true)),
+            Order::Resume => any(self.pause(false)),
             Order::Terminate => any(self.signal_all(Signal::TERM)),
             Order::Kill => any(self.kill_all()),
-            Order::Wipe => self.wipe(),
+            Order::Wipe => empty(&self.site.directory),
             Order::Write(name, content) => self.write(&name, &content),
             Order::Fill(is_full) => self.fill(is_full),
             Order::Connect(port) => {
                 TcpStream::connect_timeout(&(self.site.address, port).into(), Duration::from_millis(100)).map(drop)
             }
+            Order::HoldSyncs => self.hold_syncs(),
+            Order::CutPower => {
+                let cut = self.cut_power().map(|cut| serde_json::json!(cut).to_string());
+                return self.reply(id, cut);
+            }
+            Order::Syncs(fault, what) => return self.reply(id, Answer::Ok(self.syncs().set(fault, what).to_string())),
+            Order::Damage(damage) => return self.reply(id, damage::apply(&self.site.directory, damage)),
         };
-        self.reply(id, done.map_err(|error| error.to_string()));
+        self.reply(id, done.map(|()| String::new()));
     }
 
-    fn reply(&self, id: u64, reply: Reply) {
+    fn syncs(&self) -> &Syncs {
+        self.syncs.as_ref().expect("a plan with faults of syncs has the filter")
+    }
+
+    fn pause(&mut self, is_paused: bool) -> bool {
+        self.is_paused = is_paused;
+        self.signal_all(if is_paused { Signal::STOP } else { Signal::CONT })
+    }
+
+    fn reply(&self, id: u64, answer: Result<String, impl ToString>) {
+        let reply: Answer = answer.map_err(|error| error.to_string());
         // If the run has ended, so do the orders.
         _ = protocol::send(&self.replies, &(id, reply));
     }
@@ -142,10 +189,10 @@ impl Keeper {
     fn spawn(&self, program: &Program) -> io::Result<Pid> {
         let [input, output, errors] = protocol::receive_files(io::stdout())?;
         let mut command = Command::new(&program.words[0]);
-        command.args(&program.words[1..]).envs(&program.env).current_dir(&program.directory).process_group(0);
-        if let Some(user) = self.site.user {
-            command.uid(user).gid(user);
+        for name in &program.unset {
+            command.env_remove(name);
         }
+        command.args(&program.words[1..]).envs(&program.env).current_dir(&program.directory).process_group(0);
         Ok(Pid::from_child(&command.stdin(input).stdout(output).stderr(errors).spawn()?))
     }
 
@@ -158,30 +205,25 @@ impl Keeper {
 
     /// Stops all processes first, so that none reacts to the death of another.
     fn kill_all(&mut self) -> bool {
+        self.segments.iter_mut().for_each(|segments| segments.processes.extend(family::descendants()));
         let has_any = self.signal_all(Signal::STOP) && self.signal_all(Signal::KILL);
         self.reap(WaitOptions::empty());
+        self.syncs.iter().for_each(Syncs::forget_processes);
         has_any
     }
 
     fn reap(&mut self, options: WaitOptions) {
         while let Ok(Some((pid, status))) = wait(options) {
+            self.segments.iter_mut().for_each(|segments| segments.processes.push(pid.as_raw_pid()));
             let ended = self.children.extract_if(.., |_, child| *child == pid).next();
             ended.into_iter().for_each(|(id, _)| self.reply(id, reply_for(status)));
         }
     }
 
-    fn wipe(&self) -> io::Result<()> {
-        fs::read_dir(&self.site.directory)?.try_for_each(|entry| {
-            let path = entry?.path();
-            fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path))
-        })
-    }
-
     fn write(&self, name: &str, content: &str) -> io::Result<()> {
         let file = self.site.directory.join(name);
         file.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(&file, content)?;
-        std::os::unix::fs::chown(file, self.site.user, self.site.user)
+        fs::write(file, content)
     }
 
     /// Shrinks the tmpfs to its content, or restores its size.
@@ -200,9 +242,25 @@ impl Keeper {
     }
 }
 
-fn reply_for(status: WaitStatus) -> Reply {
+fn empty(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if !entry.file_type()?.is_dir() {
+            fs::remove_file(entry.path())?;
+            continue;
+        }
+
+        // The server may have made it read-only.
+        fs::set_permissions(entry.path(), fs::Permissions::from_mode(0o700))?;
+        empty(&entry.path())?;
+        fs::remove_dir(entry.path())?;
+    }
+    Ok(())
+}
+
+fn reply_for(status: WaitStatus) -> Answer {
     match status.exit_status() {
-        Some(0) => Ok(()),
+        Some(0) => Ok(String::new()),
         Some(status) => Err(format!("exit status {status}")),
         None => Err(format!("signal {}", status.terminating_signal().unwrap_or_default())),
     }

@@ -1,24 +1,32 @@
 //! The life of a real node: its setup, its processes and their output, and the probes for readiness and leadership.
 
+mod steps;
+
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use rustix::process::Signal;
+use shakedown_engine::migrations::Script;
 use shakedown_engine::runner::Finding;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::evidence::Log;
 use super::host::{Host, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{Tail, shortened};
 use super::recipe::{Probe, Recipe};
-use crate::driver::Recorder;
+use crate::definition::Restart;
+use crate::driver::{Recorder, until};
+pub use steps::Step;
+use steps::Steps;
 
 /// The number of lines of a node's output that the trace keeps.
 const MOST_LINES: usize = 20_000;
 const PROBE_LIMIT: Duration = Duration::from_secs(10);
 const LEADER_INTERVAL: Duration = Duration::from_millis(300);
-/// The time from the end of a graceful stop to the next start, in milliseconds.
+/// The time from an exit to the next start, in milliseconds.
 const RESTART_MS: u64 = 100;
 
 pub struct Node {
@@ -27,6 +35,30 @@ pub struct Node {
     pub recipe: Recipe,
     recorder: Rc<Recorder>,
     state: RefCell<State>,
+    log: RefCell<Log>,
+    steps: Steps,
+    /// The command that has replaced the server's.
+    upgrade: RefCell<Option<Program>>,
+    set_up_at: Cell<SystemTime>,
+    /// True if a fault has changed its files, so that it may refuse to run.
+    is_damaged: Cell<bool>,
+    /// True after a power loss or an allowed exit. It is then a failure if the node does not get ready.
+    pub must_come_back: Cell<bool>,
+}
+
+/// The end of a server that no fault has killed.
+struct Exit {
+    description: String,
+    is_failure: bool,
+}
+
+impl Exit {
+    /// No server refuses damaged files in this way on purpose.
+    fn is_memory_error(&self) -> bool {
+        [Signal::SEGV, Signal::BUS]
+            .iter()
+            .any(|signal| self.description.ends_with(&format!("(signal {})", signal.as_raw())))
+    }
 }
 
 #[derive(Default)]
@@ -37,6 +69,8 @@ struct State {
     is_running: bool,
     is_paused: bool,
     is_terminating: bool,
+    is_losing_power: bool,
+    has_failed_syncs: bool,
     has_logged_ready: bool,
     is_leader: bool,
     lines: usize,
@@ -44,19 +78,37 @@ struct State {
 }
 
 impl Node {
-    pub fn new(position: usize, host: Rc<Host>, recipe: Recipe, recorder: Rc<Recorder>) -> Rc<Node> {
-        Rc::new(Node { position, host, recipe, recorder, state: RefCell::default() })
+    pub fn new(position: usize, host: Rc<Host>, recipe: Recipe, recorder: Rc<Recorder>, log: Log) -> Rc<Node> {
+        Rc::new(Node {
+            position,
+            host,
+            recipe,
+            recorder,
+            state: RefCell::default(),
+            log: RefCell::new(log),
+            steps: Steps::default(),
+            upgrade: RefCell::default(),
+            set_up_at: Cell::new(SystemTime::now()),
+            is_damaged: Cell::new(false),
+            must_come_back: Cell::new(false),
+        })
     }
 
-    fn name(&self) -> &str {
+    /// True if it has exited over its damaged files, as a careful server does.
+    pub fn has_refused(&self) -> bool {
+        self.is_damaged.get() && self.steps.are_done() && self.state.borrow().incarnation.is_none()
+    }
+
+    pub fn name(&self) -> &str {
         &self.recorder.nodes[self.position]
     }
 
     pub fn start(self: &Rc<Node>) {
+        self.mark("the node starts");
         let node = Rc::clone(self);
         let incarnation = spawn_local(async move {
-            let (Ok(end) | Err(end)) = node.live().await;
-            node.exited(&end);
+            let exit = node.live().await.unwrap_or_else(|description| Exit { description, is_failure: true });
+            node.exited(&exit);
         });
         self.state.borrow_mut().incarnation = Some(incarnation);
     }
@@ -64,10 +116,19 @@ impl Node {
     /// With `wipes`, the next start finds an empty directory.
     pub fn kill(&self, wipes: bool) {
         self.host.tell(&Order::Kill);
+        self.mark("the node is down");
+        self.is_damaged.update(|is_damaged| is_damaged && !wipes);
+
         let mut state = self.state.borrow_mut();
         state.incarnation.take().inspect(|task| task.abort());
         let State { is_set_up, is_paused, lines, .. } = *state;
         *state = State { is_set_up: is_set_up && !wipes, is_paused, lines, ..State::default() };
+    }
+
+    /// A server may take long to shut down after EIO, so it may exit at any time until its next start.
+    pub fn note_failed_syncs(&self) {
+        let mut state = self.state.borrow_mut();
+        state.has_failed_syncs = state.is_running;
     }
 
     pub fn terminate(&self) {
@@ -80,8 +141,8 @@ impl Node {
         self.host.tell(if is_paused { &Order::Pause } else { &Order::Resume });
     }
 
-    /// Runs the setup if necessary, and then the servers. Both results describe how the node ended.
-    async fn live(self: &Rc<Node>) -> Result<String, String> {
+    /// Runs the setup if necessary, and then the servers. An error is that of the setup.
+    async fn live(self: &Rc<Node>) -> Result<Exit, String> {
         if !self.state.borrow().is_set_up {
             self.host.ask(&Order::Wipe).await?;
             for program in &self.recipe.setup {
@@ -91,14 +152,16 @@ impl Node {
             for (name, content) in self.recipe.files.clone() {
                 self.host.ask(&Order::Write(name, content)).await?;
             }
+            self.set_up_at.set(SystemTime::now());
         }
+
         let mut servers = JoinSet::new();
-        for program in self.recipe.servers.clone() {
+        for program in self.servers() {
             let node = Rc::clone(self);
             servers.spawn_local(async move {
                 let ended = node.run(&program, true, |line| node.log(line)).await;
-                let how = ended.err().unwrap_or_else(|| "exit status 0".to_owned());
-                format!("`{}` ended ({how})", program.name())
+                let how = ended.as_ref().err().map_or("exit status 0", String::as_str);
+                Exit { description: format!("`{}` ended ({how})", program.name()), is_failure: ended.is_err() }
             });
         }
         self.state.replace_with(|state| State {
@@ -107,9 +170,34 @@ impl Node {
             has_logged_ready: false,
             ..std::mem::take(state)
         });
-        let first = servers.join_next().await.and_then(Result::ok).unwrap_or_default();
+        let first = servers.join_next().await.and_then(Result::ok).ok_or("it has no server")?;
         while self.state.borrow().is_terminating && servers.join_next().await.is_some() {}
         Ok(first)
+    }
+
+    fn servers(&self) -> Vec<Program> {
+        let mut servers = self.recipe.servers.clone();
+        let other = match self.recorder.began.get() {
+            None => self.recipe.first_start.clone(),
+            Some(_) => self.upgrade.borrow().clone(),
+        };
+        if let Some(other) = other {
+            servers[0].words = other.words;
+        }
+        servers
+    }
+
+    /// Runs a program that ends by itself. An error has its last lines.
+    async fn run_until(&self, program: &Program, deadline: Instant) -> Reply {
+        let tail = RefCell::<Tail>::default();
+        let take = |line: &str| {
+            self.log.borrow_mut().push(line);
+            tail.borrow_mut().push(line);
+        };
+
+        let ended = timeout_at(deadline, self.run(program, false, take)).await;
+        let ended = ended.unwrap_or(Err("it still runs after `ready_ms`".to_owned()));
+        ended.map_err(|how| format!("failed ({how}){}", tail.borrow()))
     }
 
     /// Runs a program to its end, and passes on each line of its output. Some servers end when their input does, so
@@ -133,7 +221,14 @@ impl Node {
         reply
     }
 
+    /// Adds a line of Shakedown to the node's log.
+    fn mark(&self, text: &str) {
+        self.log.borrow_mut().push(&format!("[shakedown {:.3} s] {text}", self.recorder.now() as f64 / 1e9));
+    }
+
     fn log(&self, line: &str) {
+        self.log.borrow_mut().push(line);
+
         let mut state = self.state.borrow_mut();
         state.has_logged_ready |= matches!(&self.recipe.ready, Probe::Log(text) if line.contains(text));
         state.tail.push(line);
@@ -146,20 +241,62 @@ impl Node {
     }
 
     /// Handles the end of a node that no fault has killed.
-    fn exited(&self, end: &str) {
+    fn exited(&self, exit: &Exit) {
+        let end = &exit.description;
+        self.mark(end);
+        // A server may give up a disk that hangs.
+        if self.state.borrow().is_losing_power {
+            return;
+        }
+
         let (recorder, tail) = (&self.recorder, std::mem::take(&mut self.state.borrow_mut().tail));
+        let has_failed_syncs = self.state.borrow().has_failed_syncs;
         self.kill(false);
         if recorder.began.get().is_none() {
             return recorder
                 .abort(format!("{} did not start, or did not stay in the foreground: {end}{tail}", self.name()));
         }
         recorder.emit_text(self.position, "stopped", "message", end);
-        let is_excused =
-            recorder.error.get().is_some() || recorder.nemesis.borrow_mut().leave_grace(self.position, RESTART_MS);
-        if !is_excused && !recorder.nemesis.borrow_mut().gave_up(self.position, true) {
-            let sentence = format!("{} exited: {end}: {}", self.name(), tail.last());
-            recorder.findings.borrow_mut().push(Finding { name: "failure", claim: None, sentence, at: recorder.now() });
+        if self.excuses_exit(exit, has_failed_syncs) {
+            return;
         }
+
+        let sentence = format!("{} exited: {end}: {}", self.name(), tail.last());
+        // A signal can interrupt a sync on its way to the keeper, which it can't on a real disk.
+        let last_lines = tail.to_string().to_lowercase();
+        if self.recipe.has_sync_filter
+            && ["interrupted system call", "eintr"].iter().any(|text| last_lines.contains(text))
+        {
+            return recorder
+                .abort(format!("{sentence}. Faults of syncs need a server that repeats a sync after EINTR"));
+        }
+        recorder.findings.borrow_mut().push(Finding { name: "failure", claim: None, sentence, at: recorder.now() });
+    }
+
+    /// Tells the nemesis of an exit. Returns true if a fault or the policy for restarts allows it.
+    fn excuses_exit(&self, exit: &Exit, has_failed_syncs: bool) -> bool {
+        let mut nemesis = self.recorder.nemesis.borrow_mut();
+        if self.recorder.error.get().is_some()
+            || nemesis.leave_grace(self.position, RESTART_MS)
+            || nemesis.gave_up(self.position, true)
+            || self.is_damaged.get() && !exit.is_memory_error()
+        {
+            return true;
+        }
+
+        if has_failed_syncs {
+            nemesis.restart_after(self.position, RESTART_MS);
+            return true;
+        }
+
+        let restarts =
+            self.recipe.restart == Restart::Always || self.recipe.restart == Restart::OnFailure && exit.is_failure;
+        if restarts {
+            nemesis.restart_after(self.position, RESTART_MS);
+            self.must_come_back.set(true);
+            self.recorder.restarts.update(|restarts| restarts + 1);
+        }
+        restarts
     }
 
     async fn probe(&self, probe: &Probe) -> Reply {
@@ -186,8 +323,11 @@ impl Node {
 
     /// Probes until the node is ready, less often as time passes.
     pub async fn ready(&self, deadline: Instant) -> Reply {
+        // Each step has a limit of its own.
+        until(|| self.steps.are_done()).await;
+
         let began = Instant::now();
-        loop {
+        while !self.has_refused() {
             let Err(reason) = self.probe(&self.recipe.ready).await else { return Ok(()) };
             if Instant::now() > deadline {
                 return Err(format!(
@@ -198,17 +338,32 @@ impl Node {
             }
             sleep((began.elapsed() / 10).clamp(Duration::from_millis(10), LEADER_INTERVAL)).await;
         }
+        Ok(())
     }
 
-    /// Runs the commands that prepare the whole cluster.
-    pub async fn prepare(&self, deadline: Instant) -> Reply {
+    /// Prepares all nodes of this one's role.
+    pub async fn prepare(&self, migrations: &[Script], deadline: Instant) -> Reply {
+        if let Some(migrate) = &self.recipe.migrate {
+            for Script { source, sql } in migrations {
+                self.host.ask(&Order::Write("migration.sql".to_owned(), sql.clone())).await?;
+                self.run_until(migrate, deadline).await.map_err(|failed| format!("{source} {failed}"))?;
+            }
+        }
+
         for program in &self.recipe.prepare {
-            let tail = RefCell::<Tail>::default();
-            let ended = timeout_at(deadline, self.run(program, false, |line| tail.borrow_mut().push(line))).await;
-            let ended = ended.unwrap_or(Err("it still runs after `ready_ms`".to_owned()));
-            ended.map_err(|how| format!("`{}` of `prepare` failed ({how}){}", program.name(), tail.borrow()))?;
+            let ended = self.run_until(program, deadline).await;
+            ended.map_err(|failed| format!("`{}` of `prepare` {failed}", program.name()))?;
         }
         Ok(())
+    }
+
+    /// The output of the command `version`.
+    pub async fn version(&self) -> String {
+        let Some(program) = &self.recipe.version else { return "the system file has no `version`\n".to_owned() };
+        let text = RefCell::new(String::new());
+        _ = timeout(PROBE_LIMIT, self.run(program, false, |line| *text.borrow_mut() += &(shortened(line) + "\n")))
+            .await;
+        text.take()
     }
 
     /// Reports each change of the node's role, as the node itself sees it.

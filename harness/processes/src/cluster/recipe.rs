@@ -1,15 +1,23 @@
 //! The commands of one node, with their placeholders replaced and their programs found.
 
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::os::unix::process::CommandExt;
 use std::path::{Component, Path};
+use std::process::Command;
 
-use shakedown_engine::faults::Kind;
+use shakedown_engine::faults::{AnyFault, Kind};
 use shakedown_engine::installed::find_program;
 use shakedown_engine::spec::RunSpec;
 
+use super::clock;
 use super::keeper::protocol::Program;
-use super::{addresses, clock};
-use crate::definition::{self, Address, Definition, Placeholders, Table, Words};
+use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words};
 use crate::{included, plans};
+
+const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROXY"];
+/// The beginnings of the variables that configure the included servers and their tools.
+const SETTINGS: [&str; 5] = ["ETCD", "PG", "PSQL", "MYSQL_", "MARIADB_"];
 
 pub struct Recipe {
     pub setup: Vec<Program>,
@@ -19,7 +27,21 @@ pub struct Recipe {
     pub servers: Vec<Program>,
     pub ready: Probe,
     pub leader: Option<Probe>,
-    pub client: Program,
+    pub first_start: Option<Program>,
+    pub version: Option<Program>,
+    pub migrate: Option<Program>,
+    pub restart: Restart,
+    pub has_sync_filter: bool,
+    pub commands: BTreeMap<String, OwnCommand>,
+    /// `None` if clients do not talk to this node.
+    pub client: Option<Program>,
+}
+
+/// See [`definition::OwnCommand`].
+pub struct OwnCommand {
+    pub run: Option<Program>,
+    pub undo: Option<Program>,
+    pub start: Option<Program>,
 }
 
 pub enum Probe {
@@ -36,19 +58,61 @@ pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<
     if kinds.iter().any(|kind| clock::is_moved_by(kind.name())) {
         clock::library()?;
     }
-    let nodes: Vec<Address> =
-        spec.nodes.iter().enumerate().map(|(at, name)| addresses::isolated(at, name, Path::new("/"))).collect();
-    Recipe::of_all(definition, spec.mode, &nodes).map(drop)
+
+    if let Some(name) = spec.nodes.iter().find(|name| name.starts_with('-')) {
+        return Err(format!("a command would take the node {name} for an option"));
+    }
+    for fault in &spec.faults {
+        if let AnyFault::OwnCommand(planned) = &fault.fault
+            && definition.commands.get(&planned.name).is_none_or(|known| known.stops() != planned.stops)
+        {
+            return Err(format!("the system file has no command {:?} with stops = {}", planned.name, planned.stops));
+        }
+    }
+    Recipe::of_all(definition, spec.mode, &nowhere(spec.nodes), &Circumstances::default()).map(drop)
+}
+
+/// A command with the client's environment, for a program that runs without a cluster.
+pub fn outside(definition: &Definition, mode: &str, words: &[String]) -> Result<Command, String> {
+    let nodes = &nowhere(&definition.node_names(plans::usual_nodes(definition, mode)));
+    let own = definition.serving_role().among(nodes.len()).start;
+    let values = Placeholders { definition, mode, nodes, run: &Circumstances::default(), own };
+    let Program { words, env, directory, .. } = program(values, words, &definition.client.env, &definition.here)?;
+
+    let mut command = Command::new(&words[0]);
+    // Ctrl-C must not end it while it judges. It ends with its input.
+    command.args(&words[1..]).envs(env).current_dir(directory).process_group(0);
+    Ok(command)
+}
+
+/// Addresses at which nothing can listen.
+fn nowhere(names: &[String]) -> Vec<Address> {
+    let address = |name: &String| Address {
+        name: name.clone(),
+        host: Ipv4Addr::LOCALHOST,
+        ports: [0; 3],
+        directory: Path::new("/dev/null").join(name),
+    };
+    names.iter().map(address).collect()
 }
 
 impl Recipe {
-    pub fn of_all(definition: &Definition, mode: &str, nodes: &[Address]) -> Result<Vec<Recipe>, String> {
-        (0..nodes.len()).map(|own| Recipe::of(Placeholders { definition, mode, nodes, own })).collect()
+    pub fn of_all(
+        definition: &Definition,
+        mode: &str,
+        nodes: &[Address],
+        run: &Circumstances,
+    ) -> Result<Vec<Recipe>, String> {
+        (0..nodes.len()).map(|own| Recipe::of(Placeholders { definition, mode, nodes, run, own })).collect()
     }
 
     fn of(values: Placeholders<'_>) -> Result<Recipe, String> {
-        let (definition, address) = (values.definition, &values.nodes[values.own]);
-        let definition::Node { setup, files, start, sidecars, ready, leader, env } = definition.node(values.own);
+        let Placeholders { definition, nodes, own, .. } = values;
+        let address = &nodes[own];
+        let role = values.role();
+        let keys = role.keys(own - role.among(nodes.len()).start);
+        let definition::Node { setup, files, start, sidecars, ready, leader, env, .. } = keys;
+
         let env = env.unwrap_or_default();
         let on_node = |words: Words| program(values, &words, &env, &address.directory);
         let probe = |probe| match probe {
@@ -67,15 +131,34 @@ impl Recipe {
         {
             return Err(format!("the file {name:?} must have a plain path within the data directory"));
         }
+
+        let mut commands = BTreeMap::new();
+        for (name, command) in &definition.commands {
+            if command.role.as_ref().is_none_or(|own| *own == role.name) {
+                let [run, undo, start] =
+                    [&command.run, &command.undo, &command.start].map(|words| words.clone().map(on_node).transpose());
+                commands.insert(name.clone(), OwnCommand { run: run?, undo: undo?, start: start? });
+            }
+        }
+
+        let serves = definition.serving_role().name == role.name;
         // The servers come first, so that no client is built for a server that is missing.
         Ok(Recipe {
             servers: start.into_iter().chain(sidecars.unwrap_or_default()).map(on_node).collect::<Result<_, _>>()?,
             setup: setup.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
-            prepare: definition.prepare.iter().cloned().map(on_node).collect::<Result<_, _>>()?,
+            prepare: keys.prepare.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
             files,
             ready: ready.map_or(Ok(Probe::Port(address.ports[0])), probe)?,
             leader: leader.map(probe).transpose()?,
-            client: program(values, &definition.client.start, &definition.client.env, &definition.here)?,
+            first_start: keys.first_start.map(on_node).transpose()?,
+            version: keys.version.map(on_node).transpose()?,
+            migrate: if role.migrations.is_empty() { None } else { keys.migrate.map(on_node).transpose()? },
+            restart: keys.restart.unwrap_or_default(),
+            has_sync_filter: values.run.has_sync_faults,
+            commands,
+            client: serves
+                .then(|| program(values, &definition.client.start, &definition.client.env, &definition.here))
+                .transpose()?,
         })
     }
 }
@@ -87,15 +170,28 @@ fn table(values: Placeholders<'_>, table: &Table) -> Result<Table, String> {
 fn program(values: Placeholders<'_>, words: &[String], env: &Table, directory: &Path) -> Result<Program, String> {
     let mut words: Words = words.iter().map(|word| values.expand(word)).collect::<Result<_, _>>()?;
     let first = words.first_mut().ok_or("a command has no words")?;
-    *first = find(values.definition, first)?;
-    Ok(Program { words, env: table(values, env)?, directory: directory.to_owned() })
+    *first = find(values, first)?;
+    Ok(Program { words, env: table(values, env)?, unset: unset(values), directory: directory.to_owned() })
 }
 
-fn find(definition: &Definition, names: &str) -> Result<String, String> {
+/// The user's settings for other servers must not reach the included ones, and no proxy is reachable from a namespace.
+fn unset(values: Placeholders<'_>) -> Vec<String> {
+    let prefixes = match (values.role().is_included, values.run.is_exposed) {
+        (true, _) => [&PROXIES[..], &SETTINGS].concat(),
+        (false, false) => PROXIES.to_vec(),
+        (false, true) => Vec::new(),
+    };
+
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    names.filter(|name| prefixes.iter().any(|prefix| name.to_uppercase().starts_with(prefix))).collect()
+}
+
+fn find(values: Placeholders<'_>, names: &str) -> Result<String, String> {
+    let definition = values.definition;
     let installed =
         |name: &str| find_program(&if name.contains('/') { definition.here.join(name) } else { name.into() });
     let found = names.split('|').find_map(installed).map(Ok).or_else(|| included::client(names));
-    let advice = match &definition.install {
+    let advice = match &values.role().install {
         _ if names.contains(' ') => ". Write each argument as a word of its own".to_owned(),
         Some(install) => format!(". Install it: {install}"),
         None => String::new(),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use shakedown_engine::plan::offered;
 
-use super::Definition;
+use super::{Definition, Role};
 
 const BUILT_IN: [&str; 11] =
     ["name", "number", "host", "port", "port2", "port3", "dir", "nodes", "majority", "mode", "here"];
@@ -19,22 +19,49 @@ pub struct Address {
     pub directory: PathBuf,
 }
 
+/// The values that a run has for all nodes.
+#[derive(Default)]
+pub struct Circumstances {
+    pub password: String,
+    pub password_file: PathBuf,
+    /// True without namespaces, when all users of the machine can reach the nodes.
+    pub is_exposed: bool,
+    pub has_sync_faults: bool,
+}
+
+impl Circumstances {
+    fn value(&self, name: &str) -> Option<String> {
+        Some(match name {
+            "exposed_password" if !self.is_exposed => String::new(),
+            "password" | "exposed_password" => self.password.clone(),
+            "password_file" => self.password_file.display().to_string(),
+            "has_sync_faults" => self.has_sync_faults.to_string(),
+            _ => return None,
+        })
+    }
+}
+
 /// The values of the placeholders, as one node sees them.
 #[derive(Clone, Copy)]
 pub struct Placeholders<'a> {
     pub definition: &'a Definition,
     pub mode: &'a str,
     pub nodes: &'a [Address],
+    pub run: &'a Circumstances,
     pub own: usize,
 }
 
-impl Placeholders<'_> {
+impl<'a> Placeholders<'a> {
+    pub fn role(self) -> &'a Role {
+        self.definition.role_at(self.own)
+    }
+
     pub fn expand(self, text: &str) -> Result<String, String> {
         self.expand_within(text, &[])
     }
 
-    /// `open` has the variables and lists that are being expanded.
-    fn expand_within(self, mut text: &str, open: &[&str]) -> Result<String, String> {
+    /// `open` has the variables and lists that are being expanded, each with its node.
+    fn expand_within(self, mut text: &str, open: &[(&str, usize)]) -> Result<String, String> {
         let mut expanded = String::new();
         while let Some((before, rest)) = text.split_once('{') {
             expanded += before;
@@ -49,43 +76,66 @@ impl Placeholders<'_> {
         Ok(expanded + text)
     }
 
-    fn value(self, name: &str, open: &[&str]) -> Result<String, String> {
+    fn value(self, name: &str, open: &[(&str, usize)]) -> Result<String, String> {
         if let Some((node, name)) = name.split_once('.') {
-            let own = self.nodes.iter().position(|known| known.name == node);
-            let own = own.ok_or_else(|| format!("{{{node}.{name}}}: this run has no node {node}"))?;
+            let own =
+                self.position_of(node).ok_or_else(|| format!("{{{node}.{name}}}: this run has no node {node}"))?;
             return Placeholders { own, ..self }.value(name, open);
         }
+
         let node = &self.nodes[self.own];
+        let peers = self.role().among(self.nodes.len());
         Ok(match name {
             "name" => node.name.clone(),
-            "number" => (self.own + 1).to_string(),
+            "number" => (self.own - peers.start + 1).to_string(),
             "host" => node.host.to_string(),
             "port" => node.ports[0].to_string(),
             "port2" => node.ports[1].to_string(),
             "port3" => node.ports[2].to_string(),
             "dir" => node.directory.display().to_string(),
-            "nodes" => self.nodes.len().to_string(),
-            "majority" => (self.nodes.len() / 2 + 1).to_string(),
+            "nodes" => peers.len().to_string(),
+            "majority" => (peers.len() / 2 + 1).to_string(),
             "mode" => self.mode.to_owned(),
             "here" => self.definition.here.display().to_string(),
-            _ if open.contains(&name) => return Err(format!("{{{name}}} contains itself")),
-            _ => return self.defined(name, &[open, &[name]].concat()),
+            _ if open.contains(&(name, self.own)) => return Err(format!("{{{name}}} contains itself")),
+            _ => return self.defined(name, &[open, &[(name, self.own)]].concat()),
         })
     }
 
-    fn defined(self, name: &str, open: &[&str]) -> Result<String, String> {
-        let Definition { variables, lists, .. } = self.definition;
-        let variables =
-            || self.definition.mode(self.mode).into_iter().flat_map(|mode| &mode.variables).chain(variables);
-        if let Some((_, value)) = variables().find(|(known, _)| *known == name) {
-            return self.expand_within(value, open);
+    /// A role stands for its first node. Within a role, `n1` is that node too.
+    fn position_of(self, name: &str) -> Option<usize> {
+        let count = self.nodes.len();
+        if !self.definition.has_roles() {
+            return self.nodes.iter().position(|known| known.name == name);
         }
-        let Some(list) = lists.get(name) else {
+        if let Ok(role) = self.definition.role_named(name) {
+            return Some(role.among(count).start);
+        }
+
+        let of_own_role =
+            || self.role().among(count).nth(name.strip_prefix('n')?.parse::<usize>().ok()?.checked_sub(1)?);
+        self.definition.node_names(count).iter().position(|known| known == name).or_else(of_own_role)
+    }
+
+    fn defined(self, name: &str, open: &[(&str, usize)]) -> Result<String, String> {
+        let Definition { variables, lists, .. } = self.definition;
+        let role = self.role();
+        let of_mode = self.definition.mode(self.mode).map(|mode| &mode.variables);
+        let variables = || of_mode.into_iter().flatten().chain(&role.variables).chain(variables);
+
+        // The user's files may have a `password` of their own.
+        match (variables().find(|(known, _)| *known == name), self.run.value(name)) {
+            (variable, Some(value)) if variable.is_none() || role.is_included => return Ok(value),
+            (Some((_, value)), _) => return self.expand_within(value, open),
+            _ => {}
+        }
+
+        let Some(list) = role.lists.get(name).or(lists.get(name)) else {
             let defined = variables().map(|(name, _)| name).chain(lists.keys()).map(String::as_str);
             let offered = offered(name, &defined.chain(BUILT_IN).collect::<Vec<_>>());
             return Err(format!("the mode {} has no placeholder {{{name}}}; {offered}", self.mode));
         };
-        let members = (0..self.nodes.len()).filter(|node| !list.others || *node != self.own);
+        let members = role.among(self.nodes.len()).filter(|node| !list.others || *node != self.own);
         let items = members.map(|own| Placeholders { own, ..self }.expand_within(&list.each, open));
         Ok(items.collect::<Result<Vec<_>, _>>()?.join(list.join.as_deref().unwrap_or(",")))
     }
@@ -111,8 +161,9 @@ mod tests {
             ports: [n, n + 10, 0],
             directory: "/{a}".into(),
         };
-        Placeholders { definition: &toml::from_str(file).unwrap(), mode: "m", nodes: &[1, 2, 3].map(node), own: 1 }
-            .expand(text)
+        let definition = &Definition { roles: vec![Role::default()], ..toml::from_str(file).unwrap() };
+        let run = &Circumstances::default();
+        Placeholders { definition, mode: "m", nodes: &[1, 2, 3].map(node), run, own: 1 }.expand(text)
     }
 
     #[test]

@@ -1,15 +1,41 @@
 //! Decides whether a real run has tested enough to count as a pass.
 
+use std::collections::BTreeMap;
+
 use shakedown_checkers::{Operation, Outcome, Value};
+use shakedown_engine::faults::Kind;
 use shakedown_engine::runner::Execution;
-use shakedown_results::visible;
+use shakedown_results::{FaultRecord, visible};
 
 /// This many successes are enough even if they are less than a tenth, as when most transactions conflict.
 const ENOUGH: usize = 50;
 
+/// The effect of a power loss on a node with files.
+pub const SET_BACK: &str = "disks set back";
+
 /// The first reason why a run of servers shows too little.
-pub fn first(execution: &Execution) -> Option<String> {
-    few_succeeded(execution).or_else(|| ineffective(execution)).or_else(|| undisturbed(execution))
+pub fn first(execution: &Execution, workload: &str) -> Option<String> {
+    let of_operations = match workload {
+        crate::served::OWN => few_of_a_type(execution),
+        _ => few_succeeded(execution).or_else(|| ineffective(execution)),
+    };
+    of_operations.or_else(|| undisturbed(execution)).or_else(|| nothing_to_lose(execution))
+}
+
+/// Nothing says which of the user's own operations write, so each type must work. A refusal is an answer, but one
+/// operation must have done more.
+fn few_of_a_type(execution: &Execution) -> Option<String> {
+    let mut by_type: BTreeMap<&str, Vec<Operation<'_>>> = BTreeMap::new();
+    for operation in execution.history.operations().filter(|one| one.invoked_at() < Some(execution.phases.healed)) {
+        by_type.entry(operation.function()).or_default().push(operation);
+    }
+
+    by_type.into_iter().filter(|(_, all)| all.len() >= 10).find_map(|(kind, all)| {
+        let ok = all.iter().filter(|operation| operation.outcome() == Outcome::Ok).count();
+        let answered = ok + all.iter().filter(|operation| crate::served::was_refused(operation)).count();
+        (ok == 0 || 10 * answered < all.len() && answered < ENOUGH)
+            .then(|| format!("only {ok} of {} `{}` succeeded{}", all.len(), visible(kind), last_error(&all)))
+    })
 }
 
 fn few_succeeded(execution: &Execution) -> Option<String> {
@@ -36,9 +62,9 @@ fn ineffective(execution: &Execution) -> Option<String> {
         return Some(format!("no cas succeeded, so use the workload `registers`{}", last_error(&swaps)));
     }
 
-    // `echo` and `unique-ids` store nothing.
+    // `echo`, `unique-ids` and `lock` store nothing.
     let is_stateless =
-        execution.history.operations().any(|operation| matches!(operation.function(), "echo" | "generate"));
+        execution.history.operations().any(|operation| matches!(operation.function(), "echo" | "generate" | "hold"));
     let mut reads = execution.history.operations().filter(only_reads);
     if is_stateless || reads.any(|read| is_ok(&read) && has_found(&read)) {
         return None;
@@ -68,7 +94,7 @@ fn only_reads(operation: &Operation<'_>) -> bool {
     let is_read = |step: &Value| matches!(step, Value::List(step) if step.first() == Some(&Value::text("r")));
     match (operation.function(), operation.argument()) {
         ("txn", Value::List(steps)) => steps.iter().all(is_read),
-        (function, _) => matches!(function, "read" | "poll"),
+        (function, _) => matches!(function, "read" | "poll" | "dequeue"),
     }
 }
 
@@ -87,4 +113,14 @@ fn undisturbed(execution: &Execution) -> Option<String> {
         Some(_) => "changed nothing",
     };
     Some(format!("no fault took effect: {} {} {reason}", first.kind, first.description))
+}
+
+fn nothing_to_lose(execution: &Execution) -> Option<String> {
+    let is_power_loss = |fault: &&FaultRecord| fault.kind == Kind::PowerLoss.name() && fault.took_effect();
+    let mut losses = execution.faults.iter().filter(is_power_loss).peekable();
+    let first = losses.peek()?.targets.join(", ");
+
+    losses.all(|loss| !loss.effects.contains_key(SET_BACK)).then(|| {
+        format!("power-loss found no files in {{dir}} of {first}: keep the data there, or use power-loss:ROLE")
+    })
 }

@@ -1,5 +1,6 @@
 //! The steps of the [ending](shakedown_engine::ending) on real nodes, and the verdict on their recovery.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
@@ -38,12 +39,19 @@ impl Driver<'_> {
     async fn read_and_probe(&self, clients: Vec<JoinHandle<Inspector>>) -> Result<(), Error> {
         self.nodes.await_ready().await.map_err(|problem| self.outage(problem.to_string()))?;
         // Each request has a time limit.
-        let clients = try_join_all(clients).await?;
+        let mut clients = try_join_all(clients).await?;
+
+        let all = self.recorder.nodes.iter().enumerate();
+        let nodes: Arc<[String]> = all.filter(|(at, _)| self.nodes.serves(*at)).map(|(_, name)| name.clone()).collect();
+        if nodes.is_empty() {
+            return Err(self.outage("no node is left for the final reads".to_owned()));
+        }
+        clients.iter_mut().for_each(|client| client.nodes = Arc::clone(&nodes));
 
         let RunSpec { quiet_ms, recovery_ms, .. } = *self.spec;
         let Terms { ref state, convergence_ms, .. } = *self.terms;
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
-        let mut steps = HealedNodes { driver: self, clients, deadline: Instant::now(), problem: None };
+        let mut steps = HealedNodes { driver: self, nodes, clients, deadline: Instant::now(), problem: None };
         let mut ended = Ending { state: state.clone(), quiet_ms, convergence_ms }.perform(&mut steps).await;
 
         let unread = ended.unread.take();
@@ -74,6 +82,8 @@ impl Driver<'_> {
 
         let (claim, sentence) = match self.terms.recovery {
             Recovery::Claimed => (Some(Claim::Rule(RECOVERS)), problem.clone()),
+            _ if let Some(excuse) = self.nodes.excuse_for_outage() => return format!("{excuse}; {problem}").into(),
+            Recovery::Expected if self.nodes.has_lost_node() => (None, problem.clone()),
             Recovery::Expected if self.has_stopped_serving() => {
                 (None, format!("all nodes are ready, but no request succeeds any more: {problem}"))
             }
@@ -103,6 +113,7 @@ impl Driver<'_> {
 
 struct HealedNodes<'a> {
     driver: &'a Driver<'a>,
+    nodes: Arc<[String]>,
     clients: Vec<Inspector>,
     /// The end of the time for nodes and workloads that wait for convergence in their own way.
     deadline: Instant,
@@ -134,7 +145,7 @@ impl Steps for HealedNodes<'_> {
         join_all(self.clients.iter_mut().map(Inspector::read_round)).await;
 
         let mut clients: Vec<&mut ClientRun> = self.clients.iter_mut().map(|inspector| &mut inspector.client).collect();
-        self.driver.clients.finish_reading(&mut clients, &self.driver.recorder.nodes, self.deadline).await;
+        self.driver.clients.finish_reading(&mut clients, &self.nodes, self.deadline).await;
     }
 
     async fn probe(&mut self) -> bool {

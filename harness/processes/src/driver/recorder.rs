@@ -1,7 +1,7 @@
 //! The state that all tasks of a run share: its clock, its faults, and what has happened so far.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
@@ -48,6 +48,12 @@ pub struct Recorder {
     pub ended: Cell<Ended>,
     /// The indices of the operations that were repeated at another node.
     pub moved: RefCell<BTreeSet<u64>>,
+    /// The faults that did not do their work, each with the reason.
+    pub spoiled: RefCell<BTreeMap<u32, String>>,
+    /// The exits after which a server's policy has started it again.
+    pub restarts: Cell<u64>,
+    /// The nodes that have refused their damaged files.
+    pub refusals: Cell<u64>,
     client_count: u32,
     launched: Instant,
     monitor: Cell<Option<Monitor>>,
@@ -72,6 +78,9 @@ impl Recorder {
             step: Cell::new(0),
             ended: Cell::default(),
             moved: RefCell::default(),
+            spoiled: RefCell::default(),
+            restarts: Cell::new(0),
+            refusals: Cell::new(0),
             client_count: spec.clients.len() as u32,
             launched,
             monitor: Cell::new(Some(Monitor::start(launched))),
@@ -97,6 +106,10 @@ impl Recorder {
 
     pub fn abort(&self, error: String) {
         _ = self.error.set(error);
+    }
+
+    pub fn spoil(&self, fault: u32, reason: String) {
+        self.spoiled.borrow_mut().insert(fault, reason);
     }
 
     /// Runs the main task of a run. All other tasks end with it.
@@ -140,22 +153,24 @@ impl Recorder {
         self.phases.borrow_mut().healed = host_context::now();
     }
 
-    /// Adds an action to the trace or the history. Returns it if the cluster has to carry it out.
+    /// Adds a note to the history. Returns any other action, which the cluster has to carry out.
     fn record(&self, action: Action) -> Option<Action> {
-        let (node, events): (usize, &[&'static str]) = match action {
-            Action::Note { function, value } => {
-                self.clients.note(function, &value);
-                return None;
-            }
+        let Action::Note { function, value } = action else { return Some(action) };
+        self.clients.note(function, &value);
+        None
+    }
+
+    /// Adds an action on a process to the trace, when it is carried out.
+    pub fn trace_action(&self, action: &Action) {
+        let (node, events): (usize, &[&'static str]) = match *action {
             Action::Stop { node, loss: DiskLoss::Everything, .. } => (node, &["stopped", "wiped"]),
             Action::Stop { node, .. } => (node, &["stopped"]),
             Action::Terminate { node } => (node, &["terminated"]),
             Action::Start { node } => (node, &["started"]),
             Action::Pause { node, suspended } => (node, if suspended { &["paused"] } else { &["resumed"] }),
-            _ => return Some(action),
+            _ => return,
         };
         events.iter().for_each(|event| self.emit(node, event, Vec::new()));
-        Some(action)
     }
 
     /// The recording. An aborted run has the reason as its doubt.

@@ -138,7 +138,7 @@ fn create_node(network: &Rc<Network>, position: usize, launch: Launch, scratch: 
     words.extend(options.arguments.clone());
 
     let env = [("SHAKEDOWN_DATA_DIR".to_owned(), directory.display().to_string())].into();
-    Ok(Node::new(position, Rc::new(host), Program { words, env, directory }, Rc::clone(network)))
+    Ok(Node::new(position, Rc::new(host), Program { words, env, unset: Vec::new(), directory }, Rc::clone(network)))
 }
 
 struct MaelstromNodes<'a> {
@@ -164,6 +164,7 @@ impl Nodes for MaelstromNodes<'_> {
     }
 
     fn perform(&self, action: Action) {
+        self.network.recorder.trace_action(&action);
         match action {
             Action::Stop { node, .. } => self.nodes[node].kill(),
             // A pause may hold up the start until the faults end.

@@ -10,19 +10,20 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use rustix::fs::{AtFlags, statat};
+use shakedown_machine::unix::with_file_rights_of;
 
 pub struct Directory {
     pub path: PathBuf,
     handle: File,
     /// The server's user and group, if they differ from those of this program.
-    owner: Option<u32>,
+    pub owner: Option<u32>,
 }
 
 impl Directory {
     pub fn create(path: PathBuf, owner: Option<u32>) -> io::Result<Directory> {
         DirBuilder::new().mode(0o700).create(&path)?;
         let directory = Directory { handle: File::open(&path)?, path, owner };
-        directory.hand_over(&directory.path)?;
+        chown(&directory.path, owner, owner)?;
         Ok(directory)
     }
 
@@ -31,50 +32,48 @@ impl Directory {
         format!("/proc/self/fd/{}/{name}", self.handle.as_raw_fd()).into()
     }
 
-    /// Gives a file to the server's user.
-    pub fn hand_over(&self, file: &Path) -> io::Result<()> {
-        self.owner.map_or(Ok(()), |_| chown(file, self.owner, self.owner))
+    /// Every access to the content needs this, because the server's user may have put links there.
+    pub fn as_owner<T>(&self, access: impl FnOnce() -> T) -> T {
+        with_file_rights_of(self.owner, access)
     }
 
     /// Makes the content equal to that of `template`. A run changes few of a database's thousand files, and only
     /// those are copied again.
     pub fn reset_to(&self, template: &Listing) -> io::Result<()> {
-        self.reset(&self.path, template)
+        self.as_owner(|| reset(&self.path, template))
+    }
+}
+
+fn reset(copy: &Path, original: &Listing) -> io::Result<()> {
+    let handle = File::open(copy)?;
+    if !is_unchanged(&handle, ".".as_ref()) {
+        remove_additions(copy, original)?;
     }
 
-    fn reset(&self, copy: &Path, original: &Listing) -> io::Result<()> {
-        let handle = File::open(copy)?;
-        if !is_unchanged(&handle, ".".as_ref()) {
-            remove_additions(copy, original)?;
+    for name in &original.files {
+        if !is_unchanged(&handle, name) {
+            copy_file(&copy.join(name), &original.path.join(name))?;
         }
-
-        for name in &original.files {
-            if !is_unchanged(&handle, name) {
-                self.copy_file(&copy.join(name), &original.path.join(name))?;
-            }
-        }
-
-        for (name, original) in &original.directories {
-            let copy = copy.join(name);
-            if !copy.exists() {
-                fs::create_dir(&copy)?;
-                self.hand_over(&copy)?;
-            }
-            self.reset(&copy, original)?;
-        }
-
-        handle.set_modified(SystemTime::UNIX_EPOCH)
     }
 
-    fn copy_file(&self, copy: &Path, original: &Path) -> io::Result<()> {
-        // The copy may be missing. After any other error, `create_new` fails.
-        _ = fs::remove_file(copy);
-
-        let mut file = File::create_new(copy)?;
-        io::copy(&mut File::open(original)?, &mut file)?;
-        file.set_modified(SystemTime::UNIX_EPOCH)?;
-        self.hand_over(copy)
+    for (name, original) in &original.directories {
+        let copy = copy.join(name);
+        if !copy.exists() {
+            fs::create_dir(&copy)?;
+        }
+        reset(&copy, original)?;
     }
+
+    handle.set_modified(SystemTime::UNIX_EPOCH)
+}
+
+fn copy_file(copy: &Path, original: &Path) -> io::Result<()> {
+    // The copy may be missing. After any other error, `create_new` fails.
+    _ = fs::remove_file(copy);
+
+    let mut file = File::create_new(copy)?;
+    io::copy(&mut File::open(original)?, &mut file)?;
+    file.set_modified(SystemTime::UNIX_EPOCH)
 }
 
 /// The regular files and the subdirectories of a directory that no longer changes.

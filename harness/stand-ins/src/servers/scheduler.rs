@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, kill_process};
 use shakedown_engine::capture::unanswered_requests;
+use shakedown_machine::unix::with_file_rights_of;
 use shakedown_system::SeededRng;
 
 use super::connection::{Connection, MOST_OUTPUT};
@@ -57,6 +58,8 @@ pub struct Scheduler {
     listener: UnixListener,
     socket: PathBuf,
     log: PathBuf,
+    /// The owner of the socket and the log.
+    user: Option<u32>,
     forks_backends: bool,
     watchdog: Duration,
     rng: SeededRng,
@@ -81,11 +84,11 @@ impl Scheduler {
     /// Starts a server, and runs it until all its processes wait.
     pub fn start(launch: &Launch, data: &Directory, time: Time, rng: SeededRng, pid: Pid) -> io::Result<Scheduler> {
         for stale in [gate::SOCKET, launch.socket].iter().chain(launch.lock_files) {
-            _ = fs::remove_file(data.path.join(stale));
+            _ = data.as_owner(|| fs::remove_file(data.path.join(stale)));
         }
         let listener = listen(data)?;
         let log = data.path.join(LOG);
-        let output = File::create(&log)?;
+        let output = data.as_owner(|| File::create(&log))?;
         let child = (launch.installation.gated(&launch.installation.program, data)?)
             .args(&launch.arguments)
             .envs(["SHAKEDOWN_SCHEDULED"].iter().chain(launch.variables).map(|name| (name, "1")))
@@ -97,6 +100,7 @@ impl Scheduler {
             listener,
             socket: data.socket(launch.socket),
             log,
+            user: data.owner,
             forks_backends: launch.forks_backends,
             watchdog: launch.watchdog,
             rng,
@@ -150,7 +154,7 @@ impl Scheduler {
 
     /// Opens a connection, and lets the server accept it.
     pub fn connect(&mut self, id: u32) -> io::Result<()> {
-        self.connections.insert(id, Connection::open(&self.socket, self.first_pid)?);
+        self.connections.insert(id, with_file_rights_of(self.user, || Connection::open(&self.socket, self.first_pid))?);
         self.backlog.push_back(id);
         self.turn(self.first_pid, 0, Instant::now() + self.watchdog)
     }
@@ -307,7 +311,7 @@ impl Scheduler {
     }
 
     fn has_ended(&self) -> io::Error {
-        let log = fs::read(&self.log).unwrap_or_default();
+        let log = with_file_rights_of(self.user, || fs::read(&self.log)).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
         let last = lines[lines.len().saturating_sub(5)..].join(" | ");
@@ -332,8 +336,7 @@ impl Drop for Scheduler {
 fn listen(data: &Directory) -> io::Result<UnixListener> {
     let path = data.socket(gate::SOCKET);
     // The standard library offers the option only for streams.
-    let socket = UnixStream::from(OwnedFd::from(UnixListener::bind(&path)?));
+    let socket = UnixStream::from(OwnedFd::from(data.as_owner(|| UnixListener::bind(&path))?));
     socket.set_read_timeout(Some(Duration::from_millis(50)))?;
-    data.hand_over(&path)?;
     Ok(OwnedFd::from(socket).into())
 }

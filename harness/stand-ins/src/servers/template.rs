@@ -73,7 +73,7 @@ impl Template {
             return Ok(listing);
         }
 
-        let listing = Listing::read(&self.data.path)?;
+        let listing = self.data.as_owner(|| Listing::read(&self.data.path))?;
         Ok(self.listing.get_or_init(|| listing))
     }
 

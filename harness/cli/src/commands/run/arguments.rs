@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use indexmap::IndexSet;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::parse_shard;
 use shakedown_results::journal::MOST_SEEDS;
@@ -57,6 +58,9 @@ pub(in crate::commands) struct RunArguments {
     /// only one passing run for each system]
     #[arg(long, value_enum)]
     pub(in crate::commands) keep: Option<Keep>,
+    /// For real processes: pack the data directories of the nodes into each kept run
+    #[arg(long)]
+    pub(in crate::commands) keep_data: bool,
     /// Stop after N failing runs [default: 3 with --defect]
     #[arg(long, value_name = "N")]
     pub(in crate::commands) stop_after: Option<usize>,
@@ -117,15 +121,20 @@ impl RunArguments {
         parse_shard(text).map_err(|expected| CliError(format!("--shard {text:?}: {expected}")))
     }
 
-    /// Checks that some selected system has each required mark.
+    /// Checks that some selected system has each required mark. The marks of a real system are its `sometimes` rules.
     pub fn required_marks(&self, wanted: &[Selected<'_>]) -> Result<Vec<String>, CliError> {
         let modes = wanted.iter().flat_map(|(pairing, _)| &pairing.system().modes);
         let mut known: Vec<&str> = modes.flat_map(|mode| mode.marks).map(|(mark, _)| *mark).collect();
         known.sort_unstable();
         known.dedup();
-        match self.require_reach.iter().find(|mark| !known.contains(&mark.as_str())) {
-            Some(mark) => Err(unknown("mark", mark, &known)),
-            None => Ok(self.require_reach.clone()),
+        if let Some(mark) = self.require_reach.iter().find(|mark| !known.contains(&mark.as_str())) {
+            return Err(unknown("mark", mark, &known));
         }
+
+        let mut required = self.require_reach.clone();
+        let real = wanted.iter().filter(|(pairing, _)| pairing.is_real());
+        required
+            .extend(real.flat_map(|(pairing, _)| pairing.system().modes[0].marks).map(|(goal, _)| (*goal).to_owned()));
+        Ok(IndexSet::<String>::from_iter(required).into_iter().collect())
     }
 }

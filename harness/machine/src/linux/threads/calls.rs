@@ -16,6 +16,7 @@ use super::{
     Event, HAS_OTHERS, HERE, Here, Known, READY, SIMULATION, Wait, draw, here, take_turns, unsimulated, value_at,
 };
 use crate::ANSWERS;
+use crate::apart::Borrower;
 
 /// Real time for which a thread waits before others get their turns.
 static SHORT: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 50_000 };
@@ -126,6 +127,14 @@ struct Begin {
     argument: *mut c_void,
     here: Here,
     random: u64,
+    borrower: Option<Borrower>,
+}
+
+/// The same for a thread outside the simulation.
+struct BeginFree {
+    start: Start,
+    argument: *mut c_void,
+    borrower: Borrower,
 }
 
 /// # Safety
@@ -139,8 +148,20 @@ pub unsafe extern "C" fn pthread_create(
 ) -> c_int {
     type Create = unsafe extern "C" fn(*mut pthread_t, *const pthread_attr_t, Start, *mut c_void) -> c_int;
     let (Some(here), Some(answers)) = (here(), ANSWERS.get()) else {
-        // SAFETY: the call is passed on unchanged.
-        return unsafe { real!(c"pthread_create" as Create)(thread, attributes, start, argument) };
+        let Some(borrower) = Borrower::for_child(false) else {
+            // SAFETY: the call is passed on unchanged.
+            return unsafe { real!(c"pthread_create" as Create)(thread, attributes, start, argument) };
+        };
+
+        let begin = Box::into_raw(Box::new(BeginFree { start, argument, borrower }));
+        // SAFETY: the new thread takes over the box, unless there is none.
+        unsafe {
+            let error = real!(c"pthread_create" as Create)(thread, attributes, run_free_thread, begin.cast());
+            if error != 0 {
+                drop(Box::from_raw(begin));
+            }
+            return error;
+        }
     };
     if super::process().is_some_and(|process| process.admit_thread().is_err()) {
         return libc::EOPNOTSUPP;
@@ -160,7 +181,9 @@ pub unsafe extern "C" fn pthread_create(
         state.known.insert(id, Known { signal: Arc::clone(&signal), waits: READY, owner, handle: None, started });
         (id, draw(&mut state.random))
     };
-    let begin = Begin { start, argument, here: Here { threads: Arc::clone(&here.threads), id, signal }, random };
+    let borrower = Borrower::for_child(true);
+    let begin =
+        Begin { start, argument, here: Here { threads: Arc::clone(&here.threads), id, signal }, random, borrower };
     let begin = Box::into_raw(Box::new(begin));
     // SAFETY: the new thread takes over the box.
     let error = unsafe { real!(c"pthread_create" as Create)(thread, attributes, run_thread, begin.cast()) };
@@ -177,10 +200,19 @@ pub unsafe extern "C" fn pthread_create(
     0
 }
 
+unsafe extern "C" fn run_free_thread(begin: *mut c_void) -> *mut c_void {
+    // SAFETY: `pthread_create` above passes this box to one thread.
+    let BeginFree { start, argument, borrower } = *unsafe { Box::from_raw(begin.cast::<BeginFree>()) };
+    borrower.begin();
+    // SAFETY: the caller of `pthread_create` provides both.
+    unsafe { start(argument) }
+}
+
 /// Runs a thread of a simulation from its first turn.
 unsafe extern "C" fn run_thread(begin: *mut c_void) -> *mut c_void {
     // SAFETY: `pthread_create` above passes this box to one thread.
-    let Begin { start, argument, here, random } = *unsafe { Box::from_raw(begin.cast::<Begin>()) };
+    let Begin { start, argument, here, random, borrower } = *unsafe { Box::from_raw(begin.cast::<Begin>()) };
+    borrower.into_iter().for_each(Borrower::begin);
     // The C library drops the values of a thread in reverse order, so that the turn ends after those of the service.
     LAST_TURN.set(Some(LastTurn(here.clone())));
     HERE.set(Some(here.clone()));

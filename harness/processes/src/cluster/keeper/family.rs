@@ -22,15 +22,36 @@ pub fn kill_descendants(child: u32) {
     signal_below(child.cast_signed(), Signal::KILL);
 }
 
+pub fn descendants() -> Vec<i32> {
+    let mut family = vec![getpid().as_raw_pid()];
+    add_descendants(&mut family);
+    family.split_off(1)
+}
+
+/// True if every thread of every descendant has stopped or ended. Needs Linux.
+pub fn stand_still() -> bool {
+    let mut threads =
+        descendants().into_iter().flat_map(|pid| std::fs::read_dir(format!("/proc/{pid}/task"))).flatten();
+    threads.all(|thread| {
+        let status = thread.and_then(|thread| std::fs::read(thread.path().join("stat"))).unwrap_or_default();
+        String::from_utf8_lossy(&status)
+            .rsplit_once(") ")
+            .is_none_or(|(_, state)| state.starts_with(['T', 't', 'Z', 'X']))
+    })
+}
+
+fn add_descendants(family: &mut Vec<i32>) {
+    let all = parents();
+    while let Some((child, _)) = all.iter().find(|(child, parent)| family.contains(parent) && !family.contains(child)) {
+        family.push(*child);
+    }
+}
+
 fn signal_below(ancestor: i32, signal: Signal) -> bool {
     let mut family = vec![ancestor];
     loop {
-        let (all, known) = (parents(), family.len());
-        while let Some((child, _)) =
-            all.iter().find(|(child, parent)| family.contains(parent) && !family.contains(child))
-        {
-            family.push(*child);
-        }
+        let known = family.len();
+        add_descendants(&mut family);
         family[known..].iter().filter_map(|pid| Pid::from_raw(*pid)).for_each(|pid| _ = kill_process(pid, signal));
         // A process may have forked before it was stopped.
         if family.len() == known || signal != Signal::STOP {

@@ -8,6 +8,7 @@ use std::net::Ipv4Addr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
@@ -26,7 +27,9 @@ pub struct Site {
     pub hosts_file: Option<PathBuf>,
     /// True if the directory must support [`Order::Fill`].
     pub can_fill: bool,
-    /// The user of the host's processes, if it differs from the keeper's.
+    /// The place for the copy of [`Order::HoldSyncs`]. `None` if the syncs need no filter.
+    pub copy: Option<PathBuf>,
+    /// The user of the keeper and its processes, if it differs from the run's.
     pub user: Option<u32>,
 }
 
@@ -34,7 +37,15 @@ impl Site {
     /// A host without namespaces.
     pub fn plain(name: &str, directory: &Path) -> Site {
         let (name, directory) = (name.to_owned(), directory.to_owned());
-        Site { name, address: Ipv4Addr::LOCALHOST, directory, hosts_file: None, can_fill: false, user: None }
+        Site {
+            name,
+            address: Ipv4Addr::LOCALHOST,
+            directory,
+            hosts_file: None,
+            can_fill: false,
+            copy: None,
+            user: None,
+        }
     }
 }
 
@@ -43,6 +54,8 @@ pub struct Program {
     /// The path, and the arguments.
     pub words: Vec<String>,
     pub env: BTreeMap<String, String>,
+    /// The variables that it does not inherit.
+    pub unset: Vec<String>,
     pub directory: PathBuf,
 }
 
@@ -72,8 +85,43 @@ pub enum Order {
     Fill(bool),
     /// Tries whether a port of the host accepts connections.
     Connect(u16),
+    /// Begins or ends the fault with this number. The answer is the number of syncs that it has met.
+    Syncs(u32, Option<SyncFault>),
+    /// Copies the directory, and lets no sync return until the processes are killed.
+    HoldSyncs,
+    /// Kills all processes, and puts the copy in place. The answer is a [`PowerCut`].
+    CutPower,
+    /// The answer describes the damage.
+    Damage(Damage),
 }
 
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct SyncFault {
+    pub delay_ms: u64,
+    /// The probability of EIO.
+    pub failure: f64,
+    pub seed: u64,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct Damage {
+    /// The number of bits to flip. `None` cuts off the end of the file.
+    pub bits: Option<u32>,
+    pub seed: u64,
+    /// Files that have not changed since then are spared, such as the configuration.
+    pub since: SystemTime,
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum PowerCut {
+    SetBack,
+    NoFiles,
+    /// For this reason, the files stay as they are.
+    OnlyKilled(String),
+}
+
+/// A reply with the text that some orders return.
+pub type Answer = Result<String, String>;
 pub type Reply = Result<(), String>;
 
 pub fn send(mut socket: &UnixStream, message: &impl Serialize) -> io::Result<()> {

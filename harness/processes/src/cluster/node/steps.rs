@@ -1,0 +1,181 @@
+//! The work of faults on one node. Some steps take time, so each waits for those before it: a node must not start
+//! while its files are put back.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::time::Duration;
+
+use shakedown_engine::faults::DiskLoss;
+use shakedown_engine::nemesis::Action;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep};
+
+use super::Node;
+use crate::cluster::keeper::protocol::{Damage, Order, PowerCut};
+use crate::driver::doubts::SET_BACK;
+use crate::plans::HANG_MS;
+
+const UNDO_INTERVAL: Duration = Duration::from_millis(300);
+
+#[derive(Clone)]
+pub enum Step {
+    /// A start, a stop or SIGTERM.
+    Process(Action),
+    /// See [`Damage`].
+    Damage { fault: u32, bits: Option<u32>, seed: u64 },
+    /// Runs or undoes a command of the system file.
+    Command { fault: u32, name: String, begins: bool, stops: bool, limit: Duration },
+}
+
+/// In each queue, the first step is under way.
+#[derive(Default)]
+pub struct Steps {
+    of_process: Queue,
+    /// The commands beside a running server, which a kill may interrupt.
+    beside: Queue,
+}
+
+type Queue = Rc<RefCell<VecDeque<Step>>>;
+
+impl Steps {
+    pub fn are_done(&self) -> bool {
+        self.of_process.borrow().is_empty() && self.beside.borrow().is_empty()
+    }
+}
+
+impl Node {
+    pub fn enqueue(self: &Rc<Node>, step: Step) {
+        let queue = match step {
+            Step::Command { stops: false, .. } => &self.steps.beside,
+            _ => &self.steps.of_process,
+        };
+        queue.borrow_mut().push_back(step);
+        if queue.borrow().len() == 1 {
+            spawn_local(Rc::clone(self).take_steps(Rc::clone(queue)));
+        }
+    }
+
+    async fn take_steps(self: Rc<Node>, queue: Queue) {
+        loop {
+            let Some(step) = queue.borrow().front().cloned() else { return };
+            match step {
+                Step::Process(action) => self.act(&action).await,
+                Step::Damage { fault, bits, seed } => {
+                    self.damage(fault, Damage { bits, seed, since: self.set_up_at.get() }).await;
+                }
+                Step::Command { fault, name, begins: true, limit, .. } => self.command(fault, &name, limit).await,
+                Step::Command { fault, name, begins: false, limit, .. } => self.undo(fault, &name, limit).await,
+            }
+            queue.borrow_mut().pop_front();
+        }
+    }
+
+    async fn act(self: &Rc<Node>, action: &Action) {
+        match *action {
+            Action::Stop { loss: DiskLoss::Unsynced, fault, .. } => self.lose_power(fault).await,
+            Action::Stop { loss, .. } => self.kill(loss == DiskLoss::Everything),
+            Action::Terminate { .. } => self.terminate(),
+            _ => self.start(),
+        }
+        self.recorder.trace_action(action);
+    }
+
+    /// Adds a line to the log and to the pages.
+    fn announce(&self, text: &str) {
+        self.mark(text);
+        self.recorder.emit_text(self.position, "log", "message", format!("[shakedown] {text}"));
+    }
+
+    async fn lose_power(&self, fault: u32) {
+        // A setup counts as synced, and starts over if it is killed.
+        if !self.state.borrow().is_running {
+            return self.kill(false);
+        }
+
+        self.must_come_back.set(true);
+        self.state.borrow_mut().is_losing_power = true;
+        let cut = match self.host.ask(&Order::HoldSyncs).await {
+            Ok(()) => {
+                self.announce("the disk hangs: no sync returns, and nothing more becomes durable");
+                sleep(Duration::from_millis(HANG_MS)).await;
+                self.host
+                    .query(&Order::CutPower)
+                    .await
+                    .map(|cut| serde_json::from_str(&cut).expect("the keeper is this program"))
+            }
+            Err(reason) => Ok(PowerCut::OnlyKilled(reason)),
+        };
+        self.kill(false);
+
+        match cut {
+            Ok(PowerCut::SetBack) => self.count(fault, SET_BACK),
+            Ok(PowerCut::NoFiles) => {}
+            Ok(PowerCut::OnlyKilled(reason)) => {
+                self.recorder.spoil(fault, format!("power-loss was only a kill of {}: {reason}", self.name()))
+            }
+            Err(error) => self.recorder.abort(format!("power-loss could not put the files back: {error}")),
+        }
+    }
+
+    async fn damage(self: &Rc<Node>, fault: u32, damage: Damage) {
+        let node = self.position;
+        let was_running = self.state.borrow().incarnation.is_some();
+        if was_running {
+            self.act(&Action::Stop { node, loss: DiskLoss::Nothing, fault }).await;
+        }
+
+        match self.host.query(&Order::Damage(damage)).await {
+            Ok(description) => {
+                self.is_damaged.set(true);
+                self.announce(&description);
+                self.count(fault, "files damaged");
+            }
+            Err(reason) => self.announce(&format!("no file was damaged: {reason}")),
+        }
+
+        if was_running {
+            self.act(&Action::Start { node }).await;
+        }
+    }
+
+    async fn command(&self, fault: u32, name: &str, limit: Duration) {
+        let Some(command) = self.recipe.commands.get(name) else {
+            return self.recorder.abort(format!("the command {name} is not for the role of {}", self.name()));
+        };
+
+        self.announce(&format!("the command {name} runs"));
+        if let Some(program) = &command.run
+            && let Err(failed) = self.run_until(program, Instant::now() + limit).await
+        {
+            self.announce(&format!("the command {name} failed"));
+            return self.recorder.spoil(fault, format!("the command {name} {failed}"));
+        }
+
+        if command.start.is_some() {
+            self.upgrade.replace(command.start.clone());
+        }
+        self.count(fault, "commands run");
+    }
+
+    /// A command that failed may have done a part of its work, so it is undone too, but only with one attempt.
+    async fn undo(&self, fault: u32, name: &str, limit: Duration) {
+        let Some(program) = self.recipe.commands.get(name).and_then(|command| command.undo.as_ref()) else { return };
+        let deadline = Instant::now() + limit;
+
+        self.announce(&format!("the command {name} is undone"));
+        while let Err(failed) = self.run_until(program, deadline).await {
+            if self.recorder.spoiled.borrow().contains_key(&fault) {
+                return;
+            }
+            if Instant::now() + 2 * UNDO_INTERVAL > deadline {
+                return self.recorder.abort(format!("`undo` of the command {name} {failed}"));
+            }
+            sleep(UNDO_INTERVAL).await;
+        }
+    }
+
+    fn count(&self, fault: u32, effect: &str) {
+        self.recorder.nemesis.borrow_mut().count_effect(fault, effect, 1);
+    }
+}

@@ -1,0 +1,302 @@
+//! The servers of a system file as the driver's [`Nodes`].
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use shakedown_engine::faults::AnyFault;
+use shakedown_engine::nemesis::Action;
+use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::spec::RunSpec;
+use shakedown_system::Local;
+use tokio::task::{JoinSet, spawn_local};
+use tokio::time::{Instant, sleep};
+
+use super::addresses::Hosts;
+use super::clients::ClientPool;
+use super::clock::Clock;
+use super::evidence::Evidence;
+use super::keeper::protocol::{Order, Program, SyncFault};
+use super::node::{Node, Step};
+use super::recipe::Recipe;
+use super::router::Router;
+use crate::definition::{Definition, Role};
+use crate::driver::{Error, Nodes, Recorder};
+use crate::session::Transport;
+
+const SYNCS_FAILED: &str = "syncs failed";
+
+/// The nodes that have read a wrong clock, each with the time at which that clock was set again.
+pub type Misled = Vec<(usize, u64)>;
+
+pub struct Servers<'a> {
+    definition: &'a Definition,
+    spec: &'a RunSpec<'a>,
+    recorder: &'a Rc<Recorder>,
+    evidence: &'a Evidence,
+    pub misled: RefCell<Misled>,
+    nodes: Vec<Rc<Node>>,
+    has_lost_node: Cell<bool>,
+    /// Empty unless the plan moves a clock.
+    clocks: Vec<Clock>,
+    /// Each node whose disk is full, with the fault.
+    full: RefCell<BTreeSet<(usize, u32)>>,
+    router: Rc<Router>,
+    pool: Rc<ClientPool>,
+}
+
+impl<'a> Servers<'a> {
+    pub fn new(
+        definition: &'a Definition,
+        spec: &'a RunSpec<'a>,
+        recorder: &'a Rc<Recorder>,
+        hosts: &mut Hosts,
+        evidence: &'a Evidence,
+        moves_clocks: bool,
+    ) -> Result<Servers<'a>, Error> {
+        let (count, mut clocks) = (spec.nodes.len(), Vec::new());
+        let compared = spec.terms.map(|terms| definition.detecting_after(terms.policy.detect_ms));
+        let mut recipes = Recipe::of_all(
+            compared.as_ref().unwrap_or(definition),
+            spec.mode,
+            &hosts.addresses[..count],
+            &hosts.circumstances,
+        )?;
+        for (recipe, address) in recipes.iter_mut().zip(&hosts.addresses).filter(|_| moves_clocks) {
+            let clock = Clock::create(&address.directory.with_extension("clock"))?;
+            let variables = clock.variables()?;
+            recipe.servers.iter_mut().for_each(|server| server.env.extend(variables.clone()));
+            clocks.push(clock);
+        }
+
+        let programs =
+            recipes.iter().enumerate().filter_map(|(at, recipe)| Some((at, recipe.client.clone()?))).collect();
+        // A transaction on a new connection takes many round trips.
+        let rtt_ms = spec.deployment.rtt_ms.iter().map(|(.., rtt)| *rtt).max().unwrap_or(0);
+        let timeout = Duration::from_millis(
+            spec.terms.map_or(definition.client.timeout_ms + 10 * rtt_ms, |terms| terms.policy.timeout_ms),
+        );
+        let pool = Rc::new(ClientPool::new(
+            recorder,
+            spec,
+            &hosts.all[count..],
+            programs,
+            timeout,
+            definition.client.reconnects,
+        ));
+
+        let mut nodes = Vec::new();
+        for (at, recipe) in recipes.into_iter().enumerate() {
+            let log = evidence.add_node(&spec.nodes[at], &recipe)?;
+            nodes.push(Node::new(at, Rc::clone(&hosts.all[at]), recipe, Rc::clone(recorder), log));
+        }
+        let router = Router::start(recorder, spec, std::mem::take(&mut hosts.links))?;
+
+        Ok(Servers {
+            definition,
+            spec,
+            recorder,
+            evidence,
+            misled: RefCell::default(),
+            has_lost_node: Cell::new(false),
+            nodes,
+            clocks,
+            full: RefCell::default(),
+            router,
+            pool,
+        })
+    }
+
+    /// Ends the nodes, and packs their directories.
+    pub async fn keep_data(&self) -> Result<(), Error> {
+        self.nodes.iter().for_each(|node| node.kill(false));
+        for node in &self.nodes {
+            let words = ["tar", "-czf", "-", "."].map(str::to_owned).into();
+            let tar = Program { words, env: [].into(), ..node.recipe.servers[0].clone() };
+            let archive = self.evidence.file(&format!("{}.data.tar.gz", node.name()))?;
+            if let Err(error) = node.host.run_into(&tar, &archive).await {
+                writeln!(std::io::stderr(), "warning: `tar` could not pack all data of {}: {error}", node.name())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until all are ready, and prepares the cluster.
+    async fn start_servers(&self) -> Result<(), Error> {
+        let roles = &self.definition.roles;
+        for stage in 0..roles.len() {
+            try_join_all(roles.iter().filter(|role| role.stage == stage).map(|role| self.start_role(role))).await?;
+        }
+        self.nodes.iter().for_each(|node| _ = spawn_local(Rc::clone(node).watch_role()));
+        Ok(())
+    }
+
+    async fn start_role(&self, role: &Role) -> Result<(), Error> {
+        let all = &self.nodes[role.among(self.nodes.len())];
+        let version = all[0].version().await;
+        write!(self.evidence.versions()?, "\n# {}: {}\n{version}", all[0].name(), all[0].recipe.servers[0].words[0])?;
+
+        let deadline = Instant::now() + Duration::from_millis(self.definition.ready_ms);
+        let (first, followers) = all.split_at(usize::from(role.has_followers()));
+        for nodes in [first, followers] {
+            nodes.iter().for_each(Node::start);
+            for node in nodes {
+                node.ready(deadline).await?;
+            }
+        }
+        Ok(all[0].prepare(&role.migrations, deadline).await?)
+    }
+
+    async fn start_client_programs(&self) -> Result<(), Error> {
+        // One client goes first, so that a program which compiles at its start does so only once.
+        self.pool.prepare(0).await?;
+
+        let mut others = JoinSet::new();
+        for client in 1..self.spec.clients.len() as u32 {
+            let pool = Rc::clone(&self.pool);
+            others.spawn_local(async move { pool.prepare(client).await });
+        }
+        Ok(others.join_all().await.into_iter().collect::<Result<(), _>>()?)
+    }
+
+    /// Begins or ends a fault on one host, for the kinds whose work depends on their parameters.
+    fn inject(&self, host: usize, fault: u32, begins: bool) {
+        let planned = self.spec.faults.iter().find(|planned| planned.id == fault).expect("the plan has the fault");
+        let seed = planned.seed;
+        let harmless = SyncFault { delay_ms: 0, failure: 0.0, seed };
+
+        match &planned.fault {
+            AnyFault::DiskFull(_) => self.fill(host, fault, begins),
+            AnyFault::SlowSync(slow) => {
+                let slow = SyncFault { delay_ms: slow.by_ms, ..harmless };
+                self.disturb_syncs(host, fault, begins.then_some(slow), "syncs delayed");
+            }
+            AnyFault::FailingSync(failing) => {
+                let failing = SyncFault { failure: failing.probability, ..harmless };
+                self.disturb_syncs(host, fault, begins.then_some(failing), SYNCS_FAILED);
+            }
+            AnyFault::Rot(rot) if begins => {
+                self.nodes[host].enqueue(Step::Damage { fault, bits: Some(rot.bits), seed })
+            }
+            AnyFault::Truncate(_) if begins => self.nodes[host].enqueue(Step::Damage { fault, bits: None, seed }),
+            AnyFault::PauseClients(_) => self.pool.pause(host - self.nodes.len(), fault, begins),
+            AnyFault::OwnCommand(command) => {
+                let limit = Duration::from_millis(self.definition.ready_ms);
+                self.nodes[host].enqueue(Step::Command {
+                    fault,
+                    name: command.name.clone(),
+                    begins,
+                    stops: command.stops,
+                    limit,
+                });
+            }
+            _ => {}
+        }
+    }
+
+    /// The first answer counts no sync. It only tells the nemesis that the fault may explain an exit.
+    fn disturb_syncs(&self, node: usize, fault: u32, what: Option<SyncFault>, effect: &'static str) {
+        let server = Rc::clone(&self.nodes[node]);
+        let answer = server.host.query(&Order::Syncs(fault, what));
+        let recorder = Rc::clone(self.recorder);
+        spawn_local(async move {
+            let count = answer.await.ok().and_then(|count| count.parse().ok()).unwrap_or(0);
+            recorder.nemesis.borrow_mut().count_disk_effect(node, fault, effect, count);
+            if effect == SYNCS_FAILED && count > 0 {
+                server.note_failed_syncs();
+            }
+        });
+    }
+
+    fn fill(&self, node: usize, fault: u32, begins: bool) {
+        let mut full = self.full.borrow_mut();
+        _ = if begins { full.insert((node, fault)) } else { full.remove(&(node, fault)) };
+        let done = self.nodes[node].host.ask(&Order::Fill(full.iter().any(|(known, _)| *known == node)));
+        let recorder = Rc::clone(self.recorder);
+        spawn_local(async move {
+            match done.await {
+                Ok(()) => recorder.nemesis.borrow_mut().count_disk_effect(node, fault, "disks filled", begins.into()),
+                Err(error) => recorder.abort(format!("the fault `full` failed: {error}")),
+            }
+        });
+    }
+}
+
+impl Nodes for Servers<'_> {
+    fn start(&self) -> Local<'_, Result<(), Error>> {
+        Box::pin(async {
+            self.start_servers().await?;
+            self.start_client_programs().await
+        })
+    }
+
+    fn transport(&self) -> Rc<dyn Transport> {
+        self.pool.clone()
+    }
+
+    fn perform(&self, action: Action) {
+        match action {
+            Action::Stop { node, .. } | Action::Terminate { node } | Action::Start { node } => {
+                self.nodes[node].enqueue(Step::Process(action));
+            }
+            Action::Pause { node, suspended } => {
+                self.nodes[node].pause(suspended);
+                self.recorder.trace_action(&action);
+            }
+            Action::Disk { node, fault: (fault, _), what } => self.inject(node, fault, what.is_some()),
+            Action::Real { host, fault, begins } => self.inject(host, fault, begins),
+            Action::MoveClock { node, by } => {
+                let misled = self.clocks[node].has_misled().then_some((node, self.recorder.step.get() * MILLISECOND));
+                self.misled.borrow_mut().extend(misled);
+                self.clocks[node].move_by(by).unwrap_or_else(|error| self.recorder.abort(error.to_string()));
+            }
+            other => self.recorder.abort(format!("real processes do not support {other:?}")),
+        }
+    }
+
+    fn deliver(&self) {
+        self.router.flush();
+    }
+
+    /// Each process of the client program belongs to one node. Under an open load, clients change their node.
+    fn beyond_session_of(&self, client: u32) -> Vec<String> {
+        let mut nodes = self.spec.nodes.to_vec();
+        if !self.spec.deployment.open_load {
+            nodes.remove(self.pool.home(client));
+        }
+        nodes
+    }
+
+    fn serves(&self, node: usize) -> bool {
+        self.nodes[node].recipe.client.is_some() && !self.nodes[node].has_refused()
+    }
+
+    fn has_lost_node(&self) -> bool {
+        self.has_lost_node.get()
+    }
+
+    fn excuse_for_outage(&self) -> Option<String> {
+        let damaged = self.nodes.iter().find(|node| node.has_refused())?;
+        Some(format!("{} refused to run on its damaged files", damaged.name()))
+    }
+
+    fn await_ready(&self) -> Local<'_, Result<(), Error>> {
+        Box::pin(async {
+            let deadline = Instant::now() + Duration::from_millis(self.spec.recovery_ms);
+            for node in &self.nodes {
+                let readiness = node.ready(deadline).await;
+                self.has_lost_node.set(readiness.is_err() && node.must_come_back.get());
+                readiness.map_err(|problem| format!("after the faults, {problem}"))?;
+                self.recorder.refusals.update(|count| count + u64::from(node.has_refused()));
+            }
+            Ok(())
+        })
+    }
+
+    fn settle(&self, _: Instant) -> Local<'_, ()> {
+        Box::pin(sleep(Duration::from_millis(self.spec.quiet_ms)))
+    }
+}

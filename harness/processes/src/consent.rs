@@ -1,0 +1,163 @@
+//! Decides which programs a stored plan may start. A plan from somebody else must not choose them.
+//!
+//! Whatever the user names on the command line is noted in the user's cache. Nothing in or beside a plan can prove
+//! that, because whoever sends the plan can send those files too.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use clap::Args;
+use shakedown_engine::catalogue::Pairing;
+use shakedown_engine::plan::Plan;
+use shakedown_engine::shell::quoted;
+use shakedown_engine::spec::{Origin, RunSpec};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::definition::Definition;
+use crate::included::{INCLUDED, cache};
+
+// The options with which the user names the programs of a plan.
+#[derive(Args, Default)]
+#[allow(missing_docs, reason = "a doc comment would replace the help text of its command")]
+pub struct Programs {
+    /// For a plan of real processes: its system file, if that is not your own
+    #[arg(long, value_name = "FILE", conflicts_with = "bin")]
+    system: Option<String>,
+    /// For a plan of Maelstrom's nodes: their program, if you have not tested it yourself
+    #[arg(long, value_name = "FILE")]
+    bin: Option<PathBuf>,
+    /// Arguments for --bin
+    #[arg(last = true, requires = "bin")]
+    arguments: Vec<String>,
+}
+
+impl Programs {
+    /// The pairings for the plan in `file`; none for a simulated plan.
+    ///
+    /// # Errors
+    /// If the user has not named its programs, or their description is invalid.
+    pub fn pairings(&self, plan: &Plan, file: &Path) -> Result<Vec<Box<dyn Pairing>>, String> {
+        #[cfg(unix)]
+        if let Some(test) = crate::maelstrom::Maelstrom::of(plan) {
+            return Ok(vec![Box::new(self.of_maelstrom(test?)?)]);
+        }
+        if self.bin.is_some() {
+            return Err("--bin is for a plan of Maelstrom's nodes".to_owned());
+        }
+
+        match (RunSpec::decode(plan).map_err(|error| error.to_string())?.origin, &self.system) {
+            (None, None) => Ok(Vec::new()),
+            (None, Some(_)) => Err("--system is for a plan of real processes".to_owned()),
+            (Some(origin), Some(system)) => Definition::named(Origin { system: system.clone(), ..origin })?.pairings(),
+            (Some(origin), None) => {
+                Definition::load(Origin { system: locate(&origin.system, file)?, ..origin })?.pairings()
+            }
+        }
+    }
+
+    #[cfg(unix)]
+    fn of_maelstrom(&self, mut test: crate::maelstrom::Maelstrom) -> Result<crate::maelstrom::Maelstrom, String> {
+        if let Some(bin) = &self.bin {
+            test.set_program(std::path::absolute(bin).map_err(|error| error.to_string())?, self.arguments.clone());
+            test.note_consent();
+        } else if !is_noted(&test.program_options()) {
+            let options = test.program_options();
+            return Err(format!(
+                "the plan would run a program that you have not named. If you trust it, add: {options}"
+            ));
+        }
+        Ok(test)
+    }
+}
+
+impl Definition {
+    /// Like [`Definition::load`], for a system that the user has named. Its plans may start it from now on.
+    #[doc(hidden)]
+    pub fn named(origin: Origin) -> Result<Definition, String> {
+        let definition = Definition::load(origin)?;
+        if let Some(file) = identity(Path::new(&definition.origin.system))
+            && !is_included(&definition.origin.system)
+        {
+            note(&file);
+        }
+        Ok(definition)
+    }
+}
+
+fn is_included(system: &str) -> bool {
+    INCLUDED.iter().any(|(name, _)| *name == system)
+}
+
+/// Looks in the current directory, and then from the plan upwards. There, only a file counts that the user has named.
+fn locate(system: &str, plan: &Path) -> Result<String, String> {
+    if is_included(system) || is_own_below_here(Path::new(system), plan) {
+        return Ok(system.to_owned());
+    }
+
+    let plan = std::path::absolute(plan).unwrap_or_default();
+    let folders = [Path::new("")].into_iter().chain(plan.ancestors());
+    let found: Vec<PathBuf> = folders.map(|folder| folder.join(system)).filter(|file| file.is_file()).collect();
+    let is_named = |file: &&PathBuf| identity(file).is_some_and(|file| is_noted(&file));
+
+    match (found.iter().find(is_named), found.first()) {
+        (Some(named), _) => Ok(named.display().to_string()),
+        (None, Some(other)) => Err(refusal(other.display().to_string())),
+        (None, None) => Err(format!("its system file {system} is not here; name it with --system FILE")),
+    }
+}
+
+fn refusal(system: String) -> String {
+    let option = format!("--system {}", quoted(&system));
+    let definition = Definition::load(Origin { system, claims: Vec::new() });
+    let start = definition.ok().and_then(|definition| definition.roles[0].keys(0).start);
+    let example = start.map(|words| format!(", such as `{}`", words.join(" "))).unwrap_or_default();
+    format!(
+        "the plan would run the commands of a file that you have not named{example}. Read it, and then add: {option}"
+    )
+}
+
+/// A file in the directory of a stored run has arrived with that run, even if the user has unpacked it.
+fn is_own_below_here(file: &Path, plan: &Path) -> bool {
+    let (Ok(file), Ok(here)) = (file.canonicalize(), env::current_dir()) else { return false };
+    let run = plan.with_file_name("verdict.json").canonicalize();
+    let is_in_run = run.is_ok_and(|verdict| verdict.parent().is_some_and(|run| file.starts_with(run)));
+
+    file.starts_with(here) && file.extension().is_some_and(|ending| ending == "toml") && is_own(&file) && !is_in_run
+}
+
+/// The path with its owner, since another user may later put a file in a shared place.
+fn identity(file: &Path) -> Option<String> {
+    Some(format!("{} of user {}", file.canonicalize().ok()?.display(), owner(file)?))
+}
+
+fn is_own(file: &Path) -> bool {
+    cfg_select! {
+        unix => { owner(file) == Some(rustix::process::geteuid().as_raw()) }
+        _ => { file.exists() }
+    }
+}
+
+fn owner(file: &Path) -> Option<u32> {
+    cfg_select! {
+        unix => { Some(std::os::unix::fs::MetadataExt::uid(&file.metadata().ok()?)) }
+        _ => { file.exists().then_some(0) }
+    }
+}
+
+fn place_of(named: &str) -> Option<PathBuf> {
+    Some(cache().ok()?.join(format!("named/{:016x}", xxh3_64(named.as_bytes()))))
+}
+
+/// Without a cache, the user has to name the program again.
+pub fn note(named: &str) {
+    if let Some(place) = place_of(named)
+        && !is_noted(named)
+    {
+        _ = fs::create_dir_all(place.with_file_name("")).and_then(|()| fs::write(place, named));
+    }
+}
+
+/// The hash only finds the note. Anybody could build a text with the same one.
+fn is_noted(named: &str) -> bool {
+    place_of(named).is_some_and(|place| fs::read_to_string(place).is_ok_and(|noted| noted == named))
+}

@@ -1,0 +1,96 @@
+//! The faults that a system file or `--faults` names: `kill`, `kill:db`, or one of the file's `[commands]`.
+
+use serde::Deserialize;
+use shakedown_engine::faults::{Group, Kind, Runner, Tag};
+
+use super::{Definition, Role, Words, check_name, position};
+
+/// The faults of the network that can single out a node.
+const AIMED: [Kind; 4] = [Kind::Partition, Kind::OneWay, Kind::Flapping, Kind::SlowLink];
+
+/// A fault of the user's.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct OwnCommand {
+    pub role: Option<String>,
+    pub run: Option<Words>,
+    pub undo: Option<Words>,
+    stops: bool,
+    /// The command of the server from then on.
+    pub start: Option<Words>,
+}
+
+impl OwnCommand {
+    pub fn stops(&self) -> bool {
+        self.stops || self.start.is_some()
+    }
+}
+
+/// An entry of a list of faults.
+#[derive(Clone, Copy)]
+pub struct Choice<'a> {
+    pub kind: Kind,
+    /// `None` for any nodes.
+    pub role: Option<&'a Role>,
+    pub command: Option<(&'a String, &'a OwnCommand)>,
+}
+
+impl From<Kind> for Choice<'_> {
+    fn from(kind: Kind) -> Self {
+        Choice { kind, role: None, command: None }
+    }
+}
+
+impl Definition {
+    /// The meaning of an entry. `command` stands for all commands.
+    pub(crate) fn choices(&self, entry: &str) -> Result<Vec<Choice<'_>>, String> {
+        let (name, role) = entry.split_once(':').map_or((entry, None), |(name, role)| (name, Some(role)));
+        let resolve = |role: Option<&str>| role.map(|name| self.role_named(name)).transpose();
+
+        let mut commands = Vec::new();
+        for command in self.commands.iter().filter(|(known, _)| name == *known || name == Kind::OwnCommand.name()) {
+            let own = command.1.role.as_deref();
+            if role.zip(own).is_some_and(|(role, own)| role != own) {
+                return Err(format!("{entry}: the command {} has another `role`", command.0));
+            }
+            commands.push(Choice { kind: Kind::OwnCommand, role: resolve(role.or(own))?, command: Some(command) });
+        }
+        if !commands.is_empty() {
+            return Ok(commands);
+        }
+
+        let mut kinds = Kind::of(Runner::Processes);
+        kinds.retain(|kind| *kind != Kind::OwnCommand);
+        let names: Vec<&str> =
+            Kind::names(&kinds).into_iter().chain(self.commands.keys().map(String::as_str)).collect();
+        let kind = kinds[position("fault of real processes", name, &names)?];
+
+        if role.is_some() && matches!(kind.group(), Group::Network | Group::Clients) && !AIMED.contains(&kind) {
+            return Err(format!("{entry}: {kind} can't aim at a role"));
+        }
+        // A minority of all nodes could be the majority of a role.
+        if role.is_none() && self.has_roles() && kind.has(Tag::Damages) {
+            return Ok(self.roles.iter().map(|role| Choice { role: Some(role), ..kind.into() }).collect());
+        }
+        Ok(vec![Choice { kind, role: resolve(role)?, command: None }])
+    }
+
+    pub(super) fn validate_commands(&self) -> Result<(), String> {
+        for (name, command) in &self.commands {
+            check_name(name)?;
+            self.choices(name)?;
+
+            let problem = if Kind::named(name).is_some_and(|kind| kind.runs_in(Runner::Processes)) {
+                "has the name of a built-in fault"
+            } else if command.run.is_none() && command.start.is_none() {
+                "lacks `run` or `start`"
+            } else if command.role.is_none() && self.roles.len() > 1 {
+                "lacks the `role` on whose nodes it runs"
+            } else {
+                continue;
+            };
+            return Err(format!("the command {name} {problem}"));
+        }
+        Ok(())
+    }
+}

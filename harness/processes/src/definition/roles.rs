@@ -1,0 +1,279 @@
+//! The kinds of nodes in a system file: `[roles.NAME]`, or `[node]` alone.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use serde::Deserialize;
+use shakedown_engine::migrations::{self, Script};
+
+use super::{Definition, List, MOST_NODES, Table, Words, position};
+use crate::included::INCLUDED;
+use crate::plans::Origin;
+
+/// The keys of `[node]`, `[follower]` or a role.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Node {
+    pub setup: Option<Vec<Words>>,
+    pub files: Option<Table>,
+    pub start: Option<Words>,
+    pub first_start: Option<Words>,
+    pub sidecars: Option<Vec<Words>>,
+    pub ready: Option<Probe>,
+    pub leader: Option<Probe>,
+    pub env: Option<Table>,
+    pub version: Option<Words>,
+    pub restart: Option<Restart>,
+    pub prepare: Option<Vec<Words>>,
+    /// The command that runs the file `migration.sql`.
+    pub migrate: Option<Words>,
+
+    // Only roles have these.
+    count: Option<usize>,
+    after: Option<Vec<String>>,
+    include: Option<String>,
+    migrations: Option<String>,
+    variables: Option<Table>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Probe {
+    pub log: Option<String>,
+    pub command: Option<Words>,
+    pub output: Option<String>,
+}
+
+/// The exits after which a server starts again, as under systemd.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Restart {
+    #[default]
+    #[serde(alias = "no")]
+    Never,
+    OnFailure,
+    Always,
+}
+
+impl Node {
+    /// Takes the missing keys from `usual`.
+    fn or(self, usual: Node) -> Node {
+        Node {
+            setup: self.setup.or(usual.setup),
+            files: self.files.or(usual.files),
+            start: self.start.or(usual.start),
+            first_start: self.first_start.or(usual.first_start),
+            sidecars: self.sidecars.or(usual.sidecars),
+            ready: self.ready.or(usual.ready),
+            leader: self.leader.or(usual.leader),
+            env: self.env.or(usual.env),
+            version: self.version.or(usual.version),
+            restart: self.restart.or(usual.restart),
+            prepare: self.prepare.or(usual.prepare),
+            migrate: self.migrate.or(usual.migrate),
+            ..self
+        }
+    }
+
+    fn has_keys_of_role(&self) -> bool {
+        self.count.is_some()
+            || self.after.is_some()
+            || self.include.is_some()
+            || self.migrations.is_some()
+            || self.variables.is_some()
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Role {
+    pub name: String,
+    /// The positions of its nodes. `None` for all.
+    positions: Option<Range<usize>>,
+    /// The roles of a stage start when those of all earlier ones are ready.
+    pub stage: usize,
+    node: Node,
+    follower: Option<Node>,
+    pub migrations: Vec<Script>,
+    pub refuses_root: bool,
+    pub is_included: bool,
+    pub install: Option<String>,
+    pub(super) variables: Table,
+    pub(super) lists: BTreeMap<String, List>,
+}
+
+impl Role {
+    /// The positions of its nodes in a run with this many.
+    pub fn among(&self, nodes: usize) -> Range<usize> {
+        self.positions.clone().unwrap_or(0..nodes)
+    }
+
+    /// True if its first node must be ready before the others start.
+    pub fn has_followers(&self) -> bool {
+        self.follower.is_some()
+    }
+
+    /// The keys of one of its nodes, from 0.
+    pub fn keys(&self, nth: usize) -> Node {
+        match nth {
+            0 => self.node.clone(),
+            _ => self.follower.clone().unwrap_or_default().or(Node { first_start: None, ..self.node.clone() }),
+        }
+    }
+
+    fn included(server: &str, mut table: Node, count: usize) -> Result<Role, String> {
+        position("included server", server, &INCLUDED.map(|(name, _)| name))?;
+        let mut file = Definition::load(Origin { system: server.to_owned(), claims: Vec::new() })?;
+        if count > 1 && !(file.least_nodes..=file.most_nodes).contains(&count) {
+            return Err(format!("{server} can't run on {count} nodes"));
+        }
+
+        let mut role = file.roles.remove(0);
+        role.lists = file.lists;
+        role.variables = file.variables;
+        role.variables.extend(file.as_role.variables.take().unwrap_or_default());
+
+        let alone = if count == 1 { file.as_role } else { Node::default() };
+        let usual = alone.or(Node { leader: None, ..role.node });
+        if let Some(follower) = &mut role.follower {
+            follower.start = table.start.clone().or(follower.start.take());
+            follower.ready = table.ready.clone().or(follower.ready.take());
+            follower.files.iter_mut().for_each(|files| files.extend(table.files.clone().unwrap_or_default()));
+        }
+
+        // The server needs its own files, variables and preparation in any case.
+        table.files = joined(usual.files.clone(), table.files);
+        table.env = joined(usual.env.clone(), table.env);
+        table.prepare = joined(usual.prepare.clone(), table.prepare);
+        Ok(Role { node: table.or(usual), ..role })
+    }
+}
+
+fn joined<C: IntoIterator + FromIterator<C::Item>>(first: Option<C>, second: Option<C>) -> Option<C> {
+    Some(first.into_iter().chain(second).flatten().collect())
+}
+
+impl Definition {
+    pub(crate) fn has_roles(&self) -> bool {
+        !self.role_tables.is_empty()
+    }
+
+    /// The role of the node at a position.
+    pub(crate) fn role_at(&self, node: usize) -> &Role {
+        self.roles.iter().find(|role| role.among(usize::MAX).contains(&node)).expect("the roles cover all nodes")
+    }
+
+    pub(crate) fn role_named(&self, name: &str) -> Result<&Role, String> {
+        if !self.has_roles() {
+            return Err(format!("there is no role {name:?}: the file has no [roles]"));
+        }
+        let names: Vec<&str> = self.roles.iter().map(|role| role.name.as_str()).collect();
+        position("role", name, &names).map(|at| &self.roles[at])
+    }
+
+    /// The role that clients talk to.
+    pub(crate) fn serving_role(&self) -> &Role {
+        self.roles.iter().find(|role| Some(&role.name) == self.client.role.as_ref()).unwrap_or(&self.roles[0])
+    }
+
+    /// `n1` and `n2`, or with roles `db`, `app1` and `app2`.
+    pub(crate) fn node_names(&self, nodes: usize) -> Vec<String> {
+        let name = |at: usize| match self.role_at(at) {
+            Role { positions: None, .. } => format!("n{}", at + 1),
+            Role { name, positions: Some(all), .. } if all.len() == 1 => name.clone(),
+            Role { name, positions: Some(all), .. } => format!("{name}{}", at - all.start + 1),
+        };
+        (0..nodes).map(name).collect()
+    }
+
+    pub(super) fn resolve_roles(&mut self, is_included: bool) -> Result<(), String> {
+        if self.has_roles() {
+            self.resolve_named_roles()?;
+        } else if let Some(mut node) = self.node.take().filter(|node| node.start.is_some()) {
+            if self.follower.iter().chain([&node]).any(Node::has_keys_of_role) {
+                return Err("`count`, `after`, `include`, `migrations` and `variables` need [roles.NAME]".to_owned());
+            }
+            node.prepare = joined(node.prepare, Some(self.prepare.clone()));
+            self.roles = vec![Role { node, follower: self.follower.take(), is_included, ..self.plain_role() }];
+        }
+
+        match &self.client.role {
+            Some(name) => self.role_named(name).map(drop),
+            None if self.roles.len() > 1 => Err("[client] lacks the `role` that it talks to".to_owned()),
+            None => Ok(()),
+        }
+    }
+
+    fn plain_role(&self) -> Role {
+        Role { refuses_root: self.refuses_root, install: self.install.clone(), ..Role::default() }
+    }
+
+    fn resolve_named_roles(&mut self) -> Result<(), String> {
+        let states_nodes = self.nodes.is_some() || self.modes().any(|(_, mode)| mode.nodes.is_some());
+        if self.node.is_some() || self.follower.is_some() || states_nodes || !self.prepare.is_empty() {
+            return Err(
+                "with [roles], leave out [node], [follower] and `nodes`, and put `prepare` into a role".to_owned()
+            );
+        }
+
+        let mut tables = Vec::from_iter(self.role_tables.clone());
+        tables.sort_by_key(|(name, _)| name.span().start);
+
+        let mut nodes = 0;
+        for (name, table) in tables {
+            let name = name.into_inner();
+            let role = self.role(&name, table, nodes).map_err(|problem| format!("the role {name}: {problem}"))?;
+            nodes = role.among(0).end;
+            self.roles.push(role);
+        }
+        self.least_nodes = nodes;
+        self.most_nodes = nodes;
+        // The wait for a leader counts all nodes as voters.
+        if self.roles.len() > 1 {
+            self.failover_ms.get_or_insert(0);
+        }
+        self.order_starts()
+    }
+
+    fn role(&self, name: &str, table: Node, first: usize) -> Result<Role, String> {
+        let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        if !is_plain || !name.starts_with(|c: char| c.is_ascii_alphabetic()) || name == "leader" {
+            return Err("expected a name of letters, digits and hyphens, other than `leader`".to_owned());
+        }
+        let count = table.count.unwrap_or(1);
+        if !(1..=MOST_NODES - first).contains(&count) {
+            return Err(format!("count is {count}, expected at least 1, and at most {MOST_NODES} nodes in all"));
+        }
+
+        let mut role = match &table.include {
+            Some(server) => Role::included(server, table.clone(), count)?,
+            None if table.start.is_some() => Role { node: table.clone(), ..self.plain_role() },
+            None => return Err(r#"it lacks `start`, or a server such as include = "postgres""#.to_owned()),
+        };
+        role.variables.retain(|name, _| !self.variables.contains_key(name));
+        role.variables.extend(table.variables.unwrap_or_default());
+
+        if let Some(directory) = table.migrations {
+            role.node.migrate.as_ref().ok_or("`migrations` need postgres, mariadb, or a command `migrate`")?;
+            role.migrations = migrations::read(&self.here.join(directory)).map_err(|error| error.to_string())?;
+        }
+        Ok(Role { name: name.to_owned(), positions: Some(first..first + count), ..role })
+    }
+
+    /// Without any `after`, the roles start in the order of the file.
+    fn order_starts(&mut self) -> Result<(), String> {
+        let has_order = self.roles.iter().any(|role| role.node.after.is_some());
+        for at in 0..self.roles.len() {
+            self.roles[at].stage = if has_order { self.stage_of(&self.roles[at], 0)? } else { at };
+        }
+        Ok(())
+    }
+
+    fn stage_of(&self, role: &Role, depth: usize) -> Result<usize, String> {
+        if depth > self.roles.len() {
+            return Err(format!("`after` makes the role {} wait for itself", role.name));
+        }
+
+        let mut earlier = role.node.after.iter().flatten();
+        earlier.try_fold(0, |stage, name| Ok(stage.max(1 + self.stage_of(self.role_named(name)?, depth + 1)?)))
+    }
+}

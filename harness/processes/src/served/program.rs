@@ -1,0 +1,95 @@
+//! A process of the client program that draws operations and judges histories. It runs without a cluster.
+
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+use serde_json::{Value as Json, json};
+use shakedown_results::visible;
+
+use crate::definition::Definition;
+use crate::{Dialogue, bodies, cluster};
+
+const PATIENCE: Duration = Duration::from_secs(30);
+
+pub struct Program {
+    pub definition: Arc<Definition>,
+    mode: String,
+    /// `None` until the first question.
+    dialogue: Mutex<Option<Dialogue>>,
+    /// All processes of a campaign share it, since a plan is drawn before its run.
+    pub mistake: Arc<OnceLock<String>>,
+}
+
+impl Program {
+    pub fn new(definition: &Arc<Definition>, mode: &str, mistake: Arc<OnceLock<String>>) -> Program {
+        Program { definition: Arc::clone(definition), mode: mode.to_owned(), dialogue: Mutex::default(), mistake }
+    }
+
+    /// Starts any command of the system file.
+    pub fn start(&self, words: &[String]) -> Result<Dialogue, String> {
+        let mut command = cluster::outside(&self.definition, &self.mode, words)?;
+        Dialogue::with(&mut command).map_err(|error| format!("`{}` did not start: {error}", words[0]))
+    }
+
+    /// Returns `None` after a mistake of the program, which ends the campaign.
+    pub fn ask<A: DeserializeOwned>(&self, requests: &[Json]) -> Option<Vec<A>> {
+        if self.mistake.get().is_some() {
+            return None;
+        }
+        self.try_to_ask(requests).map_err(|mistake| self.mistake.set(mistake)).ok()
+    }
+
+    /// After an error, the next question starts another process.
+    pub fn try_to_ask<A: DeserializeOwned>(&self, requests: &[Json]) -> Result<Vec<A>, String> {
+        let mut idle = self.dialogue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut dialogue = idle.take().map_or_else(|| self.greet(), Ok)?;
+        let answers = exchange(&mut dialogue, requests)?;
+        *idle = Some(dialogue);
+        Ok(answers)
+    }
+
+    fn greet(&self) -> Result<Dialogue, String> {
+        let definition = &*self.definition;
+        let nodes = definition.node_names(crate::plans::usual_nodes(definition, &self.mode));
+        let nodes = &nodes[definition.serving_role().among(nodes.len())];
+        let init =
+            json!({"type": "init", "node_id": nodes[0], "node_ids": nodes, "timeout_ms": definition.client.timeout_ms});
+
+        let mut dialogue = self.start(&definition.client.start)?;
+        let greeted = exchange::<Json>(&mut dialogue, &[init]);
+        greeted.map_err(|mistake| format!("{mistake}. To draw and to judge, it must start without a server"))?;
+        Ok(dialogue)
+    }
+}
+
+fn exchange<A: DeserializeOwned>(dialogue: &mut Dialogue, requests: &[Json]) -> Result<Vec<A>, String> {
+    let line = |(request, id): (&Json, u64)| {
+        let mut request = request.clone();
+        request["msg_id"] = id.into();
+        request.to_string()
+    };
+    let lines: Vec<String> = requests.iter().zip(1..).map(line).collect();
+
+    let mut answers = Vec::new();
+    let asked = dialogue.ask(&lines, PATIENCE, &mut |line| {
+        let answer = read(&requests[answers.len()], line);
+        answers
+            .push(answer.map_err(|problem| format!("answered `{:.200}`: {problem}", String::from_utf8_lossy(line)))?);
+        Ok(())
+    });
+
+    match asked {
+        Ok(()) => Ok(answers),
+        Err(problem) => {
+            let request = &lines[answers.len().min(lines.len() - 1)];
+            Err(visible(&format!("the client {problem}. The request began with {request:.120}")))
+        }
+    }
+}
+
+fn read<A: DeserializeOwned>(request: &Json, line: &[u8]) -> Result<A, String> {
+    let reply: Json = serde_json::from_slice(line).map_err(|_| "that is not JSON; logs belong on standard error")?;
+    bodies::check_type(request, &reply)?;
+    A::deserialize(reply).map_err(|error| error.to_string())
+}
