@@ -1,6 +1,6 @@
 //! The results of a run: `verdict.json`, and the lines printed by `run --format json`.
 //!
-//! `docs/file-formats.md` describes the fields. Fields may be added to a schema; a change of meaning needs a new schema
+//! `docs/reference/file-formats.md` describes the fields. Fields may be added to a schema; a change of meaning needs a new schema
 //! number.
 
 use std::collections::BTreeMap;

@@ -41,7 +41,7 @@
 //! ```
 //!
 //! `nemesis` and `faults` act on these parts, `fs` is the file API over them, and a machine's `Clock` belongs to the
-//! API for systems. `docs/simulation.md` describes the behaviour, and what makes a run repeat.
+//! API for systems. `docs/internals/simulator.md` describes the behaviour, and what makes a run repeat.
 
 pub(crate) mod admission;
 pub(crate) mod boundaries;

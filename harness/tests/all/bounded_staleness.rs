@@ -108,7 +108,7 @@ fn predict(quorums: Quorums, read: Read, chance: &mut impl Rng) -> f64 {
     missed.count() as f64 / f64::from(SAMPLES)
 }
 
-/// The number of runs per configuration. `SHAKEDOWN_RUNS` raises it for the figures in `docs/staleness.md`.
+/// The number of runs per configuration. `SHAKEDOWN_RUNS` raises it for the figures in `docs/learn/staleness.md`.
 fn runs() -> u64 {
     std::env::var("SHAKEDOWN_RUNS").ok().and_then(|count| count.parse().ok()).unwrap_or(5)
 }

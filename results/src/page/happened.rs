@@ -42,7 +42,7 @@ pub fn distinct(lines: &[&TraceLine], transactions: &[Transaction<'_>]) -> Vec<H
     all
 }
 
-/// The descriptions of the events that `docs/explanations.md` lists, in the syntax of a system's glossary.
+/// The descriptions of the events that `docs/campaigns/read-a-failure.md` lists, in the syntax of a system's glossary.
 const DESCRIPTIONS: &[(&str, &str)] = &[
     ("role", "became {role}[ of term {term}]"),
     ("answered", "answered operation #{operation}[ as {role}][ of term {term}][ with version {version}]"),

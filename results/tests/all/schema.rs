@@ -1,11 +1,11 @@
-//! Tests that `docs/file-formats.md` describes all fields, and that older records can still be read.
+//! Tests that `docs/reference/file-formats.md` describes all fields, and that older records can still be read.
 
 use crate::fixtures;
 
 use serde_json::{Value as Json, json};
 use shakedown_results::{RuledOut, RunRecord};
 
-const SCHEMA: &str = include_str!("../../../docs/file-formats.md");
+const SCHEMA: &str = include_str!("../../../docs/reference/file-formats.md");
 
 /// Collects the names of all fields at any depth, except for names of marks and effects.
 fn fields(json: &Json, found: &mut Vec<String>) {
@@ -38,7 +38,7 @@ fn every_field_of_a_run_is_described() {
         assert!(found.iter().any(|found| found == field), "{field} was not written");
     }
     let missing: Vec<&String> = found.iter().filter(|field| !is_described(field)).collect();
-    assert!(missing.is_empty(), "docs/file-formats.md does not describe {missing:?}");
+    assert!(missing.is_empty(), "docs/reference/file-formats.md does not describe {missing:?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Generates `docs/commands.md` from the arguments, and tests that the page is up to date.
+//! Generates `docs/reference/commands.md` from the arguments, and tests that the page is up to date.
 
 use std::fs;
 use std::path::Path;
@@ -35,10 +35,10 @@ fn page() -> String {
 
 #[test]
 fn the_page_of_commands_is_up_to_date() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/commands.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/commands.md");
     if std::env::var_os("SHAKEDOWN_RENEW").is_some() {
         fs::write(&path, page()).expect("the page can be written");
     }
     let stored = fs::read_to_string(&path).expect("the page exists");
-    assert!(stored == page(), "docs/commands.md is out of date; renew it with `{RENEW}`");
+    assert!(stored == page(), "docs/reference/commands.md is out of date; renew it with `{RENEW}`");
 }

@@ -1,4 +1,4 @@
-//! Draws the operations of Maelstrom's workloads, in the proportions of its stored histories (see docs/maelstrom.md).
+//! Draws the operations of Maelstrom's workloads, in the proportions of its stored histories (see docs/processes/maelstrom.md).
 
 use std::collections::BTreeSet;
 

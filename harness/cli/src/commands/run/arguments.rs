@@ -29,7 +29,7 @@ pub(in crate::commands) struct RunArguments {
     /// Directory of the kept failures, which run first [default: shakedown-regressions]
     #[arg(long, value_name = "DIR")]
     pub(in crate::commands) regressions: Option<PathBuf>,
-    /// Read the runs from a suite file: see `docs/file-formats.md`
+    /// Read the runs from a suite file: see `docs/reference/file-formats.md`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "system_file", "claim", "mode", "workload", "faults", "nodes", "regions", "rtt", "network", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
     pub(in crate::commands) suite: Option<PathBuf>,
     /// Continue an interrupted campaign in the same directory, or begin a new one; the time of --for starts over
