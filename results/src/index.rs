@@ -174,9 +174,9 @@ fn row(run: &RunRecord) -> Run {
         class: run.verdict.as_str(),
         verdict: match run.verdict {
             VerdictWord::Invalid if run.is_accepted() => "✗ accepted",
-            VerdictWord::Invalid => "✗ invalid",
-            VerdictWord::Unknown => "? unknown",
-            VerdictWord::Valid => "✓ valid",
+            VerdictWord::Invalid => "✗ failed",
+            VerdictWord::Unknown => "? undecided",
+            VerdictWord::Valid => "✓ passed",
         },
         folder: folder_of(run).map(str::to_owned),
         subject: format!("{}, {}", subject(run), clipped(&run.workload, 40)),
@@ -207,7 +207,7 @@ fn names(run: &RunRecord) -> String {
     match failing(run) {
         Some(anomaly) => {
             let (what, name, breaks) = (what_failed(run), &anomaly.name, &anomaly.breaks);
-            format!("FOUND FAIL {} with {what} {breaks}: is broken ({name}) {subject}", run.workload)
+            format!("FAILED {} with {what} {breaks}: is broken ({name}) {subject}", run.workload)
         }
         None => subject,
     }

@@ -40,6 +40,16 @@ impl VerdictWord {
             VerdictWord::Invalid => "invalid",
         }
     }
+
+    /// Returns the word that opens a result, in the terminal and on a page.
+    #[doc(hidden)]
+    pub fn heading(self) -> &'static str {
+        match self {
+            VerdictWord::Valid => "PASSED",
+            VerdictWord::Unknown => "UNDECIDED",
+            VerdictWord::Invalid => "FAILED",
+        }
+    }
 }
 
 /// The results of one run.

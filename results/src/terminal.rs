@@ -20,7 +20,7 @@ use crate::cause::seen_by_clients;
 use crate::explanation::Explanation;
 use crate::page::text::{anomaly_words, operation_words};
 use crate::page::witness::letter as letter_of;
-use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord, VerdictWord};
+use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord};
 use crate::replay::ReplayCommand;
 use crate::trace::TraceLine;
 use crate::{plural, visible};
@@ -81,7 +81,7 @@ pub fn explained_failure(
 }
 
 fn heading(record: &RunRecord) -> String {
-    let word = if record.verdict == VerdictWord::Unknown { "UNKNOWN" } else { "FAIL" };
+    let word = record.verdict.heading();
     let what = match record.anomalies.iter().find(|anomaly| anomaly.claimed) {
         Some(anomaly) if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {
             format!("{} is broken", anomaly.name)
@@ -94,7 +94,7 @@ fn heading(record: &RunRecord) -> String {
     let RunRecord { system, mode, workload, seed, .. } = record;
     let mode = if mode == ONLY_MODE { String::new() } else { format!("/{mode}") };
     let heading = visible(&format!("{system}{mode} {workload}{defect} seed {seed}: {what}"));
-    format!("{BAD}{word}{BAD:#} {heading}")
+    format!("{BAD}{word}{BAD:#}  {heading}")
 }
 
 /// The lines on the anomaly that made a run fail.
@@ -223,7 +223,7 @@ fn witness(history: &History, trace: &[TraceLine], anomaly: &AnomalyRecord) -> V
 
 fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine>, source: bool) -> String {
     let words = operation_words(operation);
-    let what = clipped(&words, columns().map_or(40, |columns| columns.saturating_sub(42).clamp(18, 40)));
+    let what = clipped(&words, columns().map_or(40, |columns| columns.saturating_sub(48).clamp(18, 40)));
     // A variant of the user's own type, or a request to a store, is long, and its result comes last. It gets
     // a line of its own.
     let has_parts = [operation.argument(), operation.result()].iter().any(|value| matches!(value, Value::Map(_)));
@@ -253,15 +253,15 @@ fn operation(letter: &str, operation: Operation<'_>, answered: Option<&TraceLine
     let by = by.or_else(|| operation.node().map(|node| format!("  by {}", clipped(node, 40))));
     let note = if source { "  (wrote the value)" } else { "" };
     let (index, process) = (format!("#{}", operation.index()), client(operation));
-    let line = format!("    {letter} {index:<6} {process:<4} {what:<18} {when:<18} {outcome:<4}");
+    let line = format!("    {letter} {index:<6} {process:<10} {what:<18} {when:<18} {outcome:<4}");
     beside(line, &visible(&format!("{}{note}", by.unwrap_or_default())), columns()) + &below
 }
 
-/// The name of a client, or `p3`.
+/// The name of a client, or `process 3`.
 fn client(operation: Operation<'_>) -> String {
     match operation.history().client_name(operation.process()) {
         Some(_) => visible(&operation.client().to_string()),
-        None => format!("p{}", operation.process()),
+        None => format!("process {}", operation.process()),
     }
 }
 
@@ -389,7 +389,7 @@ mod tests {
 
     #[test]
     fn the_answering_node_moves_to_its_own_line_on_narrow_terminals() {
-        let (line, more) = ("    A #1     p0   write 1=931".to_owned(), "  by n1, leader in term 2");
+        let (line, more) = ("    A #1     process 0  write 1=931".to_owned(), "  by n1, leader in term 2");
         assert_eq!(beside(line.clone(), more, None), format!("{line}{more}"));
         assert_eq!(beside(line.clone(), more, Some(80)), format!("{line}{more}"));
         assert_eq!(beside(line.clone(), more, Some(40)), format!("{line}\n             by n1, leader in term 2"));

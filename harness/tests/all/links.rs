@@ -156,6 +156,6 @@ fn shrink_links_to_a_numbered_directory_and_keeps_an_edited_page() {
 fn a_failure_that_was_not_kept_names_no_page() {
     let folder = folder_with_suite();
     let (printed, summary) = in_ci(folder.path(), "run --suite suite.toml --stop-after 1 --keep none");
-    assert!(summary.contains("FOUND") && summary.contains("--keep all --seed"), "{summary}");
+    assert!(summary.contains("FAILED  ") && summary.contains("--keep all --seed"), "{summary}");
     assert!(!(printed + &summary).contains("report.html") && !summary.contains("no faults"), "{summary}");
 }

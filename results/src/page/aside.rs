@@ -230,8 +230,8 @@ fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<
         [_, ..] if broken.iter().all(|claim| is_at_risk(record, &claim.claim)) => {
             Some("At risk: a rule that protects this claim was broken, but no result of this run shows it.")
         }
-        [_, _, ..] if have_others_held => Some("Each broken claim makes the run invalid. The others held in this run."),
-        [_] if have_others_held => Some("One broken claim makes the run invalid. The others held in this run."),
+        [_, _, ..] if have_others_held => Some("Each broken claim fails the run. The others held in this run."),
+        [_] if have_others_held => Some("One broken claim fails the run. The others held in this run."),
         _ => None,
     }
 }

@@ -17,11 +17,12 @@ pub fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
 /// (stale read)`.
 pub fn line(record: &RunRecord) -> (&'static str, String) {
     let subject = subject(record);
-    match record.verdict {
-        VerdictWord::Invalid => ("INVALID", broken(record, &subject)),
-        VerdictWord::Valid => ("VALID", held(record, &subject)),
-        VerdictWord::Unknown => ("UNKNOWN", undecided(record, &subject)),
-    }
+    let rest = match record.verdict {
+        VerdictWord::Invalid => broken(record, &subject),
+        VerdictWord::Valid => held(record, &subject),
+        VerdictWord::Unknown => undecided(record, &subject),
+    };
+    (record.verdict.heading(), rest)
 }
 
 /// Returns true if the anomaly broke an invariant that protects its claim, and no client has seen the claim broken.

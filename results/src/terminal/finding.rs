@@ -118,9 +118,9 @@ fn faults(record: &RunRecord, anomaly: &AnomalyRecord, history: Option<&History>
     if parts.is_empty() { Vec::new() } else { labelled("Faults", &parts.join("; "), 2) }
 }
 
-/// Returns the anomaly and the broken claim in one sentence: `FOUND  stale read: raft-kv/log is not linearizable`.
+/// Returns the anomaly and the broken claim in one sentence: `FAILED  stale read: raft-kv/log is not linearizable`.
 pub fn headline(record: &RunRecord) -> String {
-    let word = if record.verdict == VerdictWord::Unknown { "UNDECIDED" } else { "FOUND" };
+    let word = record.verdict.heading();
     let begins = format!("{BAD}{word}{BAD:#} ");
     filled(&what_failed(record), &begins, word.len() + 2, COLUMNS)
 }

@@ -49,7 +49,7 @@ pub(super) fn rows(anomaly: &AnomalyRecord, history: &History, trace: &[TraceLin
             when: time(operation).map_or(String::new(), |time| format!("{} s", seconds(time))),
             process: match is_numbered {
                 true => format!("#{}", operation.index()),
-                false => format!("p{}", operation.process()),
+                false => format!("process {}", operation.process()),
             },
             what: visible(&phrase(*operation, &common)),
             outcome: match operation.outcome() {

@@ -205,7 +205,7 @@ fn the_chart_has_a_text_alternative() {
 #[test]
 fn allowed_anomalies_are_drawn_below_the_first_screen() {
     let html = fixtures::edges::observed().html();
-    assert!(html.contains("<b class=\"word\">VALID:</b>"));
+    assert!(html.contains("<b class=\"word\">PASSED:</b>"));
     let below = between(&html, "<section id=\"seen\"", "<section id=\"timeline\"");
     assert!(below.contains("breaks snapshot-isolation, which is not claimed"));
     assert_eq!(all_between(below, "class=\"arrow wr\" id=\"edge-1-", "\"").len(), 2);

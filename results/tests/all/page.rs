@@ -67,7 +67,7 @@ fn the_first_screen_of_a_failure_names_the_cause() {
     let screen = first_screen(&html);
     assert!(
         html.contains(
-            "<title>INVALID: raft-kv in mode leader-local claims linearizable; it is not (stale read)</title>"
+            "<title>FAILED: raft-kv in mode leader-local claims linearizable; it is not (stale read)</title>"
         )
     );
     for seen in [
@@ -107,7 +107,7 @@ fn the_first_screen_of_a_pass_shows_what_was_tested() {
     let html = fixtures::valid().html();
     let screen = first_screen(&html);
     for seen in [
-        "<b class=\"word\">VALID:</b> raft-kv in mode log claims linearizable; it held",
+        "<b class=\"word\">PASSED:</b> raft-kv in mode log claims linearizable; it held",
         "Faults: planned, started, effective",
         "dropped 812, elections 1",
         "18,211 sent, 17,020 delivered, 1,191 lost",
@@ -125,7 +125,7 @@ fn the_first_screen_of_a_pass_shows_what_was_tested() {
 #[test]
 fn an_undecided_run_shows_the_exhausted_budget() {
     let html = fixtures::unknown().html();
-    assert!(html.contains("UNKNOWN: raft-kv in mode log claims linearizable; undecided"));
+    assert!(html.contains("UNDECIDED: raft-kv in mode log claims linearizable; undecided"));
     assert!(first_screen(&html).contains("212 of 340 operations placed; raise --budget"));
 }
 

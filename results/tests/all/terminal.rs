@@ -27,7 +27,7 @@ fn a_finding_names_the_anomaly_the_operations_and_the_replay_command() {
     let fixture = fixtures::invalid();
     let text = finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown");
     let expected = "\
-FOUND  stale read: raft-kv/leader-local is not linearizable
+FAILED  stale read: raft-kv/leader-local is not linearizable
         process 103 read 4 from key 7 at 1.204 s, although process 102 had
         completed writing 5 over it at 0.902 s and nobody wrote 4 again
 

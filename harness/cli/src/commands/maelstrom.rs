@@ -137,9 +137,11 @@ fn run(
             }
             match result.as_ref().map(|(tested, _)| &tested.run.record) {
                 Ok(record) if json => print(serde_json::json!(record)),
-                Ok(record) if count > 1 => {
-                    print(format_args!("seed {}: {}", record.seed, if is_aborted { "error" } else { verdict.as_str() }))
-                }
+                Ok(record) if count > 1 => print(format_args!(
+                    "seed {}: {}",
+                    record.seed,
+                    if is_aborted { "error" } else { verdict.heading() }
+                )),
                 _ => {}
             }
             if worst.as_ref().is_none_or(|worst| severity(worst) < (is_aborted, verdict)) {

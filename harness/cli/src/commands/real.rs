@@ -283,5 +283,5 @@ pub(super) fn report_replay(
 pub(super) fn print_progress(record: &RunRecord) {
     let Outcomes { ok, fail, info } = record.operations;
     let (faults, operations) = (plural(record.faults, "fault"), plural(ok + fail + info, "operation"));
-    warn(format_args!("  {faults}, {operations}: {}", record.verdict.as_str()));
+    warn(format_args!("  {faults}, {operations}: {}", record.verdict.heading()));
 }

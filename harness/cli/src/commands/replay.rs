@@ -118,7 +118,7 @@ fn report_exact(
         print(note);
     }
     if let Some(was) = verdict.filter(|was| *was != judged.record.verdict) {
-        print(format_args!("the recorded verdict was {}", was.as_str()));
+        print(format_args!("the recorded verdict was {}", was.heading()));
     }
 
     match (own, differs) {
@@ -149,16 +149,13 @@ fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
 
 fn print_result(judged: &JudgedRun, folder: &Path) {
     if judged.record.verdict == VerdictWord::Valid {
-        if let Some(overloaded) = still_overloaded(std::slice::from_ref(&judged.record)) {
-            print(overloaded);
-        }
-        print(format_args!("{}: valid", judged.record.run));
+        print_line(format_args!("PASSED  {}", judged.record.run));
         Worth::of(&judged.record).iter().flat_map(Worth::lines).for_each(print);
-        print_line(format_args!("  report   {}/report.html", folder.display()));
+        still_overloaded(std::slice::from_ref(&judged.record)).into_iter().for_each(print);
     } else {
         print(judged.finding(super::program()));
-        print_line(format_args!("Report  {}/report.html", folder.display()));
     }
+    print_line(format_args!("Report  {}/report.html", folder.display()));
 }
 
 fn print_unstarted_faults(judged: &JudgedRun) {

@@ -59,7 +59,7 @@ pub(super) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
             Ok(Status::Broken)
         }
         Ok(Reduction::NoFailure(record)) => {
-            print_no_run(&format!("{}: {}, there is nothing to shrink", record.run, record.verdict.as_str()), json);
+            print_no_run(&format!("{}  {}: there is nothing to shrink", record.verdict.heading(), record.run), json);
             Ok(if record.verdict == VerdictWord::Valid { Status::Held } else { Status::Undecided })
         }
         Ok(Reduction::NotReproduced) => {

@@ -34,7 +34,7 @@ fn faults_and_nodes_of_a_file_are_shown() {
 #[test]
 fn the_page_of_a_file_has_no_dead_link_and_names_the_guarantee() {
     let (_, page) = checked(STALE, &["--consistency", "fingerprint"]);
-    assert!(page.contains("<title>INVALID: h was checked for linearizable") && !page.contains("for fingerprint"));
+    assert!(page.contains("<title>FAILED: h was checked for linearizable") && !page.contains("for fingerprint"));
     let markup = page.split("<script").next().unwrap();
     for link in markup.split(" href=\"").skip(1).map(|rest| rest.split('"').next().unwrap()) {
         let anchor = link.strip_prefix('#').unwrap_or_else(|| panic!("{link} is not written"));

@@ -21,7 +21,7 @@ fn a_run_writes_its_directory_and_replays_byte_for_byte() {
         assert!(directory.join(file).metadata().unwrap().len() > 100, "{file}");
     }
     let page = fs::read_to_string(directory.join("report.html")).unwrap();
-    assert!(page.contains("VALID") && !page.contains("http://") && !page.contains("https://"));
+    assert!(page.contains("PASSED") && !page.contains("http://") && !page.contains("https://"));
 
     let output = shakedown(folder.path(), &["replay", "raft-kv-log-kv-1-c5-o40-2s"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
@@ -108,7 +108,7 @@ fn a_failure_is_stored_beside_a_file_with_its_name() {
     fs::write(runs.join(&name), "").unwrap();
     let output = shakedown(folder.path(), &PLANTED);
     assert_eq!(output.status.code(), Some(1));
-    assert!(text(&output.stdout).contains("FAIL raft-kv/read-index kv"), "{}", text(&output.stdout));
+    assert!(text(&output.stdout).contains("FAILED  raft-kv/read-index kv"), "{}", text(&output.stdout));
     assert!(runs.join(&name).is_file() && runs.join(format!("{name}.2/report.html")).is_file());
 }
 
@@ -161,7 +161,7 @@ fn a_planted_defect_gives_status_1_a_witness_and_a_replay_command() {
     let output = shakedown(folder.path(), &PLANTED);
     assert_eq!(output.status.code(), Some(1));
     let stdout = text(&output.stdout);
-    for expected in ["FAIL raft-kv/read-index kv", "stale-read", "    A #", "    B #", "by n"] {
+    for expected in ["FAILED  raft-kv/read-index kv", "stale-read", "    A #", "    B #", "by n"] {
         assert!(stdout.contains(expected), "{expected} is missing in\n{stdout}");
     }
     let name = found(stdout);
@@ -180,9 +180,9 @@ fn a_failure_is_printed_once_on_one_screen() {
     assert_eq!(output.status.code(), Some(1));
     let stdout = text(&output.stdout);
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines[0], "FOUND  stale read: raft-kv/read-index is not linearizable (planted bug)", "{stdout}");
+    assert_eq!(lines[0], "FAILED  stale read: raft-kv/read-index is not linearizable (planted bug)", "{stdout}");
     assert!(lines.len() <= 34 && lines.iter().all(|line| line.chars().count() <= 80), "{stdout}");
-    assert_eq!(stdout.matches("FOUND").count(), 1, "{stdout}");
+    assert_eq!(stdout.matches("FAILED  ").count(), 1, "{stdout}");
     assert!(stdout.contains("WRONG ok: read") && lines.last() == Some(&"Report  results/runs/index.html"), "{stdout}");
     let replay = lines.iter().find_map(|line| line.strip_prefix("Replay  shakedown replay ")).expect("a command");
     let output = shakedown(folder.path(), &["replay", replay]);
