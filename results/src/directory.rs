@@ -34,6 +34,8 @@ mod places;
 pub use drawing::{Drawing, draw, draw_final_metrics, trace_of};
 #[doc(hidden)]
 pub use links::{link_campaign, link_comparison, link_reduction, reduction_of};
+#[doc(hidden)]
+pub use places::{LATEST, newest, written_at};
 pub use places::{copy, copy_as, find, place};
 
 /// A file that couldn't be written.

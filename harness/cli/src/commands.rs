@@ -8,10 +8,13 @@ mod doctor;
 mod durations;
 mod ending;
 mod explore;
+mod guide;
 mod hunt;
+mod init;
 mod interrupts;
 mod keep;
 mod kept;
+mod latest;
 mod learn;
 mod limits;
 mod list;
@@ -19,6 +22,7 @@ mod list;
 mod maelstrom;
 mod merge;
 mod new;
+mod open;
 mod output;
 mod progress;
 mod real;
@@ -36,10 +40,11 @@ mod suite;
 use std::fmt;
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use shakedown_engine::shell::quoted;
 use shakedown_results::VerdictWord;
 
+use self::list::unknown;
 use self::output::{print, print_command, print_line, warn};
 
 /// The exit status of the process.
@@ -77,7 +82,7 @@ impl<E: fmt::Display> From<E> for CliError {
     }
 }
 
-/// Tests distributed systems under injected faults, and decides which consistency guarantees held
+/// Tests distributed systems under faults, and decides which guarantees held
 #[derive(Parser)]
 #[command(name = "shakedown", version, max_term_width = 100)]
 struct Arguments {
@@ -98,39 +103,43 @@ enum Format {
 #[derive(Subcommand)]
 #[command(defer = true)]
 enum Command {
-    /// Run a system under faults and judge it; without SYSTEM, run the default suite
+    /// Run a system under faults and judge it, or the default suite
     Run(run::RunArguments),
-    /// Write a system file and a client, to test a real server in any language; or a model for `check`
+    /// Set a Rust project up for simulated tests, with a first test
+    Init(init::InitArguments),
+    /// Write starter files for a server or a model in any language
     New(new::NewArguments),
-    /// Test a node that was written for Maelstrom, such as a solution of the Gossip Glomers challenges
+    /// Test a node that was written for Maelstrom or Gossip Glomers
     #[cfg(unix)]
     #[command(subcommand)]
     Maelstrom(maelstrom::MaelstromCommand),
-    /// Decide which guarantees recorded histories satisfy: linearizable, serializable, causal …
+    /// Decide whether recorded histories are linearizable, causal …
     Check(check::CheckArguments),
-    /// Run a recorded plan again, and compare the result byte for byte; for real servers, count the failures
+    /// Show the page of a run in a browser
+    Open(open::OpenArguments),
+    /// Run a recorded plan again, and compare the results
     Replay(replay::ReplayArguments),
-    /// Measure several modes under the same load and failures, and compare guarantees and costs
+    /// Measure guarantees and costs of modes under the same failures
     Compare(compare::CompareArguments),
     /// Reduce a failing run to a minimal reproduction
     Shrink(shrink::ShrinkArguments),
-    /// Keep a failure as a test that later campaigns run first, or accept it as known
+    /// Keep a failure as a regression test, or accept it as known
     Keep(keep::KeepArguments),
     /// Write the page of a run again, or export runs for other tools
     Report(report::ReportArguments),
-    /// Merge the results of several machines that each ran one --shard
+    /// Merge the results of machines that each ran one --shard
     Merge(merge::MergeArguments),
-    /// Print a job for GitHub, GitLab, Slurm or Kubernetes that runs a campaign in shards and merges them
+    /// Print a job for GitHub, GitLab, Slurm or Kubernetes
     Ci(ci::CiArguments),
-    /// Measure how quickly planted defects are found, and with which plans
+    /// Measure how quickly planted defects are found
     Hunt(hunt::HuntArguments),
-    /// Try every order of messages, losses and restarts in a small cluster, up to a bound
+    /// Try every order of a few events in a small cluster
     Explore(explore::ExploreArguments),
-    /// Explain an idea of distributed systems with a command that shows it, or give exercises
+    /// Explain an idea of distributed systems, or give exercises
     Learn(learn::LearnArguments),
-    /// Check that runs are deterministic, and name the first event that differs
+    /// Check that simulated runs repeat, and name the first difference
     Doctor(doctor::DoctorArguments),
-    /// Print a shell completion script: `shakedown completions bash > /etc/bash_completion.d/shakedown`
+    /// Print a completion script for a shell
     Completions {
         /// The shell
         #[arg(value_enum)]
@@ -138,14 +147,15 @@ enum Command {
     },
     /// Print the manual page: `shakedown man | man -l -`
     Man,
-    /// List the available systems, modes, workloads, faults, models, consistency levels, defects and marks
+    /// List systems, modes, workloads, faults, models and defects
     List(list::ListArguments),
 }
 
 /// Runs the command that the arguments of this process name.
 pub fn main() -> ExitCode {
     shakedown_processes::serve_if_keeper();
-    let arguments = match Arguments::try_parse() {
+    let matches = guide::with_grouped_help(Arguments::command()).try_get_matches();
+    let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(error) => {
             let _ = error.print();
@@ -159,10 +169,12 @@ pub fn main() -> ExitCode {
     let json = arguments.format == Format::Json;
     let done = match arguments.command {
         Command::Run(arguments) => run::run(&arguments, json),
+        Command::Init(arguments) => init::init(&arguments),
+        Command::Open(arguments) => open::open(&arguments),
         Command::New(arguments) => new::new(&arguments),
         #[cfg(unix)]
         Command::Maelstrom(command) => return maelstrom::maelstrom(&command, json),
-        Command::Check(arguments) => check::check(&arguments, json),
+        Command::Check(arguments) => arguments.with_latest_run().and_then(|arguments| check::check(&arguments, json)),
         Command::Replay(arguments) => replay::replay(&arguments, json),
         Command::Compare(arguments) => compare::compare(&arguments, json),
         Command::Shrink(arguments) => shrink::run(&arguments, json),
@@ -215,11 +227,6 @@ fn program() -> &'static str {
 fn command() -> String {
     let typed = std::env::args_os().skip(1).map(|argument| quoted(&argument.to_string_lossy()));
     format!("{} {}", program(), typed.collect::<Vec<_>>().join(" "))
-}
-
-/// The error for an unknown name, with the known ones.
-fn unknown(what: &str, name: &str, known: &[&str]) -> CliError {
-    CliError(format!("there is no {what} {name:?}; {}", shakedown_engine::plan::offered(name, known)))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ mod search;
 mod settings;
 mod simulation;
 mod stretch;
+mod suggestions;
 #[doc(hidden)]
 mod terms;
 mod validation;
@@ -35,10 +36,13 @@ pub use regions::{Regions, RegionsError};
 pub(crate) use search::{Hold, SearchSetting, Trigger};
 pub(crate) use settings::Setting;
 pub use simulation::{Network, Simulation};
+pub use suggestions::offered;
+#[doc(hidden)]
+pub use suggestions::{FEW_NAMES, nearest_names};
 #[doc(hidden)]
 pub use terms::{EqualTerms, MOST_RETRIES, NextNode, Policy, Slowdown};
 pub(crate) use validation::invalid_at;
-pub use validation::{MOST_NODES, offered, refusal};
+pub use validation::{MOST_NODES, refusal};
 
 /// The schema of a [`Plan`].
 pub const PLAN_SCHEMA: &str = "shakedown/plan/2";

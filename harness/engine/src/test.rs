@@ -343,14 +343,14 @@ where
         };
         let wanted = env::var(CALL).ok().and_then(|call| call.parse().ok()).unwrap_or(1);
         if let Some(path) = env::var_os(REPLAY).filter(|_| call == wanted) {
-            return test.replay(Path::new(&path));
+            return test.replay(&test.run_named(Path::new(&path)));
         }
 
         if is_harsh && pairing.make_harsh(&test.scenario).map_err(test_failure)?.turmoil {
             test.fall_back_to_mild();
         }
         if let Some(run) = env::var_os(KEEP).filter(|_| call == wanted) {
-            return test.keep(Path::new(&run), seeds);
+            return test.keep(&test.run_named(Path::new(&run)), seeds);
         }
 
         if !self.is_later_shard {

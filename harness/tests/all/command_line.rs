@@ -8,6 +8,8 @@ use std::process::{Command, Output};
 mod checked_pages;
 mod checks;
 mod compare;
+mod first_steps;
+mod init;
 mod kept;
 mod own_files;
 #[cfg(unix)]

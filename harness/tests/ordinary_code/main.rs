@@ -1,33 +1,30 @@
 //! Services that use the clocks, the randomness, the maps and the threads of the standard library repeat.
 
+#![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
-#[cfg(all(feature = "cache", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+#[cfg(feature = "cache")]
 mod cache;
-#[cfg(all(feature = "database", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+#[cfg(feature = "database")]
 mod database;
-#[cfg(all(feature = "database", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+#[cfg(feature = "database")]
 mod database_clauses;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+// The test that `shakedown init` writes.
+#[cfg(long_tests)]
+mod first_test;
 mod harsh;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod kept;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod network;
-#[cfg(all(feature = "object-store", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+#[cfg(feature = "object-store")]
 mod object_store;
 mod operations;
 mod planted;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod processes;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod real_calls;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 mod real_sockets;
 mod reporter;
-#[allow(dead_code, reason = "most of its users are for Linux only")]
 mod starter;
-#[cfg(all(feature = "database", target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
+#[cfg(feature = "database")]
 mod ticket_shop;
 
 use std::collections::{BTreeMap, HashMap};

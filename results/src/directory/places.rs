@@ -3,6 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use super::{WriteError, read_record};
 use crate::owned::{Folder, exists, is_copy, is_untouched, new_folder};
@@ -28,6 +29,21 @@ pub fn find(root: &Path, name: &str, is_wanted: impl Fn(&RunRecord) -> bool) -> 
     let newest = found[..last].iter().position(|(_, place)| is_untouched(place)).unwrap_or(last);
     let (record, place) = found.swap_remove(newest);
     Some(RunRecord { directory: Some(place.display().to_string()), ..record })
+}
+
+/// The name that stands for the last run.
+pub const LATEST: &str = "latest";
+
+/// Returns the directory below `root` of the run that was written last.
+pub fn newest(root: &Path) -> Option<PathBuf> {
+    let folders = fs::read_dir(root).ok()?.flatten().map(|entry| entry.path());
+    let complete = folders.filter(|folder| folder.extension().is_none_or(|end| end != "part"));
+    complete.filter_map(|folder| Some((written_at(&folder)?, folder))).max().map(|(_, folder)| folder)
+}
+
+/// Returns when a run was written. Its history is one of the files that nothing changes later.
+pub fn written_at(run: &Path) -> Option<SystemTime> {
+    run.join("history.jsonl").metadata().ok()?.modified().ok()
 }
 
 /// Copies the directory of a run from another place.

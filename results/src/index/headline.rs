@@ -73,7 +73,7 @@ impl Headline {
         // With several systems, the row of each system lists its allowed overloads.
         let is_one_system = tally.listed().windows(2).all(|runs| runs[0].system == runs[1].system);
         if verdict != VerdictWord::Invalid && is_one_system {
-            notes.extend(still_overloaded(tally.listed()).map(|modes| format!("{modes}. The claims allow this.")));
+            notes.extend(still_overloaded(tally.listed()).map(|modes| format!("{modes}.")));
         }
         Headline { class: verdict.as_str(), word, line, notes }
     }

@@ -47,7 +47,7 @@ impl Overview<'_> {
             lines.extend(self.runs.worth().into_iter().flat_map(Worth::lines));
             lines.push(String::new());
 
-            notes.splice(0..0, self.weaknesses().into_iter().chain(still_overloaded(self.runs.listed())));
+            notes.splice(0..0, self.observations());
             let shares = self.shares(LINES.saturating_sub(lines.len() + rows(&notes.join("\n")) + 1));
             if !shares.is_empty() {
                 lines.extend(shares);
@@ -151,20 +151,28 @@ impl Overview<'_> {
         in_columns(&cells, most)
     }
 
-    /// Returns anomalies that the modes allow, and states that no run reached.
-    fn weaknesses(&self) -> Option<String> {
-        let allows = self.runs.listed().iter().filter(|run| run.anomalies.iter().any(|anomaly| !anomaly.claimed));
-        let allowing: HashSet<(&str, &str)> = allows.map(|run| (&*run.system, &*run.mode)).collect();
-        let missed =
-            self.runs.reach().iter().filter(|(mark, reached)| **mark != "defect-bit" && reached.runs == 0).count();
-        let mut parts = Vec::new();
-        parts.extend(
-            (!allowing.is_empty()).then(|| format!("allowed anomalies in {}", counted(allowing.len() as u64, "mode"))),
-        );
-        parts.extend((missed > 0).then(|| format!("{} not reached", counted(missed as u64, "state"))));
-        let text = parts.join(", ");
-        let mut letters = text.chars();
-        letters.next().map(|first| first.to_uppercase().chain(letters).collect())
+    /// Returns the states that runs reached, and the anomalies that the modes allow.
+    fn observations(&self) -> Vec<String> {
+        let runs = self.runs.listed();
+        let mut lines = Vec::new();
+
+        let mut states = self.runs.reach();
+        states.remove("defect-bit");
+        let reached = states.values().filter(|state| state.runs > 0).count();
+        if reached < states.len() {
+            lines.push(format!("The runs reached {reached} of {}", counted(states.len() as u64, "marked state")));
+        }
+
+        let allows = runs.iter().filter(|run| run.anomalies.iter().any(|anomaly| !anomaly.claimed));
+        let modes: HashSet<(&str, &str)> = allows.map(|run| (&*run.system, &*run.mode)).collect();
+        if !modes.is_empty() {
+            lines.push(format!("Allowed by design: anomalies in {}", counted(modes.len() as u64, "mode")));
+        }
+
+        if runs.windows(2).all(|pair| pair[0].system == pair[1].system) {
+            lines.extend(still_overloaded(runs));
+        }
+        lines
     }
 }
 
@@ -173,7 +181,7 @@ pub fn still_overloaded(runs: &[RunRecord]) -> Option<String> {
     let overloaded = runs.iter().filter(|run| allowed_overload(run).is_some());
     let modes: BTreeSet<&str> = overloaded.map(|run| &*run.mode).collect();
     let names = modes.into_iter().collect::<Vec<_>>().join(", ");
-    let text = format!("Still overloaded after the fault (metastable): {names}");
+    let text = format!("Allowed by design: lasting overload in {names}");
     (!names.is_empty()).then(|| clipped(&text, COLUMNS))
 }
 

@@ -372,7 +372,7 @@ fn a_service_that_stays_overloaded_says_so_first() {
     allowed.record.anomalies[0].claimed = false;
     let campaign = render_index(std::slice::from_ref(&allowed.record), &Again::default());
     assert!(campaign.contains("<title>Passed: "), "{campaign}");
-    assert!(campaign.contains("<p class=\"note\">Still overloaded after the fault (metastable): "), "{campaign}");
+    assert!(campaign.contains("<p class=\"note\">Allowed by design: lasting overload in "), "{campaign}");
     let page = allowed.html();
     let first = first_screen(&page);
     assert!(

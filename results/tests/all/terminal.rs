@@ -65,7 +65,7 @@ fn a_passing_campaign_ends_with_the_share_of_each_system() {
   raft-kv       2/2
   quorum-cache  1/1
 
-1 state not reached
+The runs reached 1 of 2 marked states
 Report  results/runs/index.html";
     assert_eq!(plain(&overview.text()), expected);
 }

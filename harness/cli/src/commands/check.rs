@@ -41,7 +41,7 @@ use shakedown_checkers::requests::log::is_request_log;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Answer, Budget, History, Value, parallel};
 
-use super::{CliError, Status, output::warn, print};
+use super::{CliError, Status, latest, output::warn, print};
 use accounted::Check;
 use clients::Recording;
 use file_result::FileResult;
@@ -52,7 +52,7 @@ use request::CheckRequest;
 pub(super) struct CheckArguments {
     /// Histories: JSON, EDN, tables (CSV, TSV) with a header, logs of Jepsen, logs with events between other lines, or
     /// records of Porcupine, dbcop, Plume and AWDIT. They may be compressed with gzip or zstd. Also accepts the
-    /// directory of a run of Shakedown or Jepsen, and `-` for standard input
+    /// directory of a run of Shakedown or Jepsen, `latest`, and `-` for standard input
     #[arg(required = true, value_name = "FILE")]
     pub(super) files: Vec<PathBuf>,
     /// The sequential specification [default: guessed from the history]
@@ -64,7 +64,7 @@ pub(super) struct CheckArguments {
     pub(super) model_command: Option<String>,
     /// The guarantee to check: a level of `shakedown list consistency`; `fingerprint` for the strongest levels that
     /// hold; `invariant` for the rule of a workload [default: linearizable; for transactions strict-serializable]
-    #[arg(long)]
+    #[arg(long, visible_aliases = ["claim", "need"])]
     pub(super) consistency: Option<String>,
     /// The initial value of registers or counters, as JSON (0, true, "a") or plain text; an object such as
     /// {"x":10,"y":20} gives each key its own [default: nil; 0]
@@ -101,7 +101,7 @@ pub(super) struct CheckArguments {
     #[arg(long, value_name = "SECONDS", requires = "follow", value_parser = seconds)]
     pub(super) idle: Option<Duration>,
     /// Write a page with a timeline for each history into this directory
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, visible_alias = "out", value_name = "DIR")]
     pub(super) report: Option<PathBuf>,
     /// Memory limit for all files together: 512MiB, 4GiB; beyond it the verdict is unknown [default: half of the
     /// memory]
@@ -126,6 +126,15 @@ pub(super) use requests::RequestArguments;
 pub(super) fn seconds(text: &str) -> Result<Duration, String> {
     let seconds: f64 = text.parse().map_err(|_| "expected a number of seconds".to_owned())?;
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
+}
+
+impl CheckArguments {
+    pub(super) fn with_latest_run(mut self) -> Result<CheckArguments, CliError> {
+        for file in &mut self.files {
+            *file = latest::run(file, Path::new(latest::RUNS))?;
+        }
+        Ok(self)
+    }
 }
 
 pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Status, CliError> {

@@ -139,7 +139,7 @@ fn warn_of_missing_files(arguments: &CiArguments, suite: Option<&Path>) {
 }
 
 /// Cargo rejects paths, and git's short form `git@host:path`.
-fn git_url(text: &str) -> Result<String, &'static str> {
+pub(super) fn git_url(text: &str) -> Result<String, &'static str> {
     match text.split_once("://") {
         Some((scheme, _)) if scheme.starts_with(|char: char| char.is_ascii_alphabetic()) => Ok(text.to_owned()),
         _ => Err("expected a URL, such as https://HOST/PATH or ssh://git@HOST/PATH"),

@@ -40,7 +40,7 @@ pub(super) struct CompareArguments {
     #[arg(long, default_value = "results/compare", value_name = "DIR")]
     out: PathBuf,
     /// Number of parallel runs [default: the number of cores; with real servers 1]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
     /// Print a row for each mode, with all measurements
     #[arg(long, short)]

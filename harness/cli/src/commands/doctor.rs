@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use clap::Args;
+use clap::{Arg, Args};
 use serde_json::json;
 use shakedown_engine::catalogue::{Deployed, JudgedRun, Pairing};
 use shakedown_engine::determinism::{self, Diagnosis, Recorded};
@@ -14,12 +14,23 @@ use super::selection::{ScenarioArguments, wanted};
 use super::{CliError, Status, print};
 
 #[derive(Args)]
+#[command(
+    mut_arg("system", |system| system.help("A built-in system, alone or with a mode: raft-kv, raft-kv/log")),
+    mut_arg("workload", |workload| workload.help("The operations that clients invoke [default: as for `run`]")),
+    mut_arg("faults", |faults| faults.help("The kinds of faults to inject, as for `run`")),
+    mut_arg("system_file", only_for_run),
+    mut_arg("claim", only_for_run)
+)]
 pub(super) struct DoctorArguments {
     #[command(flatten)]
     what: ScenarioArguments,
     /// The seed of the plan
     #[arg(long, default_value_t = 0, value_name = "N")]
     seed: u64,
+}
+
+fn only_for_run(option: Arg) -> Arg {
+    option.help(None).hide_short_help(true).help_heading("Only for `run`, because real processes do not repeat")
 }
 
 pub(super) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, CliError> {

@@ -31,16 +31,16 @@ pub(super) struct HuntArguments {
     /// The system whose defects are planted, alone or with a mode: raft-kv, raft-kv/log [default: all systems]
     system: Option<String>,
     /// Plant only these defects, comma-separated
-    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    #[arg(long, visible_alias = "defect", value_delimiter = ',', value_name = "LIST")]
     defects: Vec<String>,
     /// The kinds of faults to inject, as for `run`; repeat the option to compare several lists
-    #[arg(long, default_values_t = ["all".to_owned()], value_name = "LIST")]
+    #[arg(long, visible_alias = "nemesis", default_values_t = ["all".to_owned()], value_name = "LIST")]
     faults: Vec<String>,
     /// CPU seconds to search for each defect
     #[arg(long, default_value_t = 20, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     budget: u32,
     /// Simulated time during which clients invoke operations
-    #[arg(long, default_value = "2500ms", value_name = "D")]
+    #[arg(long, visible_aliases = ["duration", "time-limit"], default_value = "2500ms", value_name = "D")]
     time: String,
     /// The first seed
     #[arg(long, default_value_t = 0, value_name = "N")]

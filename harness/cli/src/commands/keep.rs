@@ -18,7 +18,7 @@ const SEEDS: u64 = 40;
 
 #[derive(Args)]
 pub(super) struct KeepArguments {
-    /// The directory of a failing run, its name under --out, or a plan.json. With --accept, also a kept failure
+    /// `latest`, the directory of a failing run, its name under --out, or a plan.json. With --accept, also a kept failure
     run: PathBuf,
     /// Accept the failure for this reason: runs with only its anomalies no longer fail a campaign
     #[arg(long, value_name = "REASON")]

@@ -1,5 +1,6 @@
 //! `shakedown list`: lists everything that has a name on the command line.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
@@ -14,11 +15,12 @@ use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Claim, Rule};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::faults::{Group, Kind, Need, Tag};
+use shakedown_engine::plan::{FEW_NAMES, nearest_names, offered};
 use shakedown_results::terminal::listed;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
 
 use super::selection::nodes_for_defect;
-use super::{CliError, Status, print, unknown};
+use super::{CliError, Status, print, program};
 
 #[derive(Args)]
 pub(super) struct ListArguments {
@@ -69,6 +71,30 @@ struct Item {
     what: &'static str,
     name: String,
     summary: String,
+}
+
+impl Item {
+    /// The name without that of its system.
+    fn own_name(&self) -> &str {
+        self.name.rsplit(' ').next().unwrap_or_default()
+    }
+}
+
+/// The error for an unknown name, with the nearest known ones. `noun` is the singular of its kind.
+pub(super) fn unknown(noun: &str, name: &str, known: &[&str]) -> CliError {
+    let problem = format!("there is no {noun} {name:?}");
+    let kind = What::value_variants().iter().find(|what| what.name().trim_end_matches('s') == noun);
+    let Some(kind) = kind.filter(|_| known.len() > FEW_NAMES) else {
+        return CliError(format!("{problem}; {}", offered(name, known)));
+    };
+
+    let items = items(*kind);
+    let meaning = |name: &str| items.iter().find(|item| item.own_name() == name).map_or("", |item| &item.summary);
+    let question = match &nearest_names(name, known, &meaning)[..] {
+        [] => String::new(),
+        nearest => format!("did you mean {}? ", nearest.join(", ")),
+    };
+    CliError(format!("{problem}; {question}`{} list {}` describes all", program(), kind.name()))
 }
 
 /// The name under which a mode such as `raft-kv/log` is listed.
@@ -124,12 +150,12 @@ pub(super) fn list(arguments: &ListArguments, json: bool) -> Result<Status, CliE
     if kind.is_none() && system.is_none() && !json && !arguments.verbose {
         for what in all {
             let items = items(*what);
-            print(format_args!(
-                "{:<12} {:>3}  {}",
-                items.first().map_or("", |item| item.what),
-                items.len(),
-                what.meaning()
-            ));
+            let count = match what {
+                // Several systems serve the same workload.
+                What::Workloads => items.iter().map(Item::own_name).collect::<BTreeSet<_>>().len(),
+                _ => items.len(),
+            };
+            print(format_args!("{:<12} {count:>3}  {}", what.name(), what.meaning()));
         }
         print("\n`shakedown list KIND` lists the names of a kind, `shakedown list SYSTEM` those of a system");
         return Ok(Status::Held);

@@ -47,7 +47,7 @@ pub(super) struct TestArguments {
     #[arg(long, visible_alias = "test-count", value_name = "N|A..B")]
     seeds: Option<String>,
     /// Number of tests at a time [default: twice the number of cores]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
     /// Directory for the results
     #[arg(long, default_value = "store", value_name = "DIR")]
@@ -87,13 +87,14 @@ fn test(arguments: &TestArguments, json: bool) -> ExitCode {
     let seed = arguments.seed.unwrap_or(now.subsec_micros()).into();
     let seeds = arguments.seeds.as_deref().map_or(Ok(seed..seed + 1), seeds::range);
     let time = chrono::DateTime::from_timestamp_nanos(now.as_nanos() as i64).format("%Y%m%dT%H%M%S%.3fZ").to_string();
-    let status = match seeds.and_then(|seeds| Ok((Maelstrom::new(arguments.options.clone())?, seeds))) {
-        Ok((test, seeds)) => {
-            test.note_consent();
-            run(&test, seeds, &time, arguments, json).map_err(|error| (CRASHED, error))
-        }
-        Err(error) => Err((USAGE, error)),
-    };
+    let status =
+        match seeds.and_then(|seeds| Ok((Maelstrom::new(arguments.options.clone().with_counted_nodes())?, seeds))) {
+            Ok((test, seeds)) => {
+                test.note_consent();
+                run(&test, seeds, &time, arguments, json).map_err(|error| (CRASHED, error))
+            }
+            Err(error) => Err((USAGE, error)),
+        };
     ExitCode::from(match status {
         Ok(VerdictWord::Valid) => 0,
         Ok(VerdictWord::Invalid) => 1,

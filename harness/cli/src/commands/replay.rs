@@ -20,11 +20,11 @@ use shakedown_results::terminal::{headline, still_overloaded};
 use shakedown_results::worth::Worth;
 use shakedown_results::{RunRecord, VerdictWord};
 
-use super::{CliError, Status, kept, limits, print, print_line, real, unknown, warn};
+use super::{CliError, Status, kept, latest, limits, print, print_line, real, unknown, warn};
 
 #[derive(Args)]
 pub(super) struct ReplayArguments {
-    /// A run's directory, its name under --out, a plan.json, or a kept failure
+    /// `latest`, a run's directory, its name under --out, a plan.json, or a kept failure
     run: PathBuf,
     /// Directory of the runs
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
@@ -223,6 +223,7 @@ pub(super) struct Found {
 
 /// Finds the plan for a name or path given by the user, and the pairing that runs it.
 pub(super) fn find(typed: &Path, out: &Path, programs: &Programs) -> Result<Found, CliError> {
+    let typed = &latest::run(typed, out)?;
     let candidates = [typed.to_owned(), typed.join("plan.json"), out.join(typed), out.join(typed).join("plan.json")];
     let file = candidates.into_iter().find(|path| path.is_file()).ok_or_else(|| {
         CliError(format!(
@@ -246,7 +247,8 @@ pub(super) fn pairing_of(plan: &Plan, file: &Path, programs: &Programs) -> Resul
     if served.is_empty() {
         let mut systems: Vec<&str> = others.iter().map(|pairing| pairing.system().name.as_str()).collect();
         systems.dedup();
-        return Err(unknown("system", &plan.system, &systems));
+        let CliError(problem) = unknown("system", &plan.system, &systems);
+        return Err(CliError(format!("{problem}. For a run of a Rust test, use the command that the test printed")));
     }
 
     let workloads: Vec<&str> = served.iter().map(|pairing| pairing.workload()).collect();

@@ -15,11 +15,11 @@ use crate::turning::turning_point;
 use super::replay::{Found, find};
 use super::run::{found, stored_reduction};
 use super::suite::path_in_repository;
-use super::{CliError, Status, print, print_line, program, warn};
+use super::{CliError, Status, latest, print, print_line, program, warn};
 
 #[derive(Args)]
 pub(super) struct ReportArguments {
-    /// Directories of runs, or their names under --out; for `sarif` and `gitlab`, directories of campaigns
+    /// `latest`, directories of runs, or their names under --out; for `sarif` and `gitlab`, directories of campaigns
     #[arg(required = true, value_name = "RUN")]
     runs: Vec<PathBuf>,
     /// The output format
@@ -65,7 +65,11 @@ pub(super) enum Form {
 const EXPECTED_CAMPAIGN: &str = "expected the directory that `run` or `merge` wrote to; --keep none writes nothing";
 
 pub(super) fn report(arguments: &ReportArguments) -> Result<Status, CliError> {
-    for run in &arguments.runs {
+    for typed in &arguments.runs {
+        let run = &match arguments.form {
+            Form::Sarif | Form::Gitlab => latest::campaign(typed, &arguments.out).to_owned(),
+            _ => latest::run(typed, &arguments.out)?,
+        };
         let named = arguments.out.join(run);
         let folder = if run.is_dir() { run } else { &named };
         if !folder.is_dir() {

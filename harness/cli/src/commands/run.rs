@@ -40,7 +40,7 @@ use super::kept::{self, Regressions};
 use super::list::excluded_faults;
 use super::progress::{Activity, Progress};
 use super::selection::{ScenarioArguments, Selected, wanted};
-use super::{CliError, Status, command, print, program, real, suite, warn};
+use super::{CliError, Status, command, guide, latest, print, program, real, suite, warn};
 pub(super) use arguments::{Keep, RunArguments};
 use destination::Destination;
 pub(super) use destination::{found, stored_reduction, take_over};
@@ -125,6 +125,9 @@ fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), 
     if let Some(defect) = arguments.what.defect.as_ref().filter(|_| is_missed && arguments.verbose && !json) {
         print(format_args!("the defect {defect} was not found in {}", plural(runs.totals().runs, "run")));
     }
+    if status == Status::Held && arguments.is_trying_out() && !json {
+        print(guide::next_steps());
+    }
     if is_cut_short {
         warn("interrupted during the reduction: the reproduction may hold parts that are not needed");
     }
@@ -162,13 +165,15 @@ impl<'a> Request<'a> {
         real::note_settings(&wanted, pairings);
         note_longer_runs(&wanted);
         note_regions(&wanted);
+
+        let against = arguments.against.as_deref().map(|typed| latest::campaign(typed, &arguments.out));
         Ok(Request {
             seeds: arguments.seeds(of_suite.as_deref(), wanted.len())?,
             shard: arguments.shard()?,
             limit: arguments.at_most.as_deref().map(wall_time).transpose()?.map(Duration::from_millis),
             stop_after: arguments.stop_after.or(arguments.what.defect.as_ref().map(|_| 3)),
             marks: arguments.required_marks(&wanted)?,
-            against: arguments.against.as_deref().map(EarlierCampaign::read).transpose()?.flatten(),
+            against: against.map(EarlierCampaign::read).transpose()?.flatten(),
             regressions: Regressions::read(arguments.regressions.as_deref())?,
             wanted,
         })

@@ -26,21 +26,21 @@ pub(super) struct ScenarioArguments {
     #[arg(long = "system", value_name = "FILE")]
     pub(super) system_file: Option<String>,
     /// For real processes: guarantees to demand beside the claims of the mode, such as linearizable
-    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    #[arg(long, visible_aliases = ["consistency", "need"], value_delimiter = ',', value_name = "LIST")]
     pub(super) claim: Vec<String>,
     /// The mode of the system [default: all modes]
-    #[arg(long)]
+    #[arg(long, visible_alias = "modes")]
     pub(super) mode: Option<String>,
     /// The operations that clients invoke [default: all workloads of the system; with --defect or real processes the first one]
-    #[arg(long)]
+    #[arg(long, short)]
     pub(super) workload: Option<String>,
     /// The kinds of faults to inject: `all`, `none`, or a comma-separated list of names and groups (network, process,
     /// disk, clock, clients, cluster, rollout). For a system file, `all` is its own list, and its commands and
     /// kill:ROLE work too
-    #[arg(long, default_value = "all", value_name = "LIST")]
+    #[arg(long, visible_alias = "nemesis", default_value = "all", value_name = "LIST")]
     pub(super) faults: String,
     /// Number of nodes [default: mostly 3, sometimes more]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MOST_NODES as i64))]
+    #[arg(long, visible_alias = "node-count", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MOST_NODES as i64))]
     pub(super) nodes: Option<u32>,
     /// Regions with their numbers of nodes: eu=2,us=2,asia=1. Each region has clients. The timeouts of a simulated system grow
     /// with the longest round trip, and --time and all faults are stretched by the same factor
@@ -54,14 +54,14 @@ pub(super) struct ScenarioArguments {
     #[arg(long, value_name = "WAY")]
     pub(super) network: Option<String>,
     /// Number of clients
-    #[arg(long, default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(long, visible_alias = "concurrency", default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(super) clients: u32,
     /// Number of operations for each client [default: 40 for each second of --time]. Under a constant load, no more
     /// than arrive in that time
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(super) operations: Option<u32>,
     /// Simulated or real time during which clients invoke operations: 6s, 1500ms
-    #[arg(long, default_value = "6s", value_name = "D")]
+    #[arg(long, visible_aliases = ["duration", "time-limit"], default_value = "6s", value_name = "D")]
     pub(super) time: String,
     /// Change the version of the nodes while clients use them: all-at-once, rolling, canary, blue-green, flag, or `any`
     /// to draw a strategy for each seed
@@ -71,7 +71,7 @@ pub(super) struct ScenarioArguments {
     #[arg(long)]
     pub(super) heal_all: bool,
     /// Plant a defect; the run is expected to fail
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, visible_alias = "defects", value_name = "NAME")]
     pub(super) defect: Option<String>,
 }
 

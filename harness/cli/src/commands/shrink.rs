@@ -23,7 +23,7 @@ const SCHEMA: &str = "shakedown/shrink/1";
 
 #[derive(Args)]
 pub(super) struct ShrinkArguments {
-    /// The directory of a failing run, its name under --out, or a plan.json
+    /// `latest`, the directory of a failing run, its name under --out, or a plan.json
     run: PathBuf,
     /// Directory of the runs, where the smaller run is written too
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
@@ -32,7 +32,7 @@ pub(super) struct ShrinkArguments {
     #[arg(long, default_value_t = 1_000, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
     /// Number of parallel runs [default: the number of cores; 5 for Maelstrom's nodes]. A simulated result does not depend on it
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     jobs: Option<u32>,
     /// For real processes: the number of runs that measure how often a plan fails
     #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]

@@ -210,18 +210,6 @@ pub fn refusal(fault: &str, system: &SystemInfo, mode: &ModeInfo) -> Option<Stri
     Kind::named(fault)?.refusal(system, mode)
 }
 
-/// Lists the known names for an error message, the most similar one first.
-pub fn offered(name: &str, known: &[&str]) -> String {
-    let near = known.iter().map(|known| (strsim::normalized_damerau_levenshtein(name, known), *known));
-    match near.max_by(|one, other| one.0.total_cmp(&other.0)) {
-        None => "none are available".to_owned(),
-        Some((likeness, nearest)) if likeness > 0.4 && known.len() > 1 => {
-            format!("did you mean {nearest}? available: {}", known.join(", "))
-        }
-        Some(_) => format!("available: {}", known.join(", ")),
-    }
-}
-
 pub(crate) fn invalid_at(place: impl Into<String>, problem: String) -> PlanError {
     PlanError::Nonsense { place: place.into(), problem }
 }

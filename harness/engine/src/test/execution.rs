@@ -349,6 +349,14 @@ impl ErasedTest<'_> {
             _ => with_arguments(quoted(&program.display().to_string()), ""),
         }
     }
+
+    /// Replaces `latest` with the last run that this test has saved.
+    pub fn run_named(&self, typed: &Path) -> PathBuf {
+        match directory::newest(&self.out) {
+            Some(newest) if typed == directory::LATEST && !typed.exists() => newest,
+            _ => typed.to_owned(),
+        }
+    }
 }
 
 pub fn plan_file(run: &Path) -> PathBuf {

@@ -40,17 +40,18 @@ pub struct Options {
     /// Number of nodes, which are then called n0, n1 and so on
     #[arg(long, value_name = "N")]
     node_count: Option<usize>,
-    /// Without --node-count: the names of the nodes [default: n1,n2,n3,n4,n5]
+    /// Without --node-count: the names of the nodes, or their number [default: n1,n2,n3,n4,n5]
     #[arg(short, long, visible_alias = "node", value_delimiter = ',', value_name = "LIST")]
     nodes: Option<Vec<String>>,
-    /// Seconds during which clients send requests
-    #[arg(long, default_value_t = 60, value_name = "SECONDS")]
+    /// Seconds during which clients send requests: 20, 20s or 2m
+    #[arg(long, visible_aliases = ["time", "duration"], default_value_t = 60, value_name = "SECONDS")]
+    #[arg(value_parser = whole_seconds)]
     pub(super) time_limit: u64,
     /// Requests a second, of all clients together
     #[arg(long, default_value_t = 5.0)]
     pub(super) rate: f64,
     /// Number of clients; with the suffix n, for each node
-    #[arg(long, default_value = "1n", value_name = "N")]
+    #[arg(long, visible_alias = "clients", default_value = "1n", value_name = "N")]
     concurrency: String,
     /// Mean delay of messages between nodes and services
     #[arg(long, default_value_t = 0, value_name = "MILLISECONDS")]
@@ -59,7 +60,7 @@ pub struct Options {
     #[arg(long, value_enum, default_value = "constant", value_name = "NAME")]
     pub(super) latency_dist: Distribution,
     /// Faults to inject, comma-separated [default: none]
-    #[arg(long, value_delimiter = ',', value_name = "LIST", value_parser = Kind::names(&nemeses()))]
+    #[arg(long, visible_alias = "faults", value_delimiter = ',', value_name = "LIST", value_parser = Kind::names(&nemeses()))]
     pub(super) nemesis: Vec<String>,
     /// Mean duration of a fault [default: 10; with faults that Maelstrom lacks, short enough for each kind to occur]
     #[arg(long, value_name = "SECONDS")]
@@ -71,10 +72,10 @@ pub struct Options {
     #[arg(long, value_name = "SHARE", value_parser = share)]
     pub(super) availability: Option<f64>,
     /// For transactions: the levels to check, comma-separated
-    #[arg(long, value_delimiter = ',', default_value = "strict-serializable", value_name = "LIST")]
+    #[arg(long, visible_aliases = ["consistency", "claim"], value_delimiter = ',', default_value = "strict-serializable", value_name = "LIST")]
     pub(super) consistency_models: Vec<String>,
     /// For transactions and kafka: number of keys in use at a time
-    #[arg(long, default_value_t = Shape::USUAL.key_count, value_name = "N")]
+    #[arg(long, visible_alias = "keys", default_value_t = Shape::USUAL.key_count, value_name = "N")]
     pub(super) key_count: usize,
     /// Most reads and writes in a transaction
     #[arg(long, default_value_t = Shape::USUAL.max_txn_length, value_name = "N")]
@@ -111,7 +112,26 @@ fn share(text: &str) -> Result<f64, &'static str> {
     if text == "total" { Ok(1.0) } else { text.parse().map_err(|_| "expected `total`, or a number from 0 to 1") }
 }
 
+fn whole_seconds(text: &str) -> Result<u64, &'static str> {
+    let seconds = match text.strip_suffix('m') {
+        Some(minutes) => minutes.parse().map(|minutes: u64| minutes.saturating_mul(60)),
+        None => text.strip_suffix('s').unwrap_or(text).parse(),
+    };
+    seconds.map_err(|_| "expected whole seconds or minutes: 20, 20s, 2m")
+}
+
 impl Options {
+    /// Reads `--nodes 3` as `run` does. Otherwise a single node of that name would be tested.
+    #[doc(hidden)]
+    pub fn with_counted_nodes(self) -> Options {
+        match self.nodes.as_deref() {
+            Some([only]) if let Ok(count) = only.parse() => {
+                Options { node_count: self.node_count.or(Some(count)), nodes: None, ..self }
+            }
+            _ => self,
+        }
+    }
+
     fn node_count(&self) -> usize {
         self.node_count.or(self.nodes.as_ref().map(Vec::len)).unwrap_or(5)
     }

@@ -310,7 +310,7 @@ fn an_unsupported_consistency_is_rejected_with_the_supported_ones() {
         ),
         ("bank", "causal", "cannot check causal for bank: expected --consistency invariant"),
         ("list-append", "eventual", "cannot check eventual for list-append: expected --consistency a transactional"),
-        ("kv", "strong", "there is no consistency \"strong\"; available: read-uncommitted"),
+        ("kv", "strong", "there is no consistency \"strong\"; did you mean strong-"),
     ] {
         let refused = trouble(folder.path(), &["check", "--model", model, "--consistency", consistency, "h"]);
         assert!(refused.contains(expected) && refused.lines().count() == 1, "{refused}");

@@ -28,11 +28,11 @@ pub(super) struct Options {
     #[serde(deserialize_with = "list")]
     pub compare: Vec<String>,
     /// Compare only these modes, comma-separated
-    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    #[arg(long, visible_alias = "mode", value_delimiter = ',', value_name = "LIST")]
     #[serde(deserialize_with = "list")]
     pub modes: Vec<String>,
     /// The guarantees that you need, such as linearizable. The modes that promise them come first
-    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    #[arg(long, visible_aliases = ["claim", "consistency"], value_delimiter = ',', value_name = "LIST")]
     #[serde(deserialize_with = "list")]
     pub need: Vec<String>,
     /// The failures to survive, each in a run of its own: node, node:NAME, leader, region:NAME, partition:REGION,
@@ -71,7 +71,7 @@ pub(super) struct Options {
     #[serde(deserialize_with = "text")]
     pub reads: Option<String>,
     /// Number of keys [default: 100, for transactions 1000]
-    #[arg(long, value_name = "N")]
+    #[arg(long, visible_alias = "key-count", value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub keys: Option<String>,
     /// The exponent of the Zipf distribution of keys; YCSB uses 0.99 [default: 0, which is uniform]
@@ -79,7 +79,7 @@ pub(super) struct Options {
     #[serde(deserialize_with = "text")]
     pub skew: Option<String>,
     /// The workload for the modes that serve it: registers, list-append, saga or set [default: the first of these]
-    #[arg(long)]
+    #[arg(long, short)]
     #[serde(deserialize_with = "text")]
     pub workload: Option<String>,
     /// The time within which an answer counts towards availability [default: 400ms and five round trips]
@@ -122,20 +122,20 @@ pub(super) struct Options {
     #[serde(deserialize_with = "list")]
     pub rollout: Vec<String>,
     /// The plans for each mode and failure: their number, or A..B [default: 5, rounded up to a multiple of the nodes]
-    #[arg(long, value_name = "N")]
+    #[arg(long, visible_alias = "test-count", value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub seeds: Option<String>,
     /// Number of nodes [default: 5, or those of the regions]
-    #[arg(long, value_name = "N")]
+    #[arg(long, visible_alias = "node-count", value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub nodes: Option<String>,
     /// Maximum number of clients; a low rate uses fewer. Each client opens connections as needed [default: 10]
-    #[arg(long, value_name = "N")]
+    #[arg(long, visible_alias = "concurrency", value_name = "N")]
     #[serde(deserialize_with = "text")]
     pub clients: Option<String>,
     /// Simulated time that is measured without a failure: 6s, 1500ms [default: 2s, longer with long round trips;
     /// 6s for rollouts and service-tiers]
-    #[arg(long, value_name = "D")]
+    #[arg(long, visible_aliases = ["duration", "time-limit"], value_name = "D")]
     #[serde(deserialize_with = "text")]
     pub time: Option<String>,
 }

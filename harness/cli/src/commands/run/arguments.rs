@@ -21,7 +21,7 @@ pub(in crate::commands) struct RunArguments {
     pub(in crate::commands) seed: Option<u64>,
     /// Run the first N seeds, or those from A up to but not including B [default: 12; in the default suite and for real processes 4; with
     /// --defect 200]
-    #[arg(long, value_name = "N|A..B")]
+    #[arg(long, visible_alias = "test-count", value_name = "N|A..B")]
     pub(in crate::commands) seeds: Option<String>,
     /// Add N to every seed, for example to give each night new ones
     #[arg(long, default_value_t = 0, value_name = "N")]
@@ -49,7 +49,7 @@ pub(in crate::commands) struct RunArguments {
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     pub(in crate::commands) require_reach: Vec<String>,
     /// Number of parallel runs [default: the number of cores]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub(in crate::commands) jobs: Option<u32>,
     /// Directory for the runs
     #[arg(long, default_value = "results/runs", value_name = "DIR")]
@@ -103,6 +103,12 @@ impl RunArguments {
 
     pub fn is_default_suite(&self) -> bool {
         self.suite.is_none() && is_default_suite(&self.what)
+    }
+
+    /// False for a campaign of somebody who has gone beyond the first steps.
+    pub fn is_trying_out(&self) -> bool {
+        let is_scripted = self.suite.is_some() || self.shard.is_some() || self.resume || self.verbose;
+        !is_scripted && self.what.system_file.is_none() && self.what.defect.is_none()
     }
 
     /// True if a passing run is kept. `is_first_seed` and `is_first_of_system` give its place in the campaign.

@@ -1,0 +1,58 @@
+//! `shakedown open`: shows a page in the user's browser.
+
+use std::env;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use shakedown_results::directory::{LATEST, written_at};
+use shakedown_results::journal::INDEX;
+
+use super::{CliError, Status, latest, print_line, warn};
+
+const COMPARISON: &str = "results/compare/compare.html";
+
+#[derive(Args)]
+pub(super) struct OpenArguments {
+    /// `latest`, a name under --out, a page, or the directory of a run, a campaign or a comparison [default: the latest
+    /// run or comparison]. The variable BROWSER chooses the program
+    run: Option<PathBuf>,
+    /// Directory of the runs
+    #[arg(long, default_value = latest::RUNS, value_name = "DIR")]
+    out: PathBuf,
+}
+
+pub(super) fn open(OpenArguments { run, out }: &OpenArguments) -> Result<Status, CliError> {
+    let named = match run {
+        Some(typed) => latest::run(typed, out)?,
+        None => latest_result(out)?,
+    };
+    let page = page_of(&named).or_else(|| page_of(&out.join(&named))).ok_or_else(|| {
+        format!(
+            "{} has no page: expected `latest`, a run's directory, or its name under {}",
+            named.display(),
+            out.display()
+        )
+    })?;
+
+    let page = std::path::absolute(page)?;
+    print_line(page.display());
+    let started = match env::var("BROWSER") {
+        Ok(browser) if !browser.is_empty() => open::with_detached(&page, browser),
+        _ => open::that_detached(&page),
+    };
+    if let Err(error) = started {
+        warn(format_args!("note: no browser started ({error}). Open this file in one, or set BROWSER"));
+    }
+    Ok(Status::Held)
+}
+
+fn latest_result(out: &Path) -> Result<PathBuf, CliError> {
+    let run = latest::run(Path::new(LATEST), out);
+    let is_older = latest::modified(Path::new(COMPARISON)) > run.as_deref().ok().and_then(written_at);
+    if out == latest::RUNS && is_older { Ok(COMPARISON.into()) } else { run }
+}
+
+fn page_of(path: &Path) -> Option<PathBuf> {
+    let pages = [path.to_owned(), path.join("report.html"), path.join("compare.html"), path.join(INDEX)];
+    pages.into_iter().find(|page| page.is_file() && page.extension().is_some_and(|end| end == "html"))
+}

@@ -1,0 +1,73 @@
+//! `shakedown init` adds to a project, and keeps what is there.
+
+use std::fs;
+use std::path::Path;
+
+use super::{folder, shakedown, text, trouble};
+
+const PACKAGE: &str = "[package]\nname = \"shop\" # mine\nedition = \"2021\"\n";
+const INIT: [&str; 3] = ["init", "--git", "file:///shakedown"];
+
+fn project(files: &[(&str, &str)]) -> tempfile::TempDir {
+    let project = folder();
+    for (name, content) in files {
+        let file = project.path().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, content).unwrap();
+    }
+    project
+}
+
+fn read(project: &tempfile::TempDir, name: &str) -> String {
+    fs::read_to_string(project.path().join(name)).unwrap()
+}
+
+fn init(folder: &Path, options: &[&str]) -> String {
+    let output = shakedown(folder, &[&INIT, options].concat());
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    text(&output.stdout).to_owned()
+}
+
+#[test]
+fn changes_are_shown_and_made_once() {
+    let saved_on_windows = format!("\u{feff}{}", PACKAGE.replace('\n', "\r\n"));
+    let project = project(&[("Cargo.toml", &saved_on_windows), ("src/lib.rs", "")]);
+
+    let shown = init(project.path(), &["--dry-run"]);
+    assert!(shown.contains(r#"+ shakedown = { git = "file:///shakedown", default-features = false }"#), "{shown}");
+    assert_eq!(read(&project, "Cargo.toml"), saved_on_windows);
+
+    init(project.path(), &[]);
+    let manifest = read(&project, "Cargo.toml");
+    assert!(manifest.starts_with(&saved_on_windows) && manifest.contains("[profile.dev.package]\r\n"), "{manifest}");
+
+    fs::write(project.path().join("tests/shakedown.rs"), "// mine").unwrap();
+    assert_eq!(init(project.path(), &[]).matches("keep ").count(), 3);
+    assert_eq!([read(&project, "Cargo.toml"), read(&project, "tests/shakedown.rs")], [&*manifest, "// mine"]);
+}
+
+#[test]
+fn a_workspace_gets_the_profile_and_keeps_its_flags() {
+    let project = project(&[
+        ("Cargo.toml", "[workspace]\nmembers = [\"shop\"]\n[profile.dev.package.tokio]\nopt-level = 3\n"),
+        (".cargo/config.toml", "[target.'cfg(unix)']\nrustflags = \"-g --cfg=tokio_unstable\" # why\n"),
+        ("shop/Cargo.toml", &format!("{PACKAGE}autotests = false\n")),
+        ("shop/src/lib.rs", ""),
+    ]);
+    assert!(trouble(project.path(), &INIT).contains("name the directory of the member"));
+
+    init(project.path(), &["shop"]);
+    let root = read(&project, "Cargo.toml");
+    assert!(root.contains("turmoil = ") && root.contains("opt-level = 3") && !root.contains("tokio = "), "{root}");
+    let member = read(&project, "shop/Cargo.toml");
+    assert!(member.contains("[[test]]") && !member.contains("profile"), "{member}");
+    assert!(read(&project, ".cargo/config.toml").contains("\"-g --cfg=tokio_unstable --cfg rustix_use_libc\" # why"));
+}
+
+#[test]
+fn a_mistake_in_one_file_changes_none() {
+    let project =
+        project(&[("Cargo.toml", PACKAGE), ("src/lib.rs", ""), (".cargo/config.toml", "build.rustflags = 1")]);
+    assert!(trouble(project.path(), &INIT).contains("rustflags"));
+    assert_eq!(read(&project, "Cargo.toml"), PACKAGE);
+}

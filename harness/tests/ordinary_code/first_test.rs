@@ -1,0 +1,1 @@
+../../cli/src/commands/init/first_test.rs
