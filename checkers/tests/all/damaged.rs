@@ -9,7 +9,6 @@ use shakedown_checkers::requests::log::{LogOptions, read_log};
 
 use crate::generate::Chance;
 
-#[path = "../../fuzz/fuzz_targets/claims.rs"]
 mod claims;
 
 /// Small texts, at least one for each reader.

@@ -11,7 +11,7 @@ use shakedown::plan::Plan;
 use crate::defect_search::serving;
 
 fn explained(name: &str) -> JudgedRun {
-    let gallery = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/gallery");
+    let gallery = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/docs/gallery");
     let plan = Plan::read(&gallery.join(name).join("plan.json")).unwrap();
     let pairing = serving(&plan.system, &plan.workload);
     let mut judged = pairing.run(plan).unwrap();

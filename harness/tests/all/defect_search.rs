@@ -124,7 +124,7 @@ impl Pinned {
 
 /// Runs a plan that the documentation tells users to replay.
 pub fn documented(name: &str) -> JudgedRun {
-    let plans = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/plans");
+    let plans = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/docs/plans");
     let plan = Plan::read(&plans.join(name).with_extension("json")).expect("the plan can be read");
     assert!(!plan.is_edited(), "{name} has another hash: {}", plan.content_hash());
     serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid")

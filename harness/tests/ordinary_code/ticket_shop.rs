@@ -20,7 +20,7 @@ fn short(locks: bool, workload: Operations<Request, Reply>) -> Test<Shop, Operat
 fn the_guide_quotes_the_example() {
     let read = |path: &str| std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let words = |text: &str| text.split_whitespace().filter(|word| *word != "pub").collect::<Vec<_>>().join(" ");
-    let (guide, example) = (read("../docs/simulation/write-a-test.md"), words(&read("examples/ticket_shop.rs")));
+    let (guide, example) = (read("tests/docs/simulation/write-a-test.md"), words(&read("examples/ticket_shop.rs")));
     let opening = guide.split("\n## What works").next().unwrap();
     let blocks = opening.split("```rust\n").skip(1).map(|block| block.split("```").next().unwrap());
     let items: Vec<String> = blocks.flat_map(|block| block.split("\n\n")).map(words).collect();

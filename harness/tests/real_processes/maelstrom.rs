@@ -8,7 +8,7 @@ use crate::project::{Project, eventually};
 
 pub fn nodes() -> Project {
     let (project, harness) = (Project::empty(), Path::new(env!("CARGO_MANIFEST_DIR")));
-    let of_page = fs::read_dir(harness.join("../docs/learn/nodes")).unwrap().map(|entry| entry.unwrap().path());
+    let of_page = fs::read_dir(harness.join("tests/docs/learn/nodes")).unwrap().map(|entry| entry.unwrap().path());
     let of_tests = ["serving.py", "journaled.py"].map(|file| harness.join("tests/real_processes").join(file));
     for file in of_page.chain(of_tests).filter(|file| file.is_file()) {
         fs::copy(&file, project.path("").join(file.file_name().unwrap())).unwrap();

@@ -5,7 +5,7 @@ use crate::fixtures;
 use serde_json::{Value as Json, json};
 use shakedown_results::{RuledOut, RunRecord};
 
-const SCHEMA: &str = include_str!("../../../docs/reference/file-formats.md");
+const SCHEMA: &str = include_str!("../file-formats.md");
 
 /// Collects the names of all fields at any depth, except for names of marks and effects.
 fn fields(json: &Json, found: &mut Vec<String>) {

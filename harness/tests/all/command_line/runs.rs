@@ -341,7 +341,7 @@ fn a_defect_that_needs_a_larger_cluster_gets_one() {
 #[test]
 fn the_nearest_passing_plan_replays_as_a_run_of_its_own() {
     let folder = folder();
-    let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/gallery/stale-read/plan.json");
+    let plan = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/docs/gallery/stale-read/plan.json");
     let mut plan = shakedown::plan::Plan::read(plan.as_ref()).unwrap();
     plan.name = "mine".to_owned();
     std::fs::write(folder.path().join("mine.json"), serde_json::to_string(&plan.sealed()).unwrap()).unwrap();
