@@ -24,7 +24,7 @@ mod real_calls;
 mod real_sockets;
 mod reporter;
 mod starter;
-#[cfg(feature = "database")]
+#[cfg(all(feature = "database", feature = "postgres"))]
 mod ticket_shop;
 
 use std::collections::{BTreeMap, HashMap};

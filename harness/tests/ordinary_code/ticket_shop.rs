@@ -5,7 +5,7 @@
 mod example;
 
 use example::shop::{Reply, Request};
-use example::{Shop, all_orders_are_stored, mails_once, one_office, sales, test_of};
+use example::{Shop, all_orders_are_stored, mails_once, one_office, sales};
 use shakedown::prelude::*;
 use shakedown::stand_ins::{Cache, Database};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -13,16 +13,17 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::starter::{completing, report};
 
 fn short(locks: bool, workload: Operations<Request, Reply>) -> Test<Shop, Operations<Request, Reply>> {
-    test_of(Shop { locks }, workload).time(Duration::from_secs(2)).seeds(0..6)
+    let test = shakedown::test(Shop { locks }).with(Database::named("db")).env("DATABASE_URL", "postgres://me@db");
+    test.restarts(true).workload(workload).time(Duration::from_secs(2)).seeds(0..6)
 }
 
 #[test]
 fn the_guide_quotes_the_example() {
     let read = |path: &str| std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let words = |text: &str| text.split_whitespace().filter(|word| *word != "pub").collect::<Vec<_>>().join(" ");
-    let (guide, example) = (read("tests/docs/simulation/write-a-test.md"), words(&read("examples/ticket_shop.rs")));
-    let opening = guide.split("\n## What works").next().unwrap();
-    let blocks = opening.split("```rust\n").skip(1).map(|block| block.split("```").next().unwrap());
+    let guide = read("tests/docs/simulation/write-a-test.md") + &read("tests/docs/simulation/rules.md");
+    let example = words(&read("examples/ticket_shop.rs"));
+    let blocks = guide.split("```rust\n").skip(1).map(|block| block.split("```").next().unwrap());
     let items: Vec<String> = blocks.flat_map(|block| block.split("\n\n")).map(words).collect();
     assert!(items.len() >= 10, "{items:?}");
     items.iter().for_each(|item| assert!(example.contains(item), "the example lacks: {item}"));

@@ -9,16 +9,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use example::shop::{Reply, Request};
-use example::{Shop, one_office};
+use example::{Shop, one_office, test_of};
 use serde_json::{Value, json};
 use shakedown::prelude::*;
-use shakedown::stand_ins::Postgres;
 
 use super::starter::report;
 
 fn shop(locks: bool) -> Test<Shop, Operations<Request, Reply>> {
-    let test = shakedown::test(Shop { locks }).with(Postgres::named("db")).env("DATABASE_URL", "postgres://me@db");
-    test.restarts(true).workload(one_office()).time(Duration::from_secs(2)).seeds(0..6)
+    test_of(Shop { locks }, one_office()).time(Duration::from_secs(2)).seeds(0..6)
 }
 
 pub fn reduced_run(out: &Path) -> PathBuf {
