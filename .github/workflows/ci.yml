@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stages: [tests, lint, main browser cases, promises unsafe, long]
+        stages: [tests, lint, main manual browser cases, promises unsafe, long]
     name: ${{ matrix.stages }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
@@ -22,12 +22,18 @@ jobs:
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.stages }}
+      - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/run ${{ matrix.stages }}
       - uses: actions/upload-artifact@v4
         if: always() && startsWith(matrix.stages, 'main')
         with:
           name: runs
           path: target/ci-suite
+      - uses: actions/upload-artifact@v4
+        if: startsWith(matrix.stages, 'main')
+        with:
+          name: manual
+          path: target/manual
 
   macos:
     runs-on: macos-15

@@ -1,4 +1,4 @@
-# Builds the binary for Linux and macOS from a tag such as v1.2.3, and attaches the archives to a release.
+# Builds archives and wheels for Linux and macOS from a tag such as v1.2.3, and attaches them to a release.
 name: release
 on:
   push:
@@ -9,11 +9,10 @@ jobs:
   build:
     strategy:
       matrix:
-        # Each binary is built on its own platform, so that it can be run. It needs a glibc at least as new as that of
-        # the runner, hence the older Ubuntu.
+        # Each binary is built on its own platform, so that it can be run.
         include:
-          - { runner: ubuntu-22.04, target: x86_64-unknown-linux-gnu }
-          - { runner: ubuntu-22.04-arm, target: aarch64-unknown-linux-gnu }
+          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-gnu }
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
           - { runner: macos-15, target: aarch64-apple-darwin }
           - { runner: macos-15-intel, target: x86_64-apple-darwin }
     runs-on: ${{ matrix.runner }}
@@ -21,9 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install 1.95.0 --profile minimal --no-self-update && rustup default 1.95.0
-      - run: cargo build --profile dist --target ${{ matrix.target }} --locked -p shakedown --no-default-features --features command-line
-      - name: Check the version, pack the binary, and run it
-        run: .ci/archive target/${{ matrix.target }}/dist/shakedown "$GITHUB_REF_NAME" ${{ matrix.target }} dist
+      - run: .ci/release dist
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}

@@ -13,6 +13,7 @@ jobs:
       matrix:
         include:
           - { rust: 1.95.0, stages: trials clone }
+          - { rust: 1.95.0, stages: platforms packages release }
           - { rust: stable, stages: clone long }
           - { rust: beta, stages: clone long }
     runs-on: ubuntu-latest
@@ -22,4 +23,5 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy --no-self-update
+      - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/run ${{ matrix.stages }}

@@ -1,4 +1,5 @@
-//! The system files that come with Shakedown. Their clients need large libraries, so cargo builds each at its first use.
+//! The system files that come with Shakedown. Their clients need large libraries, so they are programs of their own.
+//! Archives and wheels have them beside the command. Otherwise cargo builds each at its first use.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -26,14 +27,19 @@ const SOURCES: [(&str, &str); 7] = [
     ("src/bin/valkey.rs", include_str!("../client-sources/src/bin/valkey.rs")),
 ];
 
-/// The path of an included client, which is built unless the cache has it. Returns `None` for any other program.
+/// The path of an included client, which is built if necessary. Returns `None` for any other program.
 pub fn client(program: &str) -> Option<Result<PathBuf, String>> {
     let system =
         program.strip_prefix("shakedown-client-").filter(|name| INCLUDED.iter().any(|(known, _)| known == name))?;
-    Some(
-        cached(program, system)
-            .map_err(|error| format!("{program} is not on the PATH, and could not be built: {error}")),
-    )
+
+    let shipped = env::current_exe().and_then(fs::canonicalize).map(|command| command.with_file_name(program));
+    if let Some(shipped) = shipped.ok().filter(|client| client.is_file()) {
+        return Some(Ok(shipped));
+    }
+
+    Some(cached(program, system).map_err(|error| {
+        format!("{program} is neither beside shakedown nor on the PATH, and could not be built: {error}")
+    }))
 }
 
 /// Shakedown's folder in the user's cache.

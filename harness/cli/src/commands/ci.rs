@@ -20,13 +20,16 @@ pub(super) struct CiArguments {
     /// Number of shards
     #[arg(long, default_value_t = 4, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     shards: u32,
-    /// For github and gitlab: the git address from which the workflow installs Shakedown. Without it, the workflow
-    /// works only in Shakedown's own repository
+    /// For github and gitlab: the git address from which the workflow installs Shakedown. Without it or --action, the
+    /// workflow works only in Shakedown's own repository
     #[arg(long, value_name = "URL", conflicts_with = "tests", value_parser = git_url)]
     git: Option<String>,
     /// With --git: the commit or tag to install [default: the head of the default branch]
     #[arg(long, value_name = "REV", requires = "git", conflicts_with = "tests")]
     rev: Option<String>,
+    /// For github: install a release with the action of this repository of Shakedown, instead of compiling
+    #[arg(long, value_name = "OWNER/REPO@TAG", conflicts_with_all = ["git", "tests"], value_parser = action)]
+    action: Option<String>,
     /// Run the tests of your own repository instead, each with its part of their seeds
     #[arg(long)]
     tests: bool,
@@ -98,6 +101,9 @@ pub(super) fn ci(arguments: &CiArguments) -> Result<Status, CliError> {
     if arguments.git.is_some() && !arguments.engine.has_checkout() {
         return Err(CliError("--git is for github and gitlab".to_owned()));
     }
+    if arguments.action.is_some() && arguments.engine != Engine::Github {
+        return Err(CliError("--action is for github".to_owned()));
+    }
     if arguments.engine.has_checkout() && run.iter().any(|word| word.starts_with("--seed-offset")) {
         return Err(CliError("--seed-offset differs between nights, and the job sets it".to_owned()));
     }
@@ -109,12 +115,21 @@ pub(super) fn ci(arguments: &CiArguments) -> Result<Status, CliError> {
         &[
             ("@RUN@", &words(&run)),
             ("@INSTALL@", &install_script(arguments)),
+            ("@INSTALL_STEP@", &install_step(arguments)),
             ("@SEEDS@", &arguments.seeds.to_string()),
             ("@PARTS@", &arguments.shards.to_string()),
             ("@LIST@", &list.join(", ")),
         ],
     ));
     Ok(Status::Held)
+}
+
+/// Returns the keys of GitHub's step that fills `shakedown-ci/bin`.
+fn install_step(arguments: &CiArguments) -> String {
+    match &arguments.action {
+        Some(action) => format!("uses: {action}\nwith:\n  directory: shakedown-ci/bin"),
+        None => fill("run: |\n  @INSTALL@", &[("@INSTALL@", &install_script(arguments))]),
+    }
 }
 
 /// Returns the script that builds `shakedown-ci/bin/shakedown`.
@@ -129,12 +144,25 @@ fn warn_of_missing_files(arguments: &CiArguments, suite: Option<&Path>) {
     if arguments.tests {
         repository::warn_of_path_dependencies();
     } else if arguments.engine.has_checkout() {
-        if arguments.git.is_none() {
+        if arguments.git.is_none() && arguments.action.is_none() {
             repository::warn_unless_shakedown();
         }
         if let Some(suite) = suite {
             repository::warn_of_missing_suite(suite);
         }
+    }
+}
+
+/// Returns the name by which a workflow uses the action of a repository.
+fn action(text: &str) -> Result<String, &'static str> {
+    let is_name =
+        |name: &str| !name.is_empty() && name.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+    let (repository, tag) = text.split_once('@').unwrap_or_default();
+    match repository.split_once('/') {
+        Some((owner, name)) if [owner, name, tag].into_iter().all(is_name) => {
+            Ok(format!("{repository}/.github/actions/install@{tag}"))
+        }
+        _ => Err("expected OWNER/REPO@TAG"),
     }
 }
 

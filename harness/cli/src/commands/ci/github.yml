@@ -13,12 +13,11 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: Install Shakedown
-        run: |
-          @INSTALL@
+        @INSTALL_STEP@
       - uses: actions/upload-artifact@v4
         with:
           name: shakedown
-          path: shakedown-ci/bin/shakedown
+          path: shakedown-ci/bin
   run:
     needs: build
     runs-on: ubuntu-latest
@@ -32,7 +31,7 @@ jobs:
         with:
           name: shakedown
           path: shakedown-ci/bin
-      - run: chmod +x shakedown-ci/bin/shakedown
+      - run: chmod +x shakedown-ci/bin/shakedown*
       - name: Allow the namespaces that real servers need for faults of the network
         run: |
           if grep -qsx 1 /proc/sys/kernel/apparmor_restrict_unprivileged_userns; then
@@ -62,7 +61,7 @@ jobs:
           pattern: runs-*
           path: runs
           merge-multiple: true
-      - run: chmod +x shakedown-ci/bin/shakedown
+      - run: chmod +x shakedown-ci/bin/shakedown*
       - run: shakedown-ci/bin/shakedown merge runs/* --out report
       - uses: actions/upload-artifact@v4
         if: always()
