@@ -1,5 +1,7 @@
 //! The name `latest`, which stands for the last run. A file or directory of that name comes first.
 
+use std::env;
+use std::fs::ReadDir;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -10,10 +12,9 @@ use shakedown_results::journal::{Journal, SUMMARY};
 use super::run::{found, stored_reduction};
 use super::{CliError, program};
 
-/// The default directories of `run`, of `maelstrom test` and of `shakedown::test`.
+/// The default directories of `run` and of `maelstrom test`.
 pub(super) const RUNS: &str = "results/runs";
 const MAELSTROM: &str = "store";
-const TESTS: &str = "target/shakedown";
 
 /// Returns the directory of the last run for `latest`, and any other name as it is.
 pub(super) fn run(typed: &Path, out: &Path) -> Result<PathBuf, CliError> {
@@ -24,7 +25,7 @@ pub(super) fn run(typed: &Path, out: &Path) -> Result<PathBuf, CliError> {
     let mut roots = vec![out.to_owned()];
     if out == RUNS {
         roots.push(MAELSTROM.into());
-        roots.extend(Path::new(TESTS).read_dir().into_iter().flatten().flatten().map(|test| test.path()));
+        roots.extend(folders_of_tests().into_iter().flatten().flatten().map(|test| test.path()));
     }
 
     let last = roots.iter().filter_map(|root| newest(root)).max_by_key(|run| written_at(run)).ok_or_else(|| {
@@ -44,6 +45,16 @@ pub(super) fn campaign<'a>(typed: &'a Path, out: &'a Path) -> &'a Path {
 
 pub(super) fn modified(file: &Path) -> Option<SystemTime> {
     file.metadata().ok()?.modified().ok()
+}
+
+/// The directories to which the tests of the surrounding Rust project write their runs.
+fn folders_of_tests() -> Option<ReadDir> {
+    let here = env::current_dir().ok()?;
+    let projects = here.ancestors().filter(|folder| folder.join("Cargo.toml").is_file());
+    let chosen = env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
+
+    let mut targets = chosen.into_iter().chain(projects.map(|project| project.join("target")));
+    targets.find_map(|target| target.join("shakedown").read_dir().ok())
 }
 
 fn is_latest(typed: &Path) -> bool {

@@ -48,8 +48,8 @@ pub(super) fn open(OpenArguments { run, out }: &OpenArguments) -> Result<Status,
 
 fn latest_result(out: &Path) -> Result<PathBuf, CliError> {
     let run = latest::run(Path::new(LATEST), out);
-    let is_older = latest::modified(Path::new(COMPARISON)) > run.as_deref().ok().and_then(written_at);
-    if out == latest::RUNS && is_older { Ok(COMPARISON.into()) } else { run }
+    let is_comparison_newer = latest::modified(Path::new(COMPARISON)) > run.as_deref().ok().and_then(written_at);
+    if out == latest::RUNS && is_comparison_newer { Ok(COMPARISON.into()) } else { run }
 }
 
 fn page_of(path: &Path) -> Option<PathBuf> {
