@@ -12,7 +12,7 @@ use crate::explanation::Explanation;
 use crate::page::nearest::{Nearest, Row};
 use crate::page::text::{anomaly_words, counted, seconds, visible};
 use crate::page::verdict::{failing, is_precaution, no_recovery};
-use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord, VerdictWord};
+use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord};
 use crate::replay::ReplayCommand;
 use crate::trace::TraceLine;
 
