@@ -20,6 +20,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install 1.95.0 --profile minimal --no-self-update && rustup default 1.95.0
+      - run: sudo apt-get update && sudo apt-get install -y etcd-server
+        if: runner.os == 'Linux'
       - run: .ci/release dist
       - uses: actions/upload-artifact@v4
         with:

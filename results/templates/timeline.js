@@ -26,7 +26,7 @@ async function startTimeline() {
     const middle = (from + to) / 2;
     const left = Math.min(Math.max(middle - span / 2, whole.from), whole.to - span);
     drawing.view = { from: left, to: left + span };
-    byId("range").textContent = `${left.toFixed(3)} to ${(left + span).toFixed(3)} s of ${run.end.toFixed(3)} s`;
+    byId("range").textContent = `${left.toFixed(3)} to ${Math.min(left + span, run.end).toFixed(3)} s of ${run.end.toFixed(3)} s`;
     redraw();
   }
 

@@ -26,8 +26,8 @@ fn the_example_histories_contain_the_documented_anomalies() {
     }
     let allowed = output(&folder, &["check", "--consistency", "snapshot-isolation", "transactions.jsonl"]);
     assert_eq!(allowed.status.code(), Some(0), "{}", text(&allowed.stdout));
-    let files = std::fs::read_dir(&folder).unwrap().count();
-    assert_eq!(files, wrong.len() + 1, "each has its row");
+    let files = std::fs::read_dir(&folder).unwrap().map(|file| file.unwrap().path());
+    assert_eq!(files.filter(|file| file.extension().unwrap() != "md").count(), wrong.len(), "each has its row");
 }
 
 #[test]

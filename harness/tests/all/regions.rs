@@ -282,7 +282,7 @@ fn options_that_do_not_fit_the_regions_or_the_name_are_refused() {
         ("doctor raft-kv/logs".to_owned(), "did you mean log?"),
         ("explore raft-kv/logs".to_owned(), "did you mean log?"),
         ("hunt raft-kv/logs".to_owned(), "did you mean log?"),
-        ("list raft-kv/logs".to_owned(), "did you mean raft-kv/log?"),
+        ("list raft-kv/logs".to_owned(), "did you mean raft-kv/log"),
     ] {
         let (status, printed) = shakedown(folder.path(), &arguments);
         assert!(status == 2 && printed.contains(expected), "{arguments}: {printed}");

@@ -317,7 +317,7 @@ fn the_index_lists_failures_first_and_links_stored_runs() {
     records[2].directory = Some("kept".to_owned());
     let html = render_index(&records, &Again::default());
     assert!(html.contains("Failed: 1 of 3 runs, and 1 undecided"));
-    let order = ["✗ invalid", "? unknown", "✓ valid"].map(|word| html.find(word).unwrap());
+    let order = ["✗ failed", "? undecided", "✓ passed"].map(|word| html.find(word).unwrap());
     assert!(order.is_sorted());
     assert!(html.contains("href=\"./raft-kv-leader-local-kv-4711/report.html\""));
     assert!(!html.contains(&format!("href=\"./{}", records[0].run)), "a run that was not kept has no page");

@@ -19,7 +19,7 @@ fn a_write_is_never_marked_as_stale() {
     }
     let text = plain(&finding(&fixture.record, Some((&fixture.history, &fixture.trace)), "shakedown"));
     let stale: Vec<&str> = text.lines().filter(|line| line.contains("STALE")).collect();
-    assert!(matches!(stale[..], [line] if line.contains("p103  read")), "{text}");
+    assert!(matches!(stale[..], [line] if line.contains("process 103  read")), "{text}");
 }
 
 #[test]
@@ -31,9 +31,9 @@ FAILED  stale read: raft-kv/leader-local is not linearizable
         process 103 read 4 from key 7 at 1.204 s, although process 102 had
         completed writing 5 over it at 0.902 s and nobody wrote 4 again
 
-  0.622 s  p101  write key 7: 4  ok     n1, leader, term 2
-  0.902 s  p102  write key 7: 5  ok     n2, leader, term 3
-  1.204 s  p103  read key 7: 4   STALE  n1, leader, term 2
+  0.622 s  process 101  write key 7: 4  ok     n1, leader, term 2
+  0.902 s  process 102  write key 7: 5  ok     n2, leader, term 3
+  1.204 s  process 103  read key 7: 4   STALE  n1, leader, term 2
 
 Why     n1 answered as leader of term 2, although n2 had replaced it at 0.809 s.
 Faults  partition n1 | n2 n3, 0.640..1.400 s; clock n1 -300 ms, 0.500..2.200 s

@@ -101,7 +101,7 @@ pub(super) struct CheckArguments {
     #[arg(long, value_name = "SECONDS", requires = "follow", value_parser = seconds)]
     pub(super) idle: Option<Duration>,
     /// Write a page with a timeline for each history into this directory
-    #[arg(long, visible_alias = "out", value_name = "DIR")]
+    #[arg(long, value_name = "DIR")]
     pub(super) report: Option<PathBuf>,
     /// Memory limit for all files together: 512MiB, 4GiB; beyond it the verdict is unknown [default: half of the
     /// memory]

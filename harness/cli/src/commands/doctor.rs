@@ -30,7 +30,10 @@ pub(super) struct DoctorArguments {
 }
 
 fn only_for_run(option: Arg) -> Arg {
-    option.help(None).hide_short_help(true).help_heading("Only for `run`, because real processes do not repeat")
+    option
+        .help("See `shakedown run --help`")
+        .hide_short_help(true)
+        .help_heading("Only for `run`, because real processes do not repeat")
 }
 
 pub(super) fn doctor(arguments: &DoctorArguments, json: bool) -> Result<Status, CliError> {

@@ -1,21 +1,21 @@
 //! `shakedown init`: sets a Rust project up for `shakedown::test`. It only adds what is missing.
 
 mod change;
+mod flags;
 mod settings;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs};
 
 use clap::Args;
-use toml_edit::{DocumentMut, InlineTable};
+use shakedown_engine::shell::quoted;
+use toml_edit::InlineTable;
 
 use super::ci::git_url;
 use super::{CliError, Status, print, print_line, warn};
 use change::Change;
 
 const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
-const FIRST_TEST: &str = "tests/shakedown.rs";
 
 #[derive(Args)]
 pub(super) struct InitArguments {
@@ -42,10 +42,9 @@ pub(super) fn init(arguments: &InitArguments) -> Result<Status, CliError> {
     }
     changes.iter().try_for_each(Change::write)?;
 
-    if env::var("RUSTFLAGS").is_ok_and(|flags| !flags.contains("tokio_unstable")) {
-        warn("warning: RUSTFLAGS replaces the flags of .cargo/config.toml: unset it, or add them to it");
-    }
-    print("Run it: cargo test --test shakedown");
+    let directory = arguments.directory.display().to_string();
+    let enter = if directory == "." { String::new() } else { format!("cd {} && ", quoted(&directory)) };
+    print_line(format_args!("Run it: {enter}cargo test --test shakedown"));
     Ok(Status::Held)
 }
 
@@ -55,7 +54,7 @@ fn prepare(arguments: &InitArguments) -> Result<Vec<Change>, CliError> {
     let workspace = locate_manifest(&arguments.directory, &["--workspace"])?;
 
     let mut changes = vec![Change::edit(&package, &|manifest| {
-        settings::add_dependencies(manifest, &|| source(arguments))?;
+        settings::add_dependencies(manifest, &|| dependency(arguments, &workspace))?;
         settings::declare_test(manifest)?;
         if package == workspace { settings::add_profile(manifest) } else { Ok(()) }
     })?];
@@ -63,8 +62,8 @@ fn prepare(arguments: &InitArguments) -> Result<Vec<Change>, CliError> {
         changes.push(Change::edit(&workspace, &settings::add_profile)?);
     }
 
-    changes.push(Change::edit(&cargo_config(&workspace), &settings::add_flags)?);
-    changes.push(Change::create(package.with_file_name(FIRST_TEST), include_str!("init/first_test.rs")));
+    changes.push(flags::change(&workspace.with_file_name(""))?);
+    changes.push(Change::create(place_of_test(&package), include_str!("init/first_test.rs")));
     Ok(changes)
 }
 
@@ -90,10 +89,26 @@ fn locate_manifest(directory: &Path, options: &[&str]) -> Result<PathBuf, CliErr
     Ok(String::from_utf8(output.stdout)?.trim_end().into())
 }
 
-/// Cargo prefers the file with the old name.
-fn cargo_config(workspace: &Path) -> PathBuf {
-    let old = workspace.with_file_name(".cargo/config");
-    if old.is_file() { old } else { old.with_extension("toml") }
+/// The user may have moved the test since an earlier `init`.
+fn place_of_test(package: &Path) -> PathBuf {
+    let manifest = settings::read(package).unwrap_or_default();
+    let in_folder = package.with_file_name("tests/shakedown/main.rs");
+    match settings::declared_test(&manifest).and_then(|test| test.get("path")?.as_str()) {
+        Some(declared) => package.with_file_name(declared),
+        None if in_folder.exists() => in_folder,
+        None => package.with_file_name("tests/shakedown.rs"),
+    }
+}
+
+fn dependency(arguments: &InitArguments, workspace: &Path) -> Result<InlineTable, CliError> {
+    let root = settings::read(workspace).unwrap_or_default();
+    if root.get("workspace").and_then(|workspace| workspace.get("dependencies")?.get("shakedown")).is_some() {
+        return Ok(InlineTable::from_iter([("workspace", true)]));
+    }
+
+    let mut dependency = source(arguments)?;
+    dependency.insert("default-features", false.into());
+    Ok(dependency)
 }
 
 /// The keys of a dependency that say where the library is.
@@ -103,8 +118,9 @@ fn source(arguments: &InitArguments) -> Result<InlineTable, CliError> {
         (None, None) if REPOSITORY.contains("://") => {
             return Ok(InlineTable::from_iter([("git", REPOSITORY), ("tag", concat!("v", env!("CARGO_PKG_VERSION")))]));
         }
-        (None, None) => library_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
-            .ok_or("Shakedown has no public address yet: name its source with --git URL or --path DIR")?,
+        (None, None) => {
+            own_library().ok_or("Shakedown has no public address yet: name its source with --git URL or --path DIR")?
+        }
         (None, Some(clone)) => {
             library_in(clone).ok_or_else(|| format!("--path {}: expected a clone of Shakedown", clone.display()))?
         }
@@ -114,6 +130,12 @@ fn source(arguments: &InitArguments) -> Result<InlineTable, CliError> {
     Ok(InlineTable::from_iter([("path", library.display().to_string())]))
 }
 
+/// The source of this program, unless it is gone, or in a cache that cargo clears.
+fn own_library() -> Option<PathBuf> {
+    let library = library_in(Path::new(env!("CARGO_MANIFEST_DIR")).parent()?)?;
+    flags::cargo_home().is_none_or(|cache| !library.starts_with(cache)).then_some(library)
+}
+
 /// Finds the package `shakedown`, given its directory or that of the whole clone.
 fn library_in(clone: &Path) -> Option<PathBuf> {
     let mut folders = [clone.join("harness"), clone.to_owned()].into_iter();
@@ -121,6 +143,6 @@ fn library_in(clone: &Path) -> Option<PathBuf> {
 }
 
 fn package_name(folder: &Path) -> Option<String> {
-    let manifest: DocumentMut = fs::read_to_string(folder.join("Cargo.toml")).ok()?.parse().ok()?;
+    let manifest = settings::read(&folder.join("Cargo.toml"))?;
     Some(manifest.get("package")?.get("name")?.as_str()?.to_owned())
 }

@@ -1,4 +1,4 @@
-//! The name `latest`, which stands for the last run. A file or directory of that name comes first.
+//! The name `latest`, which stands for the last saved run. A file or directory of that name comes first.
 
 use std::env;
 use std::fs::ReadDir;

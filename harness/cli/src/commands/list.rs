@@ -84,17 +84,26 @@ impl Item {
 pub(super) fn unknown(noun: &str, name: &str, known: &[&str]) -> CliError {
     let problem = format!("there is no {noun} {name:?}");
     let kind = What::value_variants().iter().find(|what| what.name().trim_end_matches('s') == noun);
-    let Some(kind) = kind.filter(|_| known.len() > FEW_NAMES) else {
+    let Some(kind) = kind.filter(|_| known.len() > 1) else {
         return CliError(format!("{problem}; {}", offered(name, known)));
     };
 
-    let items = items(*kind);
+    let mut items = items(*kind);
+    if *kind == What::Systems {
+        let all = super::real::all_pairings();
+        items = systems(&all).iter().map(|system| item("systems", &system.name, &system.summary)).collect();
+    }
     let meaning = |name: &str| items.iter().find(|item| item.own_name() == name).map_or("", |item| &item.summary);
-    let question = match &nearest_names(name, known, &meaning)[..] {
-        [] => String::new(),
-        nearest => format!("did you mean {}? ", nearest.join(", ")),
+    let mut nearest = nearest_names(name, known, &meaning);
+
+    let others = if known.len() > FEW_NAMES {
+        format!("`{} list {}` describes all", program(), kind.name())
+    } else {
+        nearest.truncate(1);
+        format!("available: {}", known.join(", "))
     };
-    CliError(format!("{problem}; {question}`{} list {}` describes all", program(), kind.name()))
+    let question = if nearest.is_empty() { String::new() } else { format!("did you mean {}? ", nearest.join(", ")) };
+    CliError(format!("{problem}; {question}{others}"))
 }
 
 /// The name under which a mode such as `raft-kv/log` is listed.

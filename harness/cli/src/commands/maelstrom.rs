@@ -88,7 +88,7 @@ fn test(arguments: &TestArguments, json: bool) -> ExitCode {
     let seeds = arguments.seeds.as_deref().map_or(Ok(seed..seed + 1), seeds::range);
     let time = chrono::DateTime::from_timestamp_nanos(now.as_nanos() as i64).format("%Y%m%dT%H%M%S%.3fZ").to_string();
     let status =
-        match seeds.and_then(|seeds| Ok((Maelstrom::new(arguments.options.clone().with_counted_nodes())?, seeds))) {
+        match seeds.and_then(|seeds| Ok((Maelstrom::new(arguments.options.clone().with_values_of_run())?, seeds))) {
             Ok((test, seeds)) => {
                 test.note_consent();
                 run(&test, seeds, &time, arguments, json).map_err(|error| (CRASHED, error))

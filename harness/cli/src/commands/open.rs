@@ -1,7 +1,8 @@
 //! `shakedown open`: shows a page in the user's browser.
 
-use std::env;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, io};
 
 use clap::Args;
 use shakedown_results::directory::{LATEST, written_at};
@@ -13,8 +14,8 @@ const COMPARISON: &str = "results/compare/compare.html";
 
 #[derive(Args)]
 pub(super) struct OpenArguments {
-    /// `latest`, a name under --out, a page, or the directory of a run, a campaign or a comparison [default: the latest
-    /// run or comparison]. The variable BROWSER chooses the program
+    /// `latest`, a name under --out, a page, or the directory of a run, a campaign, a comparison or
+    /// `check --report` [default: the last saved run or comparison]. The variable BROWSER chooses the program
     run: Option<PathBuf>,
     /// Directory of the runs
     #[arg(long, default_value = latest::RUNS, value_name = "DIR")]
@@ -36,14 +37,25 @@ pub(super) fn open(OpenArguments { run, out }: &OpenArguments) -> Result<Status,
 
     let page = std::path::absolute(page)?;
     print_line(page.display());
-    let started = match env::var("BROWSER") {
-        Ok(browser) if !browser.is_empty() => open::with_detached(&page, browser),
-        _ => open::that_detached(&page),
-    };
-    if let Err(error) = started {
+    if let Err(error) = start_browser(&page) {
         warn(format_args!("note: no browser started ({error}). Open this file in one, or set BROWSER"));
     }
     Ok(Status::Held)
+}
+
+fn start_browser(page: &Path) -> io::Result<()> {
+    let chosen = env::var("BROWSER").unwrap_or_default();
+    let words = if Path::new(&chosen).is_file() { vec![&*chosen] } else { chosen.split_whitespace().collect() };
+    let [program, options @ ..] = &words[..] else { return open::that_detached(page) };
+
+    Command::new(program)
+        .args(options)
+        .arg(page)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .map(drop)
 }
 
 fn latest_result(out: &Path) -> Result<PathBuf, CliError> {
@@ -54,5 +66,12 @@ fn latest_result(out: &Path) -> Result<PathBuf, CliError> {
 
 fn page_of(path: &Path) -> Option<PathBuf> {
     let pages = [path.to_owned(), path.join("report.html"), path.join("compare.html"), path.join(INDEX)];
-    pages.into_iter().find(|page| page.is_file() && page.extension().is_some_and(|end| end == "html"))
+    pages.into_iter().find(|page| is_page(page)).or_else(|| {
+        let files = path.read_dir().ok()?.flatten().map(|file| file.path());
+        files.filter(|file| is_page(file)).max_by_key(|page| latest::modified(page))
+    })
+}
+
+fn is_page(file: &Path) -> bool {
+    file.is_file() && file.extension().is_some_and(|end| end == "html")
 }

@@ -67,7 +67,10 @@ const EXPECTED_CAMPAIGN: &str = "expected the directory that `run` or `merge` wr
 pub(super) fn report(arguments: &ReportArguments) -> Result<Status, CliError> {
     for typed in &arguments.runs {
         let run = &match arguments.form {
-            Form::Sarif | Form::Gitlab => latest::campaign(typed, &arguments.out).to_owned(),
+            Form::Sarif | Form::Gitlab => {
+                let last = latest::run(typed, &arguments.out)?;
+                if last.starts_with(&arguments.out) { latest::campaign(typed, &arguments.out).to_owned() } else { last }
+            }
             _ => latest::run(typed, &arguments.out)?,
         };
         let named = arguments.out.join(run);

@@ -29,7 +29,7 @@ pub(super) struct ScenarioArguments {
     #[arg(long, visible_aliases = ["consistency", "need"], value_delimiter = ',', value_name = "LIST")]
     pub(super) claim: Vec<String>,
     /// The mode of the system [default: all modes]
-    #[arg(long, visible_alias = "modes")]
+    #[arg(long, alias = "modes")]
     pub(super) mode: Option<String>,
     /// The operations that clients invoke [default: all workloads of the system; with --defect or real processes the first one]
     #[arg(long, short)]
@@ -71,7 +71,7 @@ pub(super) struct ScenarioArguments {
     #[arg(long)]
     pub(super) heal_all: bool,
     /// Plant a defect; the run is expected to fail
-    #[arg(long, visible_alias = "defects", value_name = "NAME")]
+    #[arg(long, alias = "defects", value_name = "NAME")]
     pub(super) defect: Option<String>,
 }
 

@@ -70,5 +70,5 @@ pub fn with_note_if_slow<R>(note: &str, work: impl FnOnce() -> R) -> R {
 
 /// Advice for a test whose dependencies were compiled without optimisation.
 const UNOPTIMISED: &str = "
-  note: the simulation was compiled without optimisation, which makes long tests slow. In Cargo.toml, add
+  tip: for many seeds, optimise all libraries. The build takes longer, and runs are faster. In Cargo.toml, add
   `opt-level = 1` to the entry \"*\" of [profile.dev.package]";

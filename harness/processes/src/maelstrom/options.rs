@@ -16,6 +16,7 @@ use crate::workloads::{Shape, WorkloadKind};
 
 /// Maelstrom's default, in seconds.
 const USUAL_INTERVAL: f64 = 10.0;
+const NONE: &str = "none";
 
 /// The kinds of faults, in the order of their turns. Maelstrom has the first one.
 fn nemeses() -> Vec<Kind> {
@@ -60,7 +61,7 @@ pub struct Options {
     #[arg(long, value_enum, default_value = "constant", value_name = "NAME")]
     pub(super) latency_dist: Distribution,
     /// Faults to inject, comma-separated [default: none]
-    #[arg(long, visible_alias = "faults", value_delimiter = ',', value_name = "LIST", value_parser = Kind::names(&nemeses()))]
+    #[arg(long, visible_alias = "faults", value_delimiter = ',', value_name = "LIST", value_parser = [Kind::names(&nemeses()), vec![NONE]].concat())]
     pub(super) nemesis: Vec<String>,
     /// Mean duration of a fault [default: 10; with faults that Maelstrom lacks, short enough for each kind to occur]
     #[arg(long, value_name = "SECONDS")]
@@ -121,9 +122,11 @@ fn whole_seconds(text: &str) -> Result<u64, &'static str> {
 }
 
 impl Options {
-    /// Reads `--nodes 3` as `run` does. Otherwise a single node of that name would be tested.
+    /// Reads `--faults none` and `--nodes 3` as `run` does. For Maelstrom, `3` would be the name of a single node.
     #[doc(hidden)]
-    pub fn with_counted_nodes(self) -> Options {
+    pub fn with_values_of_run(mut self) -> Options {
+        self.nemesis.retain(|name| name != NONE);
+
         match self.nodes.as_deref() {
             Some([only]) if let Ok(count) = only.parse() => {
                 Options { node_count: self.node_count.or(Some(count)), nodes: None, ..self }

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use super::{folder, shakedown, text, trouble};
 
@@ -70,4 +71,24 @@ fn a_mistake_in_one_file_changes_none() {
         project(&[("Cargo.toml", PACKAGE), ("src/lib.rs", ""), (".cargo/config.toml", "build.rustflags = 1")]);
     assert!(trouble(project.path(), &INIT).contains("rustflags"));
     assert_eq!(read(&project, "Cargo.toml"), PACKAGE);
+}
+
+#[test]
+fn cargo_still_reads_a_project_with_unusual_settings() {
+    let dependencies =
+        "[dependencies]\ntokio = { git = 'file:///tokio', optional = true }\n[dev_dependencies]\nrand = '0.9'\n";
+    let project = project(&[
+        (".cargo/config.toml", "build.rustflags = '-g'"),
+        ("shop/Cargo.toml", &format!("{PACKAGE}{dependencies}")),
+        ("shop/tests/shakedown/main.rs", ""),
+    ]);
+    init(project.path(), &["shop"]);
+
+    let output = Command::new("cargo")
+        .args(["metadata", "--no-deps"])
+        .current_dir(project.path().join("shop"))
+        .output()
+        .unwrap();
+    assert!(text(&output.stdout).contains(r#""name":"rand""#), "{}", text(&output.stderr));
+    assert!(read(&project, "shop/.cargo/config.toml").contains("-g --cfg tokio_unstable"));
 }

@@ -53,7 +53,7 @@ fn an_edited_plan_creates_a_new_run_and_a_broken_verdict_file_is_reported() {
     let output = shakedown(folder.path(), &["replay", name]);
     let stdout = text(&output.stdout);
     assert!(
-        stdout.contains(&format!("report   {name}-edited-")) && stdout.contains("nothing to compare with"),
+        stdout.contains(&format!("Report  {name}-edited-")) && stdout.contains("nothing to compare with"),
         "{stdout}"
     );
     fs::write(&plan, before.replace("shakedown/plan/2", "shakedown/plan/3")).unwrap();

@@ -7,10 +7,10 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use shakedown::prelude::*;
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
 use shakedown::{fs, net};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
 use tokio::{fs, net};
 
 /// Ordinary tokio code. The length of a file is the last id.

@@ -1,8 +1,11 @@
-//! The settings of cargo that a simulated test needs. A value that the user has set always stays.
+//! The entries of `Cargo.toml` that a simulated test needs. A value that the user has set always stays.
 
-use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, Value, array, value};
+use std::fs;
+use std::path::Path;
 
-use crate::commands::CliError;
+use toml_edit::{DocumentMut, InlineTable, Item, Table, TableLike, Value, array, value};
+
+use crate::commands::{CliError, warn};
 
 /// The first test uses these. If the package has one already, Shakedown's own dependency adds the features.
 const LIBRARIES: [(&str, &str); 2] = [
@@ -18,8 +21,9 @@ const PROFILE: [(&str, &str); 4] = [
     ("turmoil", "{ opt-level = 2 }"),
 ];
 
-/// These let the seed choose for tokio, and make rustix call the C library, which is what the simulation intercepts.
-const CONDITIONS: [&str; 2] = ["tokio_unstable", "rustix_use_libc"];
+pub(super) fn read(file: &Path) -> Option<DocumentMut> {
+    fs::read_to_string(file).ok()?.parse().ok()
+}
 
 pub(super) fn add_dependencies(
     manifest: &mut DocumentMut,
@@ -28,40 +32,87 @@ pub(super) fn add_dependencies(
     if !manifest.contains_key("package") {
         return Err("this is a workspace without a package: name the directory of the member to test".into());
     }
-
-    if !depends_on(manifest, "shakedown") {
-        let mut dependency = source()?;
-        dependency.insert("default-features", false.into());
-        table(manifest, &["dev-dependencies"])?.insert("shakedown", value(dependency));
+    if manifest["package"].get("edition").is_none_or(|edition| edition.as_str() == Some("2015")) {
+        return Err("the edition 2015 has no `async`: set `edition` to 2018 or later".into());
     }
+
+    add_dependency(manifest, "shakedown", &|| Ok(source()?.into()))?;
     for (name, dependency) in LIBRARIES {
-        if !depends_on(manifest, name) {
-            table(manifest, &["dev-dependencies"])?.insert(name, value(dependency.parse::<Value>()?));
-        }
+        add_dependency(manifest, name, &|| Ok(dependency.parse()?))?;
     }
     Ok(())
 }
 
-fn depends_on(manifest: &DocumentMut, name: &str) -> bool {
-    let mut entries = ["dependencies", "dev-dependencies"].into_iter().filter_map(|kind| manifest.get(kind)?.get(name));
-    entries.any(|entry| entry.get("optional").and_then(Item::as_bool) != Some(true))
+/// Cargo demands one name and one source for a library in all tables, so an existing entry is the pattern.
+fn add_dependency(
+    manifest: &mut DocumentMut,
+    library: &str,
+    new: &dyn Fn() -> Result<Value, CliError>,
+) -> Result<(), CliError> {
+    let mut pattern = None;
+    for (kind, dependencies) in dependency_tables(manifest) {
+        for (name, entry) in dependencies.iter() {
+            if entry.get("package").and_then(Item::as_str).unwrap_or(name) != library {
+                continue;
+            }
+            if name != library {
+                warn(format_args!("warning: your package calls {library} `{name}`: rename it in the first test too"));
+                return Ok(());
+            }
+            if !kind.starts_with("build") && entry.get("optional").and_then(Item::as_bool) != Some(true) {
+                return Ok(());
+            }
+            pattern = entry.clone().into_value().ok();
+        }
+    }
+
+    let mut entry = pattern.map_or_else(new, Ok)?;
+    if let Some(keys) = entry.as_inline_table_mut() {
+        keys.remove("optional");
+        keys.fmt();
+    }
+
+    // Cargo would ignore a table with the old spelling beside one with the new.
+    let kind = if manifest.contains_key("dev_dependencies") { "dev_dependencies" } else { "dev-dependencies" };
+    table(manifest, &[kind])?.insert(library, value(entry));
+    Ok(())
+}
+
+fn dependency_tables(manifest: &DocumentMut) -> impl Iterator<Item = (&str, &dyn TableLike)> {
+    let scopes = targets(manifest).chain([manifest.as_item()]).filter_map(Item::as_table_like);
+    let entries = scopes.flat_map(TableLike::iter).filter(|(kind, _)| kind.ends_with("dependencies"));
+    entries.filter_map(|(kind, table)| Some((kind, table.as_table_like()?)))
+}
+
+/// The tables `[target.NAME]` of a manifest or a configuration.
+pub(super) fn targets(document: &DocumentMut) -> impl Iterator<Item = &Item> {
+    document.get("target").and_then(Item::as_table_like).into_iter().flat_map(TableLike::iter).map(|(_, target)| target)
+}
+
+/// The entry `[[test]]` with the name of the first test.
+pub(super) fn declared_test(manifest: &DocumentMut) -> Option<&Table> {
+    let mut tests = manifest.get("test")?.as_array_of_tables()?.iter();
+    tests.find(|test| test.get("name").and_then(Item::as_str) == Some("shakedown"))
 }
 
 /// Names the first test, if cargo would not find it.
 pub(super) fn declare_test(manifest: &mut DocumentMut) -> Result<(), CliError> {
-    if manifest["package"].get("autotests").and_then(Item::as_bool) != Some(false) {
+    if manifest["package"].get("autotests").and_then(Item::as_bool) != Some(false) || declared_test(manifest).is_some()
+    {
         return Ok(());
     }
 
     let tests = manifest.entry("test").or_insert(array()).as_array_of_tables_mut().ok_or("expected `[[test]]`")?;
-    if tests.iter().all(|test| test.get("name").and_then(Item::as_str) != Some("shakedown")) {
-        tests.push(Table::from_iter([("name", "shakedown")]));
-    }
+    tests.push(Table::from_iter([("name", "shakedown")]));
     Ok(())
 }
 
 pub(super) fn add_profile(manifest: &mut DocumentMut) -> Result<(), CliError> {
     let packages = table(manifest, &["profile", "dev", "package"])?;
+    if packages.get("*").is_some_and(|all| all.get("opt-level").is_some()) {
+        return Ok(());
+    }
+
     for (name, settings) in PROFILE {
         if !packages.contains_key(name) {
             packages.insert(name, value(settings.parse::<Value>()?));
@@ -70,40 +121,8 @@ pub(super) fn add_profile(manifest: &mut DocumentMut) -> Result<(), CliError> {
     Ok(())
 }
 
-pub(super) fn add_flags(config: &mut DocumentMut) -> Result<(), CliError> {
-    extend_flags(table(config, &["build"])?.entry("rustflags").or_insert(value(Array::new())))?;
-
-    // The flags of a target replace those of `[build]`.
-    for (_, target) in
-        config.get_mut("target").and_then(Item::as_table_like_mut).into_iter().flat_map(|all| all.iter_mut())
-    {
-        if let Some(flags) = target.as_table_like_mut().and_then(|target| target.get_mut("rustflags")) {
-            extend_flags(flags)?;
-        }
-    }
-    Ok(())
-}
-
-fn extend_flags(flags: &mut Item) -> Result<(), CliError> {
-    for condition in CONDITIONS {
-        let has_it = |text: &str| text.split([' ', '=']).any(|word| word == condition);
-        match flags.as_value_mut() {
-            Some(Value::Array(words)) if words.iter().filter_map(Value::as_str).any(has_it) => {}
-            Some(Value::Array(words)) => words.extend(["--cfg", condition]),
-            Some(Value::String(text)) if has_it(text.value()) => {}
-            Some(Value::String(text)) => {
-                let mut longer = Value::from(format!("{} --cfg {condition}", text.value()));
-                *longer.decor_mut() = text.decor().clone();
-                *flags = Item::Value(longer);
-            }
-            _ => return Err("expected a list or a string as `rustflags`".into()),
-        }
-    }
-    Ok(())
-}
-
 /// The table below these keys, which is created if it is missing.
-fn table<'a>(document: &'a mut DocumentMut, keys: &[&str]) -> Result<&'a mut dyn TableLike, CliError> {
+pub(super) fn table<'a>(document: &'a mut DocumentMut, keys: &[&str]) -> Result<&'a mut dyn TableLike, CliError> {
     let mut table: &mut dyn TableLike = document.as_table_mut();
     for key in keys {
         if !table.contains_key(key) {

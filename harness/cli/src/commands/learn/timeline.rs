@@ -6,8 +6,9 @@ use shakedown_checkers::{History, Outcome, Value};
 /// Returns a line for each process, with its operations from invocation to completion.
 ///
 /// ```text
-/// process 0 ├write x=1───┤
-/// process 1     ├read x=nil┤
+/// process
+///    0  ├write x=1───┤
+///    1      ├read x: nil┤
 /// ```
 pub(super) fn draw(history: &History) -> Vec<String> {
     let columns = columns(history);
@@ -15,7 +16,7 @@ pub(super) fn draw(history: &History) -> Vec<String> {
     processes.sort_unstable();
     processes.dedup();
     let line = |process: &u32| {
-        let mut line = format!("process {process} ");
+        let mut line = format!("{process:>4}  ");
         let margin = line.len();
         for operation in history.operations().filter(|operation| operation.process() == *process) {
             let from = margin + columns[operation.invoked() as usize];
@@ -34,7 +35,7 @@ pub(super) fn draw(history: &History) -> Vec<String> {
         }
         line
     };
-    processes.iter().map(line).collect()
+    std::iter::once("process".to_owned()).chain(processes.iter().map(line)).collect()
 }
 
 /// Returns the column of each event: as far left as the labels allow.
@@ -54,7 +55,7 @@ fn columns(history: &History) -> Vec<usize> {
 fn label(operation: Operation<'_>) -> String {
     let key = operation.key().unwrap_or(&Value::Nil);
     match (operation.function(), operation.outcome()) {
-        ("read", _) => format!("read {key}={}", operation.result()),
+        ("read", _) => format!("read {key}: {}", operation.result()),
         (function, Outcome::Fail) => format!("{function} {key}={} failed", operation.argument()),
         (function, _) => format!("{function} {key}={}", operation.argument()),
     }
