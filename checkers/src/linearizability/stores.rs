@@ -29,6 +29,24 @@ pub(crate) fn check_store(history: &History, store: &Store, budget: Budget) -> R
     Ok(check_objects(history, objects, &Compiled { store, classes, traces, requests, observers }, &budget))
 }
 
+/// Judges a history that may have begun with any of these stores. A violation is that of the one that explains most.
+pub(crate) fn check_any_store(
+    history: &History,
+    stores: impl Iterator<Item = Store>,
+    budget: Budget,
+) -> Result<Verdict, ModelMismatch> {
+    let mut violations = Vec::new();
+    for store in stores {
+        match check_store(history, &store, budget)? {
+            Verdict::Invalid(anomalies) => violations.push(anomalies),
+            other => return Ok(other),
+        }
+    }
+
+    let latest = violations.into_iter().max_by_key(|anomalies| anomalies.first().and_then(|first| first.impossible_by));
+    Ok(Verdict::Invalid(latest.expect("a history has a beginning")))
+}
+
 struct Compiled<'a> {
     store: &'a Store,
     /// By operation.

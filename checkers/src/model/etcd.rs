@@ -3,6 +3,8 @@
 mod notation;
 mod words;
 
+use std::iter;
+
 use crate::History;
 use crate::history::Value;
 
@@ -31,14 +33,27 @@ impl Etcd {
     /// written before it.
     pub fn of(history: &History) -> Etcd {
         let requests = requests_of(history, "etcd", |one| Ok(notation::of_operation(one).unwrap_or_default()));
-        Etcd::before(&requests.unwrap_or_default())
+        let requests = requests.unwrap_or_default();
+        Etcd::at(first_shown_revision(&requests), &requests)
     }
 
-    pub(crate) fn store(history: &History) -> Result<Store, ModelMismatch> {
-        let mut requests = requests_of(history, "etcd", notation::of_operation)?;
-        let Etcd { mut rules, first } = Etcd::before(&requests);
-        rules.revisions.assign(history, &mut requests);
-        Ok(Store { requests, rules, first })
+    /// The history for each revision with which it may begin. Writes that got no answer may have taken the first ones.
+    pub(crate) fn stores(history: &History) -> Result<impl Iterator<Item = Store>, ModelMismatch> {
+        let requests = requests_of(history, "etcd", notation::of_operation)?;
+        let pairs = || history.operations().zip(&requests);
+
+        let answers = pairs().filter(|(_, request)| request.revision.is_some());
+        let first_answer = answers.map(|(operation, _)| operation.completed()).min();
+        let early = pairs().filter(|(operation, _)| Some(operation.invoked()) < first_answer);
+        let unseen = early.filter(|(_, request)| request.revision.is_none() && request.may_change()).count();
+
+        let latest = first_shown_revision(&requests);
+        let starts: Vec<i64> = (EMPTY..=latest).rev().take(unseen + 1).collect();
+        Ok(iter::repeat_n(requests, starts.len()).zip(starts).map(|(mut requests, start)| {
+            let Etcd { mut rules, first } = Etcd::at(start, &requests);
+            rules.revisions.assign(history, &mut requests);
+            Store { requests, rules, first }
+        }))
     }
 
     /// The same operations in a short notation for people.
@@ -51,10 +66,7 @@ impl Etcd {
         [words::request(request), words::response(response)]
     }
 
-    fn before(requests: &[Request]) -> Etcd {
-        let before = requests.iter().filter_map(|request| Some(request.revision? - i64::from(may_count(request))));
-        let revision = before.min().unwrap_or(EMPTY).max(EMPTY);
-
+    fn at(revision: i64, requests: &[Request]) -> Etcd {
         let is_old = |changed: Option<&Word>| changed.and_then(Word::number).is_some_and(|changed| changed <= revision);
         let is_current = |request: &&Request| request.scans().all(|scan| scan.at.is_none_or(|at| at >= revision));
         let current = requests.iter().filter(is_current).flat_map(Request::shown);
@@ -64,6 +76,11 @@ impl Etcd {
             rules: Rules { revisions: Revisions::consecutive(revision, requests), ..Rules::default() },
         }
     }
+}
+
+fn first_shown_revision(requests: &[Request]) -> i64 {
+    let before = requests.iter().filter_map(|request| Some(request.revision? - i64::from(may_count(request))));
+    before.min().unwrap_or(EMPTY).max(EMPTY)
 }
 
 /// True if the revision in the answer may be that of a change which the request itself made.

@@ -3,7 +3,8 @@
 //! A new model is a file that implements [`Model`](super::Model), and a row at the end with `variant: None`.
 
 use crate::linearizability::{
-    check_containers, check_keys_with, check_multi_register, check_registers, check_store, check_strings,
+    check_any_store, check_containers, check_keys_with, check_multi_register, check_registers, check_store,
+    check_strings,
 };
 use crate::states::{machine, register_machine, store_machine};
 
@@ -211,7 +212,7 @@ pub(super) static MODELS: &[ModelSpec] = &[
         kind: ModelKind::General,
         initial: Initial::Fixed,
         fit: Fit::WithoutKeys,
-        check: |history, _, budget| check_store(history, &Etcd::store(history)?, budget),
+        check: |history, _, budget| check_any_store(history, Etcd::stores(history)?, budget),
         states: None,
     },
     ModelSpec {

@@ -181,13 +181,14 @@ fn etcd_store_matches_brute_force() {
         let text = text(&ops);
         let history = read("test", text.as_bytes()).expect("it is a history");
         let is_fresh = ops.iter().any(|op| {
-            let changes = i64::from(!matches!(op.request, Request::All));
-            op.answer.as_ref().is_some_and(|answer| answer.revision - changes <= 1)
+            let Some(answer) = &op.answer else { return false };
+            let has_put = matches!(op.request, Request::Put(..) | Request::PutIf(..)) && !answer.failed;
+            answer.revision - i64::from(has_put || answer.deleted > 0) <= 1
         });
         let holds = has_order(&ops, 0, &(BTreeMap::new(), 1));
         let verdict = linearizability::check(&history, ModelName::Etcd, None, Budget::default()).expect("it fits");
         // If the initial state is unknown, the first results determine it.
-        if is_fresh {
+        if is_fresh || holds {
             assert_eq!(verdict.word(), if holds { "valid" } else { "invalid" }, "seed {seed}: {verdict:?}\n{text}");
         }
         counts[usize::from(holds)] += 1;
