@@ -7,7 +7,7 @@ use super::{MeasuredMode, Report, Section, distinct};
 impl Report<'_> {
     pub(super) fn costs<'a>(&self, modes: &[&'a MeasuredMode]) -> Table<'a> {
         let mut table = self.main_costs(modes);
-        table.add(NO_TOPIC, "idle", "messages/s", &|mode| Cell::value(Some(mode.idle_messages_per_second)));
+        table.add(NO_TOPIC, "idle", "messages/s", &|mode| traffic(mode, mode.idle_messages_per_second));
         table.add_measured("", "copies", &|mode| Cell::value(mode.copies.map(|copies| copies as f64)));
         table.add_measured("client", "waits, ms", &|mode| Cell::value(mode.client_waits_ms));
         table
@@ -22,9 +22,9 @@ impl Report<'_> {
 
     fn main_costs<'a>(&self, modes: &[&'a MeasuredMode]) -> Table<'a> {
         let mut table = Table::new(self, "Costs", modes);
-        table.add(NO_TOPIC, "per request", "messages", &|mode| Cell::value(Some(mode.added_messages_per_operation)));
-        table.add(NO_TOPIC, "per request", "bytes", &|mode| Cell::value(Some(mode.bytes_per_operation)));
-        table.add(NO_TOPIC, "per request", "syncs", &|mode| Cell::value(Some(mode.syncs_per_operation)));
+        table.add(NO_TOPIC, "per request", "messages", &|mode| traffic(mode, mode.added_messages_per_operation));
+        table.add(NO_TOPIC, "per request", "bytes", &|mode| traffic(mode, mode.bytes_per_operation));
+        table.add(NO_TOPIC, "per request", "syncs", &|mode| traffic(mode, mode.syncs_per_operation));
         table.add_measured("", "tolerates", &|mode| {
             let nodes = |name: &str, state: &str| mode.figures.get(name).map(|nodes| format!("{nodes} {state}"));
             let nodes = nodes("stopped-nodes-endured", "down").or_else(|| nodes("lying-nodes-endured", "lying"));
@@ -32,4 +32,9 @@ impl Report<'_> {
         });
         table
     }
+}
+
+/// Only the simulation counts messages and syncs.
+fn traffic(mode: &MeasuredMode, amount: f64) -> Cell {
+    Cell::value((!mode.is_real).then_some(amount))
 }

@@ -59,7 +59,7 @@ fn provenance(outcomes: &[Outcome]) -> Option<String> {
     });
     let simulated =
         if simulated.is_empty() { simulated } else { format!(". Simulated, without time for computing: {simulated}") };
-    (!real.is_empty()).then(|| format!("Real: {real}, on this machine with the same network delays; its figures vary, and its messages are IP packets{simulated}"))
+    (!real.is_empty()).then(|| format!("Real: {real}, on this machine with the same network delays; its figures vary, and its traffic is not counted{simulated}"))
 }
 
 /// Returns true if a group of clients sent too few reads or writes, although the mix has both.
