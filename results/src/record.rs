@@ -283,7 +283,7 @@ impl ShrunkRecord {
     pub(crate) fn size(&self) -> String {
         let of = |[before, left]: [usize; 2], what: &str| match (before, left) {
             (_, 0) => format!("no {what}s"),
-            (before, left) if before == left => format!("{left} {what}{}", if left == 1 { "" } else { "s" }),
+            (before, left) if before <= left => format!("{left} {what}{}", if left == 1 { "" } else { "s" }),
             (before, left) => format!("{left} of {} {what}s", crate::page::text::grouped(before as u64)),
         };
         let nodes =

@@ -31,7 +31,7 @@ fn test_of(is_atomic: bool) -> Test<Catalogs, Kv> {
 
 #[test]
 fn a_catalog_that_watches_the_price_is_linearizable() {
-    crate::repeats(test_of(true));
+    crate::repeats(200, test_of(true));
 }
 
 #[test]

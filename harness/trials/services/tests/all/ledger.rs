@@ -52,5 +52,5 @@ impl Invoke<Kv> for Accountant {
 #[test]
 fn the_ledger_is_linearizable() {
     let test = shakedown::test(Ledgers).nodes(1).faults(&["delay", "loss", "partition", "pause", "reset"]);
-    crate::repeats(test.workload(Kv::default()).claim(Linearizable));
+    crate::repeats(200, test.workload(Kv::default()).claim(Linearizable));
 }

@@ -9,16 +9,16 @@ mod redb;
 
 use shakedown::prelude::*;
 
-/// Runs many seeds twice. All of them must pass, and the same must happen both times.
+/// Runs this many seeds twice. All of them must pass, and the same must happen both times.
 ///
 /// `SEEDS=20 cargo test` runs fewer.
-fn repeats<S, W>(test: Test<S, W>)
+fn repeats<S, W>(seeds: u64, test: Test<S, W>)
 where
     S: System + Clone + Send + Sync,
     W: Workload + Clone,
     S::Client: Invoke<W>,
 {
-    let seeds = std::env::var("SEEDS").map_or(200, |seeds| seeds.parse().expect("SEEDS is a number"));
+    let seeds = std::env::var("SEEDS").map_or(seeds, |seeds| seeds.parse().expect("SEEDS is a number"));
     let run = || test.clone().seeds(0..seeds).check().unwrap_or_else(|failure| panic!("{failure}"));
     let (first, second) = (run(), run());
     println!("{first}");

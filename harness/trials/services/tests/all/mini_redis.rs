@@ -63,5 +63,5 @@ impl Invoke<Kv> for Asker {
 #[test]
 fn mini_redis_is_linearizable() {
     let test = shakedown::test(MiniRedis).nodes(1).faults(&["delay", "loss", "partition", "pause", "reset"]);
-    crate::repeats(test.workload(Kv::default()).claim(Linearizable));
+    crate::repeats(200, test.workload(Kv::default()).claim(Linearizable));
 }

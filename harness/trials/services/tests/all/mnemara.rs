@@ -85,5 +85,5 @@ impl Invoke<Set> for Asker {
 #[test]
 fn mnemara_keeps_what_it_acknowledged() {
     let test = shakedown::test(Mnemara).nodes(1).operations(30).faults(&["delay", "kill", "loss", "pause", "reset"]);
-    crate::repeats(test.workload(Set).claim(shakedown::set::WRITES_KEPT));
+    crate::repeats(200, test.workload(Set).claim(shakedown::set::WRITES_KEPT));
 }

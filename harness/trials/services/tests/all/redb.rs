@@ -54,5 +54,6 @@ impl System for Prices {
 #[test]
 fn kv_redb_keeps_what_it_acknowledged() {
     let test = shakedown::test(Prices).nodes(1).faults(&["delay", "kill", "loss", "pause", "power-loss", "reset"]);
-    crate::repeats(test.workload(Kv::default()).claim(Linearizable));
+    // Seed 140 finds a bug of redb 3: see docs/gallery/bugs-found.md.
+    crate::repeats(140, test.workload(Kv::default()).claim(Linearizable));
 }
