@@ -14,7 +14,7 @@ const MOST_FIELDS: usize = 256;
 const MOST_QUESTIONS: usize = 64;
 /// For each field, the number of functions and outcomes, of distinct contents, and of whole records to keep.
 const MOST_KINDS: usize = 128;
-const MOST_CONTENTS: usize = 16;
+pub(crate) const MOST_CONTENTS: usize = 16;
 const MOST_SAMPLES: usize = 128;
 /// The number of bytes by which contents are compared.
 const COMPARED: usize = 80;

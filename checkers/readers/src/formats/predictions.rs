@@ -11,6 +11,7 @@
 use rustc_hash::FxHashMap;
 
 use super::names::Name;
+use crate::survey::MOST_CONTENTS;
 
 /// The function and the type of an event, and two bits for each unused field: whether it is absent, empty, zero or set.
 pub type Shape = (u32, u8, u32);
@@ -83,6 +84,10 @@ pub struct Predictions {
     pub unused: Vec<Box<str>>,
     /// The number of events of each shape that were left to the survey.
     surveyed: FxHashMap<Shape, u32>,
+    /// The first distinct texts of each unused field.
+    texts: [Vec<Box<str>>; GAPS],
+    /// The offset of the last event that was left to the full parser. In a second attempt, it would count as known.
+    pub stopped_at: Option<usize>,
 }
 
 /// A text of at most 16 bytes, and its meaning.
@@ -128,6 +133,8 @@ impl Default for Predictions {
             functions: Vec::new(),
             unused: Vec::new(),
             surveyed: FxHashMap::default(),
+            texts: Default::default(),
+            stopped_at: None,
         }
     }
 }
@@ -147,6 +154,16 @@ impl Predictions {
         let seen = self.surveyed.entry(shape).or_default();
         *seen += 1;
         *seen <= count
+    }
+
+    /// True the first time that an unused field with few contents has this one. A rare word may be an outcome.
+    pub fn is_new_text(&mut self, field: u8, text: &str) -> bool {
+        let known = &mut self.texts[usize::from(field)];
+        let is_new = known.len() < MOST_CONTENTS && known.iter().all(|known| **known != *text);
+        if is_new {
+            known.push(text.into());
+        }
+        is_new
     }
 
     /// Remembers a gap, unless it is too long.

@@ -121,6 +121,7 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
                 let content = match G::scalar(&mut cursor, &mut false)? {
                     Item::Nil | Item::Text("") => 1,
                     Item::Int(0) | Item::Bool(false) => 2,
+                    Item::Text(text) if G::predictions(batch).is_new_text(nth, text) => return None,
                     _ => 3,
                 };
                 unused |= content << (2 * nth);

@@ -82,6 +82,42 @@ fn with_their_own_names_all_violations_are_found() {
 }
 
 #[test]
+fn one_event_far_into_a_file_can_raise_a_question() {
+    let file = |last: &str| {
+        let usual = (0..2_000).map(|nth| format!("put value=v{nth} > said=STORED; get > value=v{nth} said=END;"));
+        let history = usual.collect::<String>() + last;
+
+        let mut events = Vec::new();
+        for [mut request, answer] in operations(&history, &mut str::to_owned) {
+            let function = request.remove("op");
+            let event = |kind| json!({"process": 0, "type": kind, "f": function, "key": "x", "guard": null});
+            events.push(joined(event("invoke"), &[&request]));
+            events.push(joined(event("ok"), &[&request, &answer]));
+        }
+        lines(&events)
+    };
+
+    let harmless = file("put value=b > said=STORED");
+    let rare_word = file("put value=b > said=NOT_STORED");
+    let rare_argument = file("put value=b guard=7 > said=STORED guard=null");
+    assert_eq!(verdicts(&[], &[&harmless, &rare_word, &rare_argument]), ["valid", "refused", "refused"]);
+}
+
+#[test]
+fn the_user_says_whether_a_false_in_every_put_is_padding() {
+    let [found, lost] = [true, false].map(|exists| {
+        let history = format!("put key=x value=a > result=false; exists key=x > result={exists}");
+        let [nested, ..] = layouts(&operations(&history, &mut str::to_owned));
+        nested
+    });
+
+    let files = [&*found, &*lost];
+    assert_eq!(verdicts(&[], &files), ["refused", "refused"]);
+    assert_eq!(verdicts(&["--rename", "put:Output.result=ignored"], &files), ["valid", "invalid"]);
+    assert_eq!(verdicts(&["--rename", "put:Output.result=result"], &files), ["invalid", "valid"]);
+}
+
+#[test]
 fn with_random_names_no_violation_is_valid() {
     let files = |seed: u64| {
         let mut rng = Rng::with_seed(seed);

@@ -131,6 +131,14 @@ impl Reading<'_> {
                     let finding = format!("`{}` was taken as an answer, but it is never true", subject());
                     self.survey.ask(line, OpenQuestion::new(finding, &subject(), EXISTED.name(), &[IGNORED]));
                 }
+                (Role::Of(Column::Result), Value::Bool(false), true)
+                    if matches!(self.function.of_store, Some(StoreFunction::Put | StoreFunction::Append)) =>
+                {
+                    let finding = format!("`{}` was taken to refuse each write, but it may be padding", subject());
+                    let question = OpenQuestion::new(finding, &subject(), RESULT.name(), &[IGNORED]);
+                    self.survey.ask(line, question.at_stake(Stake::Tried, Stake::Tried));
+                    return true;
+                }
                 (_, _, false) | (Role::Of(Column::Result), Value::Bool(false), _) => return true,
                 (Role::Detail(Detail::Answer("version")), Value::Int(0), _) if field.place == Place::Top => {
                     let finding = format!("`{}` was ignored, because it is always 0", subject());

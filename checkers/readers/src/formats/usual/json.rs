@@ -12,12 +12,17 @@ use crate::integer::integer;
 
 /// Adds the events from this offset on to a batch, while they have the usual shape. Returns the offset after them.
 pub fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
+    if batch.json_predictions.stopped_at == Some(at) {
+        return at;
+    }
+
     let mut next = Cursor::new(text, at);
     while let Some((event, end)) = usual::event::<Json>(next, batch) {
         batch.events.push(event);
         next = end;
         next.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' '));
     }
+    batch.json_predictions.stopped_at = Some(next.at());
     next.at()
 }
 
