@@ -67,6 +67,7 @@ struct UnusedField {
     kinds: Vec<Kind>,
     /// The first distinct contents, with their counts.
     contents: Vec<(String, u64)>,
+    /// The first records, and then the first one with each further content.
     samples: Vec<Sample>,
     may_be_outcome: bool,
     may_be_time: bool,
@@ -100,6 +101,11 @@ fn is_set(content: &str) -> bool {
     !matches!(content, "" | "0" | "0.0" | "false" | "False" | "FALSE" | "[]" | "{}")
 }
 
+/// True for a content without digits.
+pub(crate) fn is_word(content: &str) -> bool {
+    !content.bytes().any(|byte| byte.is_ascii_digit())
+}
+
 impl Survey {
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.fields.iter().map(|field| &*field.name)
@@ -122,11 +128,10 @@ impl Survey {
             return;
         }
 
-        let known = field.contents.len();
-        field.count_content(content, 1);
+        let is_new = field.count_content(content, 1);
         field.may_be_outcome |= !record.states_outcome;
         field.may_be_time |= record.lacks_time;
-        if field.samples.len() < MOST_SAMPLES || field.contents.len() > known {
+        if is_new || field.samples.len() < MOST_SAMPLES {
             let [content, process, key, value] =
                 [content, record.process, record.key, record.value].map(|text| shortened(text).to_owned());
             field.samples.push(Sample {
@@ -166,8 +171,15 @@ impl Survey {
             more.kinds
                 .iter()
                 .for_each(|kind| field.count_kind(&kind.function, kind.event_type, [kind.filled, kind.set]));
-            more.contents.iter().for_each(|(content, count)| field.count_content(content, *count));
-            field.samples.extend(more.samples.into_iter().take(MOST_SAMPLES + MOST_CONTENTS - field.samples.len()));
+            for sample in more.samples {
+                let is_new = field.count_content(&sample.content, 0);
+                if is_new || field.samples.len() < MOST_SAMPLES {
+                    field.samples.push(sample);
+                }
+            }
+            for (content, count) in &more.contents {
+                field.count_content(content, *count);
+            }
             field.may_be_outcome |= more.may_be_outcome;
             field.may_be_time |= more.may_be_time;
         }
@@ -208,11 +220,24 @@ impl UnusedField {
         }
     }
 
-    fn count_content(&mut self, content: &str, count: u64) {
-        match self.contents.iter().position(|(known, _)| known == content) {
-            Some(place) => self.contents[place].1 += count,
-            None if self.contents.len() < MOST_CONTENTS => self.contents.push((content.to_owned(), count)),
-            None => {}
+    /// Returns true if the content is new, and was kept. Ids and sizes make room for a word, which may be an outcome.
+    fn count_content(&mut self, content: &str, count: u64) -> bool {
+        if let Some((_, total)) = self.contents.iter_mut().find(|(known, _)| known == content) {
+            *total += count;
+            return false;
         }
+
+        if self.contents.len() == MOST_CONTENTS
+            && is_word(content)
+            && let Some(place) = self.contents.iter().rposition(|(known, _)| !is_word(known))
+        {
+            self.contents.remove(place);
+        }
+
+        let has_room = self.contents.len() < MOST_CONTENTS;
+        if has_room {
+            self.contents.push((content.to_owned(), count));
+        }
+        has_room
     }
 }

@@ -80,11 +80,11 @@ fn has_conditions(fields: &[(Value, Value)]) -> bool {
 
 /// True if a write has conditions in its argument, or a read has parts in its answer although no document is written.
 pub(super) fn has_parts(history: &History) -> bool {
-    const SAMPLE: usize = 1_000;
+    let is_map = |id| matches!(history.item(id), Item::Map(_));
     let mut writes_maps = false;
     let mut reads_parts = false;
 
-    for operation in history.operations().take(SAMPLE) {
+    for operation in history.operations().filter(|one| is_map(one.argument_id()) || is_map(one.result_id())) {
         let Some(function) = StoreFunction::named(operation.function()).filter(|one| *one != StoreFunction::Cas) else {
             continue;
         };

@@ -8,10 +8,13 @@
 //! A program writes all its events with the same fields, order and spaces. One comparison of 16 bytes then replaces the
 //! parsing of a comma, a name, a colon and spaces. Mison (Li et al., VLDB 2017) speculates on the order in a similar way.
 
-use rustc_hash::FxHashMap;
+use std::hash::{BuildHasher, Hash};
+
+use rustc_hash::{FxBuildHasher, FxHashMap};
+use shakedown_history::Item;
 
 use super::names::Name;
-use crate::survey::MOST_CONTENTS;
+use crate::survey::{MOST_CONTENTS, is_word};
 
 /// The function and the type of an event, and two bits for each unused field: whether it is absent, empty, zero or set.
 pub type Shape = (u32, u8, u32);
@@ -84,10 +87,27 @@ pub struct Predictions {
     pub unused: Vec<Box<str>>,
     /// The number of events of each shape that were left to the survey.
     surveyed: FxHashMap<Shape, u32>,
-    /// The first distinct texts of each unused field.
-    texts: [Vec<Box<str>>; GAPS],
+    /// For each unused field, the first words and the first other contents.
+    words: [FirstContents; GAPS],
+    others: [FirstContents; GAPS],
     /// The offset of the last event that was left to the full parser. In a second attempt, it would count as known.
     pub stopped_at: Option<usize>,
+}
+
+/// The hashes of as many distinct contents as the survey keeps.
+#[derive(Default)]
+struct FirstContents(Vec<u64>);
+
+impl FirstContents {
+    /// Returns false if the content is known, or if there is no room.
+    fn insert(&mut self, content: impl Hash) -> bool {
+        let hash = || FxBuildHasher.hash_one(&content);
+        let is_new = self.0.len() < MOST_CONTENTS && !self.0.contains(&hash());
+        if is_new {
+            self.0.push(hash());
+        }
+        is_new
+    }
 }
 
 /// A text of at most 16 bytes, and its meaning.
@@ -133,7 +153,8 @@ impl Default for Predictions {
             functions: Vec::new(),
             unused: Vec::new(),
             surveyed: FxHashMap::default(),
-            texts: Default::default(),
+            words: Default::default(),
+            others: Default::default(),
             stopped_at: None,
         }
     }
@@ -156,14 +177,15 @@ impl Predictions {
         *seen <= count
     }
 
-    /// True the first time that an unused field with few contents has this one. A rare word may be an outcome.
-    pub fn is_new_text(&mut self, field: u8, text: &str) -> bool {
-        let known = &mut self.texts[usize::from(field)];
-        let is_new = known.len() < MOST_CONTENTS && known.iter().all(|known| **known != *text);
-        if is_new {
-            known.push(text.into());
+    /// True the first time that an unused field with few contents has this one. A rare one may be an outcome.
+    pub fn is_new_content(&mut self, field: u8, content: Item<'_>) -> bool {
+        let field = usize::from(field);
+        match content {
+            Item::Text(text) if is_word(text) => self.words[field].insert(text),
+            Item::Text(text) => self.others[field].insert(text),
+            Item::Int(number) => self.others[field].insert(number),
+            _ => false,
         }
-        is_new
     }
 
     /// Remembers a gap, unless it is too long.

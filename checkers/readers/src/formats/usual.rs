@@ -121,7 +121,7 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
                 let content = match G::scalar(&mut cursor, &mut false)? {
                     Item::Nil | Item::Text("") => 1,
                     Item::Int(0) | Item::Bool(false) => 2,
-                    Item::Text(text) if G::predictions(batch).is_new_text(nth, text) => return None,
+                    other if G::predictions(batch).is_new_content(nth, other) => return None,
                     _ => 3,
                 };
                 unused |= content << (2 * nth);
@@ -177,8 +177,8 @@ fn raises_doubts<G: Grammar>(
     unused: u32,
     lacks_value: bool,
 ) -> bool {
-    // The first piece shows how the contents of a field follow each other.
-    let count = if batch.is_first { 64 } else { 1 };
+    // The first piece shows how the contents of a field follow each other. Later ones need enough to rule out chance.
+    let count = if batch.is_first { 64 } else { 8 };
     lacks_value && event_type == EventType::Ok && has_result(batch.renaming.of(batch.names.get(function)))
         || unused != 0 && G::predictions(batch).is_among_first((function.0, event_type as u8, unused), count)
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_history::EventType;
 use shakedown_history::internal::StoreFunction;
 
-use super::{Kind, MOST_CONTENTS, MOST_FIELDS, Sample, Standing, Survey, UnusedField, is_set};
+use super::{Kind, MOST_CONTENTS, MOST_FIELDS, MOST_SAMPLES, Sample, Standing, Survey, UnusedField, is_set, is_word};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
 use crate::words::{Answer, is_descriptive, is_no_answer, plain, truth_of};
 
@@ -106,6 +106,11 @@ impl UnusedField {
         pairs.all(|(first, second)| *known.entry(first).or_insert(second) == second) && known.len() < count
     }
 
+    /// True if a part of the records decides the content. One sample cannot show that for a content that came late.
+    fn depends_on<'a, A: Ord>(&'a self, part: impl Fn(&'a Sample) -> A) -> bool {
+        self.samples.len() <= MOST_SAMPLES && self.decides(|one| Some((part(one), &one.content)))
+    }
+
     /// True if it only describes the key or the client, as a shard does.
     fn is_derived(&self) -> bool {
         self.decides(|one| Some((&one.key, &one.content))) || self.decides(|one| Some((&one.process, &one.content)))
@@ -126,7 +131,7 @@ impl UnusedField {
             && functions.all.len() > 1
             && self.samples.len() >= 3 * self.contents.len()
             && self.decides(|one| Some((&one.content, &one.function)))
-            && !self.decides(|one| Some(((&one.function, &one.key), &one.content)))
+            && !self.depends_on(|one| (&one.function, &one.key))
             && !self.is_derived()
     }
 
@@ -225,7 +230,7 @@ impl UnusedField {
     }
 
     fn as_argument(&self, functions: &Functions) -> Option<String> {
-        let has_words = self.contents.iter().all(|(content, _)| !content.contains(|char: char| char.is_ascii_digit()));
+        let has_words = self.contents.iter().all(|(content, _)| is_word(content));
         let is_data = self.forms_groups()
             || self.has_truths()
             || (self.has_numbers() || has_words) && self.standing != Standing::InRequest;
@@ -262,12 +267,10 @@ impl UnusedField {
         // Reads that returned a value have all succeeded.
         let answered = self.samples.iter().filter(|one| one.is_of_get() && is_set(&one.value));
         let varies_among_successes = BTreeSet::from_iter(answered.map(|one| &one.content)).len() > 1;
-        let is_label =
-            varies_among_successes || is_descriptive(&self.name) || self.decides(|one| Some((&one.key, &one.content)));
+        let is_label = varies_among_successes || is_descriptive(&self.name) || self.depends_on(|one| &one.key);
 
         let fits = has_words || is_few && (has_codes || self.has_truths()) && !is_label;
-        let question =
-            self.question("it looks like an outcome, which the records lack", &["status", "success", "error"]);
+        let question = self.question("it looks like an outcome", &["status", "success", "error"]);
         let for_invalid = if has_negation { Stake::Open } else { Stake::Tried };
         (self.may_be_outcome && fits || has_negation).then(|| question.at_stake(Stake::Open, for_invalid))
     }

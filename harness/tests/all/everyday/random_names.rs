@@ -84,7 +84,7 @@ fn with_their_own_names_all_violations_are_found() {
 #[test]
 fn one_event_far_into_a_file_can_raise_a_question() {
     let file = |last: &str| {
-        let usual = (0..2_000).map(|nth| format!("put value=v{nth} > said=STORED; get > value=v{nth} said=END;"));
+        let usual = (0..2_000).map(|nth| format!("put value=v{nth} > said=STORED; get > value=v{nth} said=SIZE{nth};"));
         let history = usual.collect::<String>() + last;
 
         let mut events = Vec::new();
@@ -101,6 +101,24 @@ fn one_event_far_into_a_file_can_raise_a_question() {
     let rare_word = file("put value=b > said=NOT_STORED");
     let rare_argument = file("put value=b guard=7 > said=STORED guard=null");
     assert_eq!(verdicts(&[], &[&harmless, &rare_word, &rare_argument]), ["valid", "refused", "refused"]);
+}
+
+#[test]
+fn harmless_operations_in_front_hide_no_violation() {
+    let usual = (1..=2_000).map(|nth| format!("put key=x value={nth} > rsp=200; get key=x > result={nth} rsp=200;"));
+    let usual: String = usual.collect();
+
+    for last in [
+        "put key=x value=7 > rsp=409; get key=x > result=7 rsp=200",
+        "put key=y value=7 > rsp=409; get key=y > result=7 rsp=200",
+        r#"put key=x value={"value":7,"if_absent":true} > rsp=200"#,
+    ] {
+        let files = layouts(&operations(&format!("{usual}{last}"), &mut str::to_owned));
+        assert_eq!(judged(&files, |verdict| verdict == "valid").len(), 0, "{last}");
+    }
+
+    let files = layouts(&operations(&usual, &mut str::to_owned));
+    assert_eq!(judged(&files, |verdict| verdict != "valid").len(), 0);
 }
 
 #[test]

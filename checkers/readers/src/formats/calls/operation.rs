@@ -136,7 +136,7 @@ impl Reading<'_> {
                 {
                     let finding = format!("`{}` was taken to refuse each write, but it may be padding", subject());
                     let question = OpenQuestion::new(finding, &subject(), RESULT.name(), &[IGNORED]);
-                    self.survey.ask(line, question.at_stake(Stake::Tried, Stake::Tried));
+                    self.survey.ask(line, question.at_stake(Stake::Open, Stake::Tried));
                     return true;
                 }
                 (_, _, false) | (Role::Of(Column::Result), Value::Bool(false), _) => return true,
