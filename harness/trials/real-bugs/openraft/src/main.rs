@@ -327,6 +327,13 @@ impl Running {
             return Ok(Answer(Ok(self.journal.value(key))));
         }
         let written = self.raft.client_write(Asked(operation)).await;
+        #[cfg(feature = "since-37")]
+        if let Some(openraft::errors::ClientWriteError::LogEntryDiscarded(_)) =
+            written.as_ref().err().and_then(|error| error.api_error())
+        {
+            // Another leader may have committed the entry. Without an answer, the client does not send it again.
+            return std::future::pending().await;
+        }
         written.map(|written| written.data).map_err(|error| error.forward_to_leader().and_then(|to| to.leader_id))
     }
 
