@@ -188,6 +188,12 @@ impl Interner {
         self.packed.len() * (size_of::<Value>() + 8)
     }
 
+    /// True if some value is a list or a map.
+    #[doc(hidden)]
+    pub fn has_nested(&self) -> bool {
+        !self.packed.is_empty()
+    }
+
     /// True if a number belongs in the dense table. Limits the table to a few empty slots per value.
     #[inline]
     fn is_dense(&self, number: i64) -> bool {

@@ -170,7 +170,6 @@ impl Account {
                 field.contents.iter().for_each(|(content, count)| known.count(content, *count));
             }
         }
-        self.survey.merge(tally.survey, &|at| place(at).line);
         self.note_outcomes(tally.has_stated, tally.first_unstated.map(|at| place(at).line));
 
         match self.unreadable >= HOPELESS && !origin.reader.skips_unreadable {

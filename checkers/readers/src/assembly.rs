@@ -271,6 +271,7 @@ impl Assembly {
             self.account.sound_events = self.history.next_position();
         }
         self.has_gaps |= gap.is_some();
+        self.account.survey.merge(&mut batch.survey, &|at| place(at).line);
         self.account.add(std::mem::take(tally), origin, place)?;
         self.add_events(behind, (names, renaming), lists, place)
             .map_err(|(place, problem)| origin.malformed(place, problem))?;

@@ -14,6 +14,7 @@ mod event_rest;
 pub(crate) mod event_type;
 pub(crate) mod events;
 pub(crate) mod export;
+mod extras;
 pub(crate) mod layout;
 pub(crate) mod log;
 pub(crate) mod missing_columns;

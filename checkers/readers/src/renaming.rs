@@ -56,6 +56,7 @@ impl Renaming {
     }
 
     /// The last new name that was given. A name in another case is renamed, too, if none matches exactly.
+    #[inline]
     pub(super) fn new_name(&self, name: &str) -> Option<&str> {
         let exact = self.pairs().rfind(|(old, _)| *old == name);
         exact.or_else(|| self.pairs().rfind(|(old, _)| old.eq_ignore_ascii_case(name))).map(|(_, new)| new)
@@ -82,6 +83,7 @@ impl Renaming {
             .map(|(_, new)| new)
     }
 
+    #[inline]
     pub(super) fn function(&self, word: &str) -> Option<&str> {
         self.pairs()
             .rfind(|(old, new)| old.eq_ignore_ascii_case(word) && Answer::named(new).is_none())

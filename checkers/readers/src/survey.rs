@@ -1,20 +1,22 @@
 //! Collects how the unused fields of a history are distributed. [`signs`] decides from that which of them may carry
 //! meaning.
 
+mod contents;
 mod signs;
 
 use shakedown_history::EventType;
 
 use crate::question::OpenQuestion;
+use crate::words::is_same;
+use contents::Contents;
 
 pub(crate) use signs::Functions;
 
 /// Fields beyond this number are surveyed as one. Some logs have data in the place of names.
 const MOST_FIELDS: usize = 256;
 const MOST_QUESTIONS: usize = 64;
-/// For each field, the number of functions and outcomes, of distinct contents, and of whole records to keep.
+/// For each field, the number of functions and outcomes, and of whole records to keep.
 const MOST_KINDS: usize = 128;
-pub(crate) const MOST_CONTENTS: usize = 16;
 const MOST_SAMPLES: usize = 128;
 /// The number of bytes by which contents are compared.
 const COMPARED: usize = 80;
@@ -43,19 +45,31 @@ pub(crate) struct Context<'a> {
     pub at: usize,
     pub function: &'a str,
     pub event_type: EventType,
-    pub process: &'a str,
-    pub key: &'a str,
-    pub value: &'a str,
+    /// Returns the process, the key and the value. Only the few records that become samples need them.
+    pub texts: &'a dyn Fn() -> [String; 3],
     /// False if it counts as a success only because nothing says otherwise.
     pub states_outcome: bool,
     /// True if it has no time or index that gives its place in the order.
     pub lacks_time: bool,
 }
 
+/// The place at which a survey counts one field, for the records of one function and type.
+#[derive(Clone, Copy)]
+pub(crate) enum Slot {
+    Dismissed,
+    /// The positions of an [`UnusedField`] and of a [`Kind`] in it. Beyond [`MOST_KINDS`], that kind does not exist.
+    Counted {
+        field: u16,
+        kind: u8,
+    },
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     fields: Vec<UnusedField>,
     pub questions: Vec<OpenQuestion>,
+    /// The fields of which earlier pieces of the text have given enough samples.
+    sampled: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -65,10 +79,11 @@ struct UnusedField {
     at: usize,
     standing: Standing,
     kinds: Vec<Kind>,
-    /// The first distinct contents, with their counts.
-    contents: Vec<(String, u64)>,
+    contents: Contents,
     /// The first records, and then the first one with each further content.
     samples: Vec<Sample>,
+    /// The number of first records to keep.
+    wanted: usize,
     may_be_outcome: bool,
     may_be_time: bool,
 }
@@ -94,16 +109,12 @@ struct Sample {
 }
 
 fn shortened(text: &str) -> &str {
-    &text[..text.floor_char_boundary(COMPARED)]
+    if text.len() <= COMPARED { text } else { &text[..text.floor_char_boundary(COMPARED)] }
 }
 
+#[inline(always)]
 fn is_set(content: &str) -> bool {
     !matches!(content, "" | "0" | "0.0" | "false" | "False" | "FALSE" | "[]" | "{}")
-}
-
-/// True for a content without digits.
-pub(crate) fn is_word(content: &str) -> bool {
-    !content.bytes().any(|byte| byte.is_ascii_digit())
 }
 
 impl Survey {
@@ -116,32 +127,25 @@ impl Survey {
         self.field(name, Standing::Dismissed, at);
     }
 
-    pub fn add(&mut self, name: &str, standing: Standing, content: &str, record: &Context<'_>) {
+    pub fn add(&mut self, name: &str, standing: Standing, content: &str, record: &Context<'_>) -> Slot {
         let field = self.field(name, standing, record.at);
         if standing == Standing::Dismissed {
-            return;
+            return Slot::Dismissed;
         }
 
-        let content = shortened(content);
-        field.count_kind(record.function, record.event_type, [!content.is_empty(), is_set(content)].map(u64::from));
-        if content.is_empty() {
-            return;
-        }
+        let kind = self.fields[field].kind(record.function, record.event_type);
+        let slot = Slot::Counted { field: field as u16, kind: kind as u8 };
+        self.add_at(slot, content, record);
+        slot
+    }
 
-        let is_new = field.count_content(content, 1);
-        field.may_be_outcome |= !record.states_outcome;
-        field.may_be_time |= record.lacks_time;
-        if is_new || field.samples.len() < MOST_SAMPLES {
-            let [content, process, key, value] =
-                [content, record.process, record.key, record.value].map(|text| shortened(text).to_owned());
-            field.samples.push(Sample {
-                content,
-                function: shortened(record.function).to_owned(),
-                process,
-                key,
-                value,
-                is_invocation: record.event_type == EventType::Invoke,
-            });
+    /// Like [`Survey::add`], without the search for the slot.
+    #[inline(always)]
+    pub fn add_at(&mut self, slot: Slot, content: &str, record: &Context<'_>) {
+        if let Slot::Counted { field, kind } = slot
+            && !content.is_empty()
+        {
+            self.fields[usize::from(field)].add(kind.into(), shortened(content), record);
         }
     }
 
@@ -159,42 +163,40 @@ impl Survey {
         }
     }
 
-    /// Adds the survey of the next piece of text. `line` converts its offsets.
-    pub fn merge(&mut self, next: Survey, line: &dyn Fn(usize) -> usize) {
-        for question in next.questions {
+    /// Prepares for a later piece of the same text.
+    pub fn clear(&mut self) {
+        self.fields.clear();
+        self.questions.clear();
+    }
+
+    /// Takes over what the survey of the next piece of text has found. `line` converts its offsets.
+    pub fn merge(&mut self, next: &mut Survey, line: &dyn Fn(usize) -> usize) {
+        for question in next.questions.drain(..) {
             self.ask(line(question.line), question);
         }
 
-        for more in next.fields {
+        for more in next.fields.drain(..) {
             let is_new = self.names().all(|name| name != more.name);
             let field = self.field(&more.name, more.standing, if is_new { line(more.at) } else { 0 });
-            more.kinds
-                .iter()
-                .for_each(|kind| field.count_kind(&kind.function, kind.event_type, [kind.filled, kind.set]));
-            for sample in more.samples {
-                let is_new = field.count_content(&sample.content, 0);
-                if is_new || field.samples.len() < MOST_SAMPLES {
-                    field.samples.push(sample);
-                }
-            }
-            for (content, count) in &more.contents {
-                field.count_content(content, *count);
-            }
-            field.may_be_outcome |= more.may_be_outcome;
-            field.may_be_time |= more.may_be_time;
+            self.fields[field].merge(more);
         }
+
+        let sampled = self.fields.iter().filter(|field| field.samples.len() >= MOST_SAMPLES);
+        next.sampled = sampled.map(|field| field.name.clone()).collect();
     }
 
-    fn field(&mut self, name: &str, standing: Standing, at: usize) -> &mut UnusedField {
-        let place = self.names().position(|known| known == name).unwrap_or(self.fields.len().min(MOST_FIELDS));
+    /// Finds or adds a field, and returns its position.
+    fn field(&mut self, name: &str, standing: Standing, at: usize) -> usize {
+        let place = self.names().position(|known| is_same(known, name)).unwrap_or(self.fields.len().min(MOST_FIELDS));
         if place == self.fields.len() {
             self.fields.push(UnusedField {
                 name: name.to_owned(),
                 at,
                 standing,
                 kinds: Vec::new(),
-                contents: Vec::new(),
+                contents: Contents::default(),
                 samples: Vec::new(),
+                wanted: if self.sampled.iter().any(|sampled| sampled == name) { 0 } else { MOST_SAMPLES },
                 may_be_outcome: false,
                 may_be_time: false,
             });
@@ -202,42 +204,66 @@ impl Survey {
 
         let field = &mut self.fields[place];
         field.standing = field.standing.max(standing);
-        field
+        place
     }
 }
 
 impl UnusedField {
-    fn count_kind(&mut self, function: &str, event_type: EventType, [filled, set]: [u64; 2]) {
-        match self.kinds.iter().position(|kind| kind.event_type == event_type && kind.function == function) {
-            Some(place) => {
-                self.kinds[place].filled += filled;
-                self.kinds[place].set += set;
-            }
-            None if self.kinds.len() < MOST_KINDS => {
-                self.kinds.push(Kind { function: function.to_owned(), event_type, filled, set })
-            }
-            None => {}
+    /// Finds or adds a kind, and returns its position.
+    fn kind(&mut self, function: &str, event_type: EventType) -> usize {
+        let known =
+            self.kinds.iter().position(|kind| kind.event_type == event_type && is_same(&kind.function, function));
+        let place = known.unwrap_or(self.kinds.len());
+        if known.is_none() && place < MOST_KINDS {
+            self.kinds.push(Kind { function: function.to_owned(), event_type, filled: 0, set: 0 });
+        }
+        place
+    }
+
+    #[inline(always)]
+    fn add(&mut self, kind: usize, content: &str, record: &Context<'_>) {
+        if let Some(kind) = self.kinds.get_mut(kind) {
+            kind.filled += 1;
+            kind.set += u64::from(is_set(content));
+        }
+
+        self.may_be_outcome |= !record.states_outcome;
+        self.may_be_time |= record.lacks_time;
+        if self.contents.insert(content) || self.samples.len() < self.wanted {
+            self.samples.push(Sample::of(content, record));
         }
     }
 
-    /// Returns true if the content is new, and was kept. Ids and sizes make room for a word, which may be an outcome.
-    fn count_content(&mut self, content: &str, count: u64) -> bool {
-        if let Some((_, total)) = self.contents.iter_mut().find(|(known, _)| known == content) {
-            *total += count;
-            return false;
+    fn merge(&mut self, next: UnusedField) {
+        for more in next.kinds {
+            let place = self.kind(&more.function, more.event_type);
+            if let Some(kind) = self.kinds.get_mut(place) {
+                kind.filled += more.filled;
+                kind.set += more.set;
+            }
         }
 
-        if self.contents.len() == MOST_CONTENTS
-            && is_word(content)
-            && let Some(place) = self.contents.iter().rposition(|(known, _)| !is_word(known))
-        {
-            self.contents.remove(place);
+        self.may_be_outcome |= next.may_be_outcome;
+        self.may_be_time |= next.may_be_time;
+        for sample in next.samples {
+            if self.contents.insert(&sample.content) || self.samples.len() < self.wanted {
+                self.samples.push(sample);
+            }
         }
+    }
+}
 
-        let has_room = self.contents.len() < MOST_CONTENTS;
-        if has_room {
-            self.contents.push((content.to_owned(), count));
+impl Sample {
+    #[cold]
+    fn of(content: &str, record: &Context<'_>) -> Sample {
+        let [process, key, value] = (record.texts)().map(|text| shortened(&text).to_owned());
+        Sample {
+            content: content.to_owned(),
+            function: shortened(record.function).to_owned(),
+            process,
+            key,
+            value,
+            is_invocation: record.event_type == EventType::Invoke,
         }
-        has_room
     }
 }

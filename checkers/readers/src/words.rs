@@ -76,6 +76,12 @@ pub(crate) fn truth_of(word: &str) -> Option<bool> {
     }
 }
 
+/// Compares two short texts. A loop is faster than a call of `memcmp`.
+#[inline(always)]
+pub(crate) fn is_same(one: &str, other: &str) -> bool {
+    one.len() == other.len() && one.bytes().zip(other.bytes()).all(|(one, other)| one == other)
+}
+
 /// A name or a word in lower case, without separators.
 pub(crate) fn plain(name: &str) -> String {
     name.chars().filter(|char| char.is_alphanumeric()).flat_map(char::to_lowercase).collect()

@@ -80,6 +80,10 @@ fn has_conditions(fields: &[(Value, Value)]) -> bool {
 
 /// True if a write has conditions in its argument, or a read has parts in its answer although no document is written.
 pub(super) fn has_parts(history: &History) -> bool {
+    if !history.values().has_nested() {
+        return false;
+    }
+
     let is_map = |id| matches!(history.item(id), Item::Map(_));
     let mut writes_maps = false;
     let mut reads_parts = false;

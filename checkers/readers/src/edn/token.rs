@@ -148,7 +148,7 @@ impl<'a> Tokens<'a> {
     }
 
     /// The next token and its offset.
-    #[inline]
+    #[inline(always)]
     pub fn next(&mut self) -> Result<(usize, Token<'a>), Problem> {
         self.skip_blank();
         let at = self.at;

@@ -176,6 +176,7 @@ impl<'a> Forms<'a> {
     }
 
     /// The first token of the next form in a bracket, or `None` after the closing bracket.
+    #[inline(always)]
     pub(crate) fn item(&mut self, bracket: Bracket, depth: Depth) -> Result<Option<Placed<'a>>, Problem> {
         let (at, token) = self.first_token(depth)?;
         match token {
@@ -236,6 +237,7 @@ impl<'a> Forms<'a> {
     }
 
     /// The first token of the value that follows a key.
+    #[inline(always)]
     pub(crate) fn value_of_key(&mut self, depth: Depth) -> Result<Placed<'a>, Problem> {
         let found = self.first_token(depth)?;
         if let (at, Token::Close(Bracket::Curly)) = found { Err(no_value(at)) } else { Ok(found) }

@@ -7,11 +7,13 @@ use shakedown_history::internal::{hash_of_packed, pack};
 use shakedown_history::{EventType, Item, Value};
 
 use super::event_field::Field;
+use super::extras::Extras;
 use super::names::{Name, Names};
 use super::predictions::{Columns, Predictions};
 use crate::records::{Lexicon, Tally};
 use crate::renaming::Renaming;
 use crate::spelling::may_spell_number;
+use crate::survey::Survey;
 
 /// The events of a piece of text, in order.
 #[derive(Default)]
@@ -21,9 +23,9 @@ pub(crate) struct Batch {
     pub nodes: Names,
     pub lists: Lists,
     pub tally: Tally,
+    pub survey: Survey,
+    pub extras: Extras,
     pub lexicon: Lexicon<Field>,
-    /// True for the first piece of a text.
-    pub is_first: bool,
     /// True if dates such as `31/12/2026` begin with the day.
     pub begins_with_day: bool,
     /// True if some time has no date.
@@ -150,6 +152,10 @@ impl ParsedProcess {
         }
     }
 
+    pub fn is_nemesis(self, names: &Names) -> bool {
+        matches!(self, ParsedProcess::Named(name) if names.get(name) == "nemesis")
+    }
+
     /// A process with this number.
     #[inline(always)]
     pub fn numbered(number: u64, names: &mut Names) -> ParsedProcess {
@@ -170,6 +176,8 @@ impl Batch {
         self.lists.plain.clear();
         self.lists.may_spell_numbers = false;
         self.tally = Tally::default();
+        self.survey.clear();
+        self.extras = Extras::default();
         self.time = None;
     }
 }

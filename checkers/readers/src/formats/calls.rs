@@ -258,7 +258,7 @@ impl Calls {
                 "found pairs as values, which may be values or keys with their values: name keys in a field `key`";
             return Err(Problem::new(0, problem));
         }
-        account.survey.merge(std::mem::take(&mut self.parser.survey), &|line| line);
+        account.survey.merge(&mut self.parser.survey, &|line| line);
 
         let functions = self.parser.functions.drain(..).map(|function| function.name).collect();
         Ok(Timeline { calls, functions, has_times: self.events == 0 })

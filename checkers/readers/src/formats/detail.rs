@@ -28,6 +28,10 @@ pub(crate) fn returns_data(function: StoreFunction) -> bool {
         || matches!(function, StoreFunction::Swap | StoreFunction::Append | StoreFunction::PutIfAbsent)
 }
 
+pub(crate) fn is_unset(content: &str) -> bool {
+    content.is_empty() || truth_of(content) == Some(false)
+}
+
 pub(crate) fn names_argument(name: &str, function: StoreFunction) -> bool {
     match &*plain(name) {
         "delta" | "amount" => function.is_counting(),
@@ -38,7 +42,9 @@ pub(crate) fn names_argument(name: &str, function: StoreFunction) -> bool {
 
 impl Detail {
     pub fn named(name: &str) -> Option<Detail> {
-        Some(match &*plain(name) {
+        let is_plain = name.bytes().all(|byte| byte.is_ascii_lowercase());
+        let name = if is_plain { name } else { &plain(name) };
+        Some(match name {
             "ifvalue" | "expected" | "expect" | "expectedvalue" => IF_VALUE,
             "ifabsent" | "ifnotexists" | "ifnonematch" | "nx" => Detail::Condition("if_absent"),
             "ifpresent" | "ifexists" | "xx" => Detail::Condition("if_present"),

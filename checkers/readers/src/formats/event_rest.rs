@@ -5,13 +5,16 @@ use std::borrow::Cow;
 use shakedown_history::EventType;
 use shakedown_history::internal::StoreFunction;
 
-use super::detail::{ARGUMENT, Detail, Details, IF_VALUE, RESULT, names_argument};
+use super::batch::Batch;
+use super::detail::{ARGUMENT, Detail, Details, IF_VALUE, RESULT, is_unset, names_argument};
+use super::event_field::Field;
+use super::extras::Extra;
+use super::names::Name;
 use crate::problem::Problem;
 use crate::question::IGNORED;
-use crate::records::{Cell, Named};
+use crate::records::{Cell, Field as _, Named};
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Context, Standing, Survey};
-use crate::words::truth_of;
 
 /// The number of objects around a field. Deeper ones count as one field.
 const DEPTH: usize = 4;
@@ -24,6 +27,28 @@ struct Spare<'r> {
     is_renamed: bool,
     cell: Cell<'r>,
     standing: Standing,
+    /// True for a field at the top of an event, without a meaning there.
+    is_unknown: bool,
+    is_detail: bool,
+}
+
+impl<'r> Spare<'r> {
+    fn of(named: &Named<'r>) -> Spare<'r> {
+        Spare {
+            path: named.old.as_ref().unwrap_or(&named.name).clone(),
+            name: named.name.clone(),
+            is_renamed: named.old.is_some(),
+            cell: named.cell.clone(),
+            standing: if named.name == IGNORED { Standing::Dismissed } else { Standing::Beside },
+            is_unknown: false,
+            is_detail: false,
+        }
+    }
+
+    /// True if the field will be unused in all events of this function and type.
+    fn stays_unused(&self, target: Target) -> bool {
+        self.is_unknown && !(self.is_detail && target == Target::Store) && Field::named(&self.name).is_none()
+    }
 }
 
 #[derive(Default)]
@@ -35,22 +60,18 @@ impl<'r> Rest<'r> {
     }
 
     pub fn add(&mut self, named: &Named<'r>) {
-        let path = named.old.as_ref().unwrap_or(&named.name).clone();
-        let standing = if named.name == IGNORED { Standing::Dismissed } else { Standing::Beside };
-        self.0.push(Spare {
-            path,
-            name: named.name.clone(),
-            is_renamed: named.old.is_some(),
-            cell: named.cell.clone(),
-            standing,
-        });
+        self.0.push(Spare::of(named));
     }
 
-    pub fn add_argument(&mut self, outer: &str, Named { name, cell, .. }: Named<'r>, renaming: &Renaming) {
+    pub fn add_unknown(&mut self, named: &Named<'r>) {
+        self.0.push(Spare { is_unknown: true, ..Spare::of(named) });
+    }
+
+    pub fn add_argument(&mut self, outer: &str, named: Named<'r>, renaming: &Renaming) {
         // A field that is renamed by its path is among the outer ones.
-        let path = format!("{outer}.{name}");
+        let path = format!("{outer}.{}", named.name);
         if renaming.new_name(&path).is_none() {
-            self.0.push(Spare { path: path.into(), name, is_renamed: false, cell, standing: Standing::InRequest });
+            self.0.push(Spare { path: path.into(), standing: Standing::InRequest, ..Spare::of(&named) });
         }
     }
 
@@ -72,7 +93,7 @@ impl<'r> Rest<'r> {
             };
 
             let text = spare.cell.text();
-            let is_unset = text.is_empty() || truth_of(&text) == Some(false);
+            let is_unset = is_unset(&text);
             let says_nothing = match detail {
                 _ if !detail.suits(function) => is_unset,
                 Detail::Answer(_) if event_type != EventType::Ok => is_unset || event_type != EventType::Invoke,
@@ -86,6 +107,7 @@ impl<'r> Rest<'r> {
                 continue;
             }
 
+            spare.is_detail = true;
             if fits && renaming.target == Target::Plain {
                 spare.standing = detail.standing(spare.standing, spare.is_renamed);
             }
@@ -97,16 +119,21 @@ impl<'r> Rest<'r> {
         Ok(details)
     }
 
-    /// The names that the fast parser may skip, once it has seen some events like this one.
-    pub fn skippable(&self) -> impl Iterator<Item = &str> {
-        let is_plain = |spare: &&Spare<'_>| spare.standing <= Standing::Beside && Detail::named(&spare.name).is_none();
-        self.0.iter().filter(is_plain).map(|spare| &*spare.path)
+    pub fn dismiss(&self, at: usize, survey: &mut Survey) {
+        self.0.iter().for_each(|spare| survey.dismiss(&spare.path, at));
     }
 
-    pub fn account(&self, context: &Context<'_>, renaming: &Renaming, survey: &mut Survey) {
-        for Spare { path, cell, standing, .. } in &self.0 {
-            let standing = if context.process == "nemesis" { Standing::Dismissed } else { *standing };
-            add_leaves(path, cell, standing, context, renaming, survey);
+    pub fn account(&self, function: Name, context: &Context<'_>, batch: &mut Batch) {
+        let Batch { survey, extras, renaming, .. } = batch;
+        for spare @ Spare { path, cell, standing, is_detail, .. } in &self.0 {
+            if cell.is_nested() {
+                add_leaves(path, cell, *standing, context, renaming, survey);
+            } else {
+                let slot = survey.add(path, *standing, &cell.text(), context);
+                if spare.stays_unused(renaming.target) {
+                    extras.learn(function, context.event_type, path, Extra { slot, is_detail: *is_detail });
+                }
+            }
         }
     }
 }
@@ -131,7 +158,8 @@ fn add_leaves(
 ) {
     let may_open = matches!(standing, Standing::Beside | Standing::InRequest) && path.matches('.').count() < DEPTH;
     let Some(inner) = cell.fields().filter(|inner| may_open && !inner.is_empty()) else {
-        return survey.add(path, standing, &cell.text(), context);
+        survey.add(path, standing, &cell.text(), context);
+        return;
     };
 
     for Named { name, cell, .. } in inner {

@@ -21,6 +21,10 @@ pub(crate) fn of_phase(name: &str) -> Option<EventType> {
 
 /// True for a type that names only the end of an operation. Other fields may say that it did not succeed.
 pub(crate) fn is_end(name: &str) -> bool {
+    if EventType::from_name(name).is_some() {
+        return false;
+    }
+
     let name = name.trim().trim_start_matches(':');
     ["return", "response", "end", "finish"].iter().any(|end| name.eq_ignore_ascii_case(end))
 }

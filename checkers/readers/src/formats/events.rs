@@ -18,6 +18,7 @@ use super::call_arguments::key_and_value;
 use super::column::{Column, is_function};
 use super::event_field::Field::{self, Of};
 use super::event_rest::Rest;
+use super::names::Name;
 use super::notation::Notation;
 use super::predictions::Columns;
 use super::rebalances::with_rebalances;
@@ -26,7 +27,7 @@ use super::{edn, event_type, log};
 use crate::problem::Problem;
 use crate::records::{self, Fields, Found, Model, Named, Record, Rejection, Scan, Scanner, State, Tally, moment};
 use crate::source::progress::Progress;
-use crate::survey::{Context, Survey};
+use crate::survey::{Context, Slot};
 use completion::{Ended, best, error_in};
 
 /// A day in nanoseconds.
@@ -69,7 +70,7 @@ impl Model for Batch {
         let event = match log::event_on(line, place.at, self) {
             Some(event) => event?,
             None if log::is_damaged_event(line) => return Err(Rejection::Partial(Problem::new(0, log::NO_EVENT))),
-            None => edn::event_in(line, self).ok_or(Rejection::Noise)?,
+            None => edn::event_in(line, place.at, self).ok_or(Rejection::Noise)?,
         };
         self.events.push(BatchedEvent { at: place.at as u32, ..event });
         Ok(())
@@ -97,9 +98,11 @@ struct Call<'r> {
     value: Option<Value>,
 }
 
-/// Adds the unknown fields, and those whose meaning another field has taken.
-fn add_unused<'r>(fields: &Fields<'r, Field>, rest: &mut Rest<'r>) {
-    fields.unknown().for_each(|named| rest.add(named));
+/// The slots and contents of fields that earlier events have left unused.
+type Familiar<'r> = Vec<(Slot, Cow<'r, str>)>;
+
+/// Adds the fields whose meaning another field has taken.
+fn add_displaced<'r>(fields: &Fields<'r, Field>, rest: &mut Rest<'r>) {
     if !fields.has_repetitions() {
         return;
     }
@@ -133,6 +136,7 @@ impl Batch {
         let mut rest = Rest::default();
         let Call { function, key, value } = self.call(fields, &mut rest)?;
         let name = function.as_deref().unwrap_or("txn");
+        let id = self.names.id_of(name);
         let renamed = self.renaming.function(name).map(str::to_owned);
         let name = renamed.as_deref().unwrap_or(name);
 
@@ -141,17 +145,17 @@ impl Batch {
         ended.answer = self.answer(fields, &ended, value.is_some(), tally)?;
         let event_type = ended.event_type();
 
-        add_unused(fields, &mut rest);
+        let familiar = self.sort_unknown(fields, id, event_type, &mut rest);
+        add_displaced(fields, &mut rest);
         let mut value = self.with_details(value.unwrap_or_default(), &ended, &mut rest)?;
         if let Some(found) = fields.get(Field::Rebalances) {
             value = with_rebalances(value, &self.value(found)?);
         }
 
         let value = self.lists.take(value);
-        let Some(function) = function.as_deref().or_else(|| function_of(self.lists.item(value))) else {
+        if function.is_none() && function_of(self.lists.item(value)).is_none() {
             return Err(without(fields, "f"));
-        };
-        let function = self.names.id_of(function);
+        }
 
         let mut key = match best(fields, Column::Key) {
             Some(found) if !found.text.is_empty() || !found.cell().is_bare() => Some(self.value(found)?),
@@ -160,7 +164,13 @@ impl Batch {
         for part in fields.all(Field::KeyPart) {
             key = Some(key.into_iter().fold(self.value(part)?, Value::pair));
         }
-        self.account(fields, &rest, &ended, &mut tally.survey);
+
+        let process = self.process(fields);
+        if process.as_ref().is_ok_and(|process| process.is_nemesis(&self.names)) {
+            rest.dismiss(at, &mut self.survey);
+        } else {
+            self.account(fields, id, &ended, &rest, &familiar);
+        }
 
         let time = fields.get(Of(Column::Time)).filter(|found| found.text != "-1");
         let (moment, in_seconds) = time.map(|found| self.time_in(found)).transpose()?.unzip();
@@ -176,9 +186,9 @@ impl Batch {
             index: index.transpose()?,
             time: moment,
             in_seconds: in_seconds.unwrap_or_default(),
-            process: self.process(fields)?,
+            process: process?,
             event_type,
-            function,
+            function: id,
             key: key.map(|key| self.lists.take(key)),
             value,
             error: error_in(fields)
@@ -190,32 +200,50 @@ impl Batch {
         })
     }
 
-    fn account(&mut self, fields: &Fields<'_, Field>, rest: &Rest<'_>, ended: &Ended<'_>, survey: &mut Survey) {
-        if rest.is_empty() {
-            return;
+    /// Returns the unknown fields that are familiar, and adds the others to the rest.
+    fn sort_unknown<'r>(
+        &self,
+        fields: &Fields<'r, Field>,
+        function: Name,
+        event_type: EventType,
+        rest: &mut Rest<'r>,
+    ) -> Familiar<'r> {
+        let slots = self.extras.slots(function, event_type);
+        let mut familiar = Vec::new();
+        for named in fields.unknown() {
+            let content = named.cell.text();
+            match slots.and_then(|slots| slots.get(self.extras.position(named.written())?, &content)) {
+                Some(slot) if !named.cell.is_nested() => familiar.push((slot, content)),
+                _ => rest.add_unknown(named),
+            }
         }
+        familiar
+    }
 
-        let text = |column| fields.get(Of(column)).map_or("", |found| &found.text);
+    fn account(
+        &mut self,
+        fields: &Fields<'_, Field>,
+        function: Name,
+        ended: &Ended<'_>,
+        rest: &Rest<'_>,
+        familiar: &Familiar<'_>,
+    ) {
+        let text = |column| fields.get(Of(column)).map(|found| found.text.to_string());
         let context = Context {
             at: ended.at,
             function: ended.function,
             event_type: ended.event_type(),
-            process: text(Column::Process),
-            key: text(Column::Key),
-            value: text(if fields.get(Of(Column::Value)).is_some() { Column::Value } else { Column::Result }),
+            texts: &|| {
+                let value = text(Column::Value).or_else(|| text(Column::Result));
+                [text(Column::Process), text(Column::Key), value].map(Option::unwrap_or_default)
+            },
             states_outcome: !ended.is_end || fields.has(Field::Status) || fields.has(Of(Column::Success)),
             lacks_time: !fields.has(Of(Column::Time)) && !fields.has(Of(Column::Index)),
         };
-        rest.account(&context, &self.renaming, survey);
 
-        for name in rest.skippable() {
-            let unused = &mut self.json_predictions.unused;
-            if unused.len() < super::predictions::GAPS
-                && unused.iter().all(|known| **known != *name)
-                && <Field as records::Field>::named(name).is_none()
-            {
-                unused.push(name.into());
-            }
+        rest.account(function, &context, self);
+        for (slot, content) in familiar {
+            self.survey.add_at(*slot, content, &context);
         }
     }
 

@@ -2,8 +2,10 @@
 
 use rustc_hash::FxHashMap;
 
+use crate::words::is_same;
+
 /// An index into the [`Names`] of its batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Name(pub u32);
 
 /// The distinct names of functions and processes in a batch, usually only a few.
@@ -21,8 +23,7 @@ impl Names {
     #[inline(always)]
     pub fn id_of(&mut self, name: &str) -> Name {
         for (at, known) in (0..FEW as u32).zip(&self.names) {
-            // For names this short, a loop is faster than a call of `memcmp`.
-            if known.len() == name.len() && known.bytes().eq(name.bytes()) {
+            if is_same(known, name) {
                 return Name(at);
             }
         }

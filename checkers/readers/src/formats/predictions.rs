@@ -8,16 +8,7 @@
 //! A program writes all its events with the same fields, order and spaces. One comparison of 16 bytes then replaces the
 //! parsing of a comma, a name, a colon and spaces. Mison (Li et al., VLDB 2017) speculates on the order in a similar way.
 
-use std::hash::{BuildHasher, Hash};
-
-use rustc_hash::{FxBuildHasher, FxHashMap};
-use shakedown_history::Item;
-
 use super::names::Name;
-use crate::survey::{MOST_CONTENTS, is_word};
-
-/// The function and the type of an event, and two bits for each unused field: whether it is absent, empty, zero or set.
-pub type Shape = (u32, u8, u32);
 
 /// The fields of an event of the usual shape, each at most once.
 #[derive(Clone, Copy)]
@@ -47,9 +38,9 @@ pub struct Columns {
 /// The most gaps in an event of the usual shape.
 pub const GAPS: usize = 16;
 
-impl Next {
-    pub fn named(name: &str, unused: &[Box<str>]) -> Option<Next> {
-        Some(Next::Field(match name {
+impl Field {
+    pub fn named(name: &str) -> Option<Field> {
+        Some(match name {
             "index" => Field::Index,
             "time" => Field::Time,
             "process" => Field::Process,
@@ -58,8 +49,8 @@ impl Next {
             "key" => Field::Key,
             "value" => Field::Value,
             "node" => Field::Node,
-            _ => return unused.iter().position(|known| **known == *name).map(|nth| Next::Unused(nth as u8)),
-        }))
+            _ => return None,
+        })
     }
 }
 
@@ -67,8 +58,8 @@ impl Next {
 #[derive(Clone, Copy)]
 pub enum Next {
     Field(Field),
-    /// A field without a meaning, by its position in [`Predictions::unused`].
-    Unused(u8),
+    /// A field without a meaning, by its position in [`Extras`](super::extras::Extras).
+    Extra(u8),
     End,
 }
 
@@ -83,31 +74,6 @@ pub struct Predictions {
     gaps: [Pattern<Next>; GAPS],
     /// The first functions of the batch, each with the byte after it, so that it does not match a longer keyword.
     functions: Vec<Pattern<Name>>,
-    /// The unused fields that the survey knows. There are at most [`GAPS`].
-    pub unused: Vec<Box<str>>,
-    /// The number of events of each shape that were left to the survey.
-    surveyed: FxHashMap<Shape, u32>,
-    /// For each unused field, the first words and the first other contents.
-    words: [FirstContents; GAPS],
-    others: [FirstContents; GAPS],
-    /// The offset of the last event that was left to the full parser. In a second attempt, it would count as known.
-    pub stopped_at: Option<usize>,
-}
-
-/// The hashes of as many distinct contents as the survey keeps.
-#[derive(Default)]
-struct FirstContents(Vec<u64>);
-
-impl FirstContents {
-    /// Returns false if the content is known, or if there is no room.
-    fn insert(&mut self, content: impl Hash) -> bool {
-        let hash = || FxBuildHasher.hash_one(&content);
-        let is_new = self.0.len() < MOST_CONTENTS && !self.0.contains(&hash());
-        if is_new {
-            self.0.push(hash());
-        }
-        is_new
-    }
 }
 
 /// A text of at most 16 bytes, and its meaning.
@@ -148,15 +114,7 @@ fn words(window: &[u8; WINDOW]) -> [u64; 2] {
 impl Default for Predictions {
     fn default() -> Predictions {
         let matches_nothing = Pattern { bytes: [1; 2], mask: [0; 2], length: 0, meaning: Next::End };
-        Predictions {
-            gaps: [matches_nothing; GAPS],
-            functions: Vec::new(),
-            unused: Vec::new(),
-            surveyed: FxHashMap::default(),
-            words: Default::default(),
-            others: Default::default(),
-            stopped_at: None,
-        }
+        Predictions { gaps: [matches_nothing; GAPS], functions: Vec::new() }
     }
 }
 
@@ -168,24 +126,6 @@ impl Predictions {
         let length = gap.length_in(window)?;
         // With more spaces than last time, the known gap is only the beginning of this one.
         (window[length] != b' ' || matches!(gap.meaning, Next::End)).then(|| (&text[length..], gap.meaning))
-    }
-
-    /// True for the first events of a shape. The survey needs no others to see where a field occurs.
-    pub fn is_among_first(&mut self, shape: Shape, count: u32) -> bool {
-        let seen = self.surveyed.entry(shape).or_default();
-        *seen += 1;
-        *seen <= count
-    }
-
-    /// True the first time that an unused field with few contents has this one. A rare one may be an outcome.
-    pub fn is_new_content(&mut self, field: u8, content: Item<'_>) -> bool {
-        let field = usize::from(field);
-        match content {
-            Item::Text(text) if is_word(text) => self.words[field].insert(text),
-            Item::Text(text) => self.others[field].insert(text),
-            Item::Int(number) => self.others[field].insert(number),
-            _ => false,
-        }
     }
 
     /// Remembers a gap, unless it is too long.

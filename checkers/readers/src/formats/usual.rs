@@ -6,13 +6,17 @@
 
 pub mod json;
 pub mod row;
+mod unused;
 
 use shakedown_history::{EventType, Item};
 
 use super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
 use super::column::has_result;
+use super::extras::Extras;
 use super::names::{Name, Names};
 use super::predictions::{Field, GAPS, Next, Predictions};
+
+pub use unused::Unused;
 
 /// The maximum nesting of lists in a value.
 const LISTS: usize = 4;
@@ -71,7 +75,7 @@ pub trait Grammar {
     fn predictions(batch: &mut Batch) -> &mut Predictions;
 
     /// Parses everything up to the next value, or to the end of the event. The first gap has the opening brace.
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, unused: &[Box<str>]) -> Option<Next>;
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, extras: &Extras) -> Option<Next>;
 
     /// Parses an integer that is not negative.
     fn unsigned(cursor: &mut Cursor<'_>) -> Option<u64>;
@@ -92,13 +96,18 @@ pub trait Grammar {
 }
 
 /// Parses the event at the cursor. Returns it with the cursor after it, or `None` if it does not have the usual shape.
+/// Without `EXTRAS`, it accepts only the standard fields, and the compiler drops all work for the survey.
 #[inline(always)]
-pub fn event<'a, G: Grammar>(cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
+pub fn event<'a, G: Grammar, const EXTRAS: bool>(
+    cursor: Cursor<'a>,
+    unused: &mut Unused<'a>,
+    batch: &mut Batch,
+) -> Option<(BatchedEvent, Cursor<'a>)> {
     if batch.renaming.concerns_events() {
         return None;
     }
     let known = batch.lists.bytes.len();
-    let event = fields::<G>(cursor, batch);
+    let event = fields::<G, EXTRAS>(cursor, unused, batch);
     if event.is_none() {
         batch.lists.bytes.truncate(known);
     }
@@ -106,25 +115,30 @@ pub fn event<'a, G: Grammar>(cursor: Cursor<'a>, batch: &mut Batch) -> Option<(B
 }
 
 #[inline(always)]
-fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(BatchedEvent, Cursor<'a>)> {
+fn fields<'a, G: Grammar, const EXTRAS: bool>(
+    mut cursor: Cursor<'a>,
+    unused: &mut Unused<'a>,
+    batch: &mut Batch,
+) -> Option<(BatchedEvent, Cursor<'a>)> {
     let at = cursor.at() as u32;
     let (mut index, mut time, mut process, mut event_type) = (None, None, ParsedProcess::Missing, None);
     let (mut function, mut key, mut value, mut node) = (None, None, BatchedValue::Nil, None);
     let mut seen = 0_u32;
-    let mut unused = 0_u32;
+    unused.clear();
     for position in 0..GAPS {
-        let field = match gap::<G>(&mut cursor, position, G::predictions(batch))? {
+        let field = match gap::<G>(&mut cursor, position, batch)? {
             Next::End => break,
             _ if position + 1 == GAPS => return None,
             Next::Field(field) => field,
-            Next::Unused(nth) => {
+            Next::Extra(_) if !EXTRAS => return None,
+            Next::Extra(position) => {
+                let begin = cursor.at();
                 let content = match G::scalar(&mut cursor, &mut false)? {
-                    Item::Nil | Item::Text("") => 1,
-                    Item::Int(0) | Item::Bool(false) => 2,
-                    other if G::predictions(batch).is_new_content(nth, other) => return None,
-                    _ => 3,
+                    Item::Nil => "",
+                    Item::Text(text) => text,
+                    _ => &cursor.text[begin..cursor.at()],
                 };
-                unused |= content << (2 * nth);
+                unused.push(position, content);
                 continue;
             }
         };
@@ -143,12 +157,14 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
             Field::Node => node = node_of(G::scalar(&mut cursor, &mut false)?, &mut batch.nodes),
         }
     }
+
     let function = match function {
         Some(function) => function,
         None => batch.names.id_of(function_of(batch.lists.item(value))?),
     };
     let lacks_value = seen & 1 << Field::Value as u32 == 0;
-    if (unused != 0 || lacks_value) && raises_doubts::<G>(batch, function, event_type?, unused, lacks_value) {
+    // The full parser asks about a missing answer.
+    if lacks_value && event_type? == EventType::Ok && has_result(batch.renaming.of(batch.names.get(function))) {
         return None;
     }
 
@@ -166,42 +182,27 @@ fn fields<'a, G: Grammar>(mut cursor: Cursor<'a>, batch: &mut Batch) -> Option<(
         is_final: false,
         node,
     };
+    if EXTRAS {
+        unused.survey(&cursor.text[at as usize..cursor.at()], &event, batch)?;
+    }
     Some((event, cursor))
 }
 
-/// True if the full parser must see an event: for its unused fields, or because an answer is missing.
-fn raises_doubts<G: Grammar>(
-    batch: &mut Batch,
-    function: Name,
-    event_type: EventType,
-    unused: u32,
-    lacks_value: bool,
-) -> bool {
-    // The first piece shows how the contents of a field follow each other. Later ones need enough to rule out chance.
-    let count = if batch.is_first { 64 } else { 8 };
-    lacks_value && event_type == EventType::Ok && has_result(batch.renaming.of(batch.names.get(function)))
-        || unused != 0 && G::predictions(batch).is_among_first((function.0, event_type as u8, unused), count)
-}
-
 #[inline(always)]
-fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, predictions: &mut Predictions) -> Option<Next> {
+fn gap<G: Grammar>(cursor: &mut Cursor<'_>, position: usize, batch: &mut Batch) -> Option<Next> {
     let next;
-    (cursor.rest, next) = match predictions.gap(position, cursor.rest) {
+    (cursor.rest, next) = match G::predictions(batch).gap(position, cursor.rest) {
         Some(known) => known,
-        None => learn_gap::<G>(*cursor, position, predictions)?,
+        None => learn_gap::<G>(*cursor, position, batch)?,
     };
     Some(next)
 }
 
 #[cold]
-fn learn_gap<'a, G: Grammar>(
-    begin: Cursor<'a>,
-    position: usize,
-    predictions: &mut Predictions,
-) -> Option<(&'a [u8], Next)> {
+fn learn_gap<'a, G: Grammar>(begin: Cursor<'a>, position: usize, batch: &mut Batch) -> Option<(&'a [u8], Next)> {
     let mut end = begin;
-    let next = G::gap(&mut end, position == 0, &predictions.unused)?;
-    predictions.learn_gap(position, &begin.rest[..end.at() - begin.at()], next);
+    let next = G::gap(&mut end, position == 0, &batch.extras)?;
+    G::predictions(batch).learn_gap(position, &begin.rest[..end.at() - begin.at()], next);
     Some((end.rest, next))
 }
 

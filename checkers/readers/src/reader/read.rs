@@ -306,4 +306,6 @@ fn whole_text(Text { mut head, rest }: Text<'_>, whole: &Whole<'_>) -> Result<Ve
 }
 
 #[cfg(test)]
+mod survey_tests;
+#[cfg(test)]
 mod tests;

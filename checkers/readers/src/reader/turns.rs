@@ -182,7 +182,7 @@ impl<S: Copy> Buffers<S> {
     }
 
     fn take(&mut self, pieces: &mut Pieces<impl Read>) -> Option<Piece> {
-        pieces.next(&mut self.bytes).inspect(|piece| self.batch.is_first = piece.number == 0)
+        pieces.next(&mut self.bytes)
     }
 
     fn read<N: Notation<State = S>>(&mut self, notation: &N, guess: S, piece: &Piece) {

@@ -2,7 +2,6 @@
 
 use super::record::Named;
 use crate::problem::Problem;
-use crate::survey::Survey;
 
 #[derive(Default)]
 pub(crate) struct Tally {
@@ -14,9 +13,8 @@ pub(crate) struct Tally {
     /// Lines that were not understood, and the problem of the first.
     pub unreadable: u64,
     pub first_unreadable: Option<Problem>,
-    /// The unused fields of a log of locks or requests, and those of a history.
+    /// The unused fields of a log of locks or requests.
     pub ignored: Vec<Ignored>,
-    pub survey: Survey,
     /// True if a record says that it succeeded, and the offset of the first one with an empty outcome.
     pub has_stated: bool,
     pub first_unstated: Option<usize>,

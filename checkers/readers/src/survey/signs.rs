@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_history::EventType;
 use shakedown_history::internal::StoreFunction;
 
-use super::{Kind, MOST_CONTENTS, MOST_FIELDS, MOST_SAMPLES, Sample, Standing, Survey, UnusedField, is_set, is_word};
+use super::contents::MOST_CONTENTS;
+use super::{Kind, MOST_FIELDS, MOST_SAMPLES, Sample, Standing, Survey, UnusedField, is_set};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
 use crate::words::{Answer, is_descriptive, is_no_answer, plain, truth_of};
 
@@ -91,11 +92,11 @@ impl UnusedField {
     }
 
     fn has_numbers(&self) -> bool {
-        self.contents.iter().all(|(content, _)| content.parse::<f64>().is_ok())
+        self.contents.iter().all(|content| content.parse::<f64>().is_ok())
     }
 
     fn has_truths(&self) -> bool {
-        self.contents.iter().all(|(content, _)| truth_of(content).is_some())
+        self.contents.iter().all(|content| truth_of(content).is_some())
     }
 
     /// True if the first of each pair decides the second, in all completions, and some first occurs twice.
@@ -136,7 +137,7 @@ impl UnusedField {
     }
 
     fn matters_to_store(&self, functions: &Functions) -> bool {
-        let is_counter = self.contents.iter().all(|(content, _)| content.parse::<u64>().is_ok());
+        let is_counter = self.contents.iter().all(|content| content.parse::<u64>().is_ok());
         // A logger writes its own version at the top of a record.
         let is_of_answer =
             self.name.contains('.') || matches!(self.standing, Standing::MaybeOfStore { name: "revision", .. });
@@ -178,21 +179,29 @@ impl UnusedField {
                 |is_set: bool| kinds().filter(|kind| (kind.set > 0) == is_set).map(|kind| kind.filled).sum::<u64>();
             let rate = kinds().map(|kind| kind.set).sum::<u64>() as f64 / filled(true) as f64;
             let is_chance = self.standing <= Standing::Beside && (1.0 - rate).powf(filled(false) as f64) > CHANCE;
-            (!is_chance).then(|| format!("it is set only for {some}"))
+            (!is_chance && !self.is_counter()).then(|| format!("it is set only for {some}"))
         })
+    }
+
+    /// True if 0 is a number like the others: for retries, and for the numbers of the records.
+    fn is_counter(&self) -> bool {
+        let completions = || self.samples.iter().filter(|sample| !sample.is_invocation);
+        let is_serial = (0_u32..).zip(completions()).all(|(nth, sample)| sample.content.parse() == Ok(nth));
+        self.standing <= Standing::Beside
+            && (is_serial && completions().count() > 3 || self.has_numbers() && is_descriptive(&self.name))
     }
 
     fn with_failures(&self) -> Option<String> {
         let mut filled = self.kinds.iter().filter(|kind| kind.filled > 0).map(|kind| kind.event_type);
-        let is_timeout = filled.clone().all(|outcome| outcome == EventType::Info)
-            && self.contents.iter().all(|(content, _)| is_no_answer(content));
+        let is_timeout =
+            filled.clone().all(|outcome| outcome == EventType::Info) && self.contents.iter().all(is_no_answer);
         let is_of_failures = filled.all(|outcome| matches!(outcome, EventType::Fail | EventType::Info));
         (is_of_failures && !is_timeout).then(|| "it occurs only with operations that did not succeed".to_owned())
     }
 
     /// True if the contents are recent values of their keys. Small numbers and truth values are that by chance.
     fn repeats_values(&self) -> bool {
-        let distinct = self.contents.iter().filter(|(content, _)| is_set(content) && content != "true").count();
+        let distinct = self.contents.iter().filter(|content| is_set(content) && *content != "true").count();
         let least = if self.has_numbers() { 3 } else { 1 };
         distinct >= least && self.mostly_repeats(|nth| &self.samples[nth].value, true)
     }
@@ -230,10 +239,9 @@ impl UnusedField {
     }
 
     fn as_argument(&self, functions: &Functions) -> Option<String> {
-        let has_words = self.contents.iter().all(|(content, _)| is_word(content));
         let is_data = self.forms_groups()
             || self.has_truths()
-            || (self.has_numbers() || has_words) && self.standing != Standing::InRequest;
+            || (self.has_numbers() || self.contents.are_words()) && self.standing != Standing::InRequest;
         let sign = match self.standing {
             _ if is_descriptive(&self.name) => return None,
             _ if !functions.have_answers && self.samples.first().is_some_and(|first| !first.is_invocation) => {
@@ -250,23 +258,25 @@ impl UnusedField {
     }
 
     fn as_outcome(&self) -> Option<OpenQuestion> {
-        let contents = || self.contents.iter().map(|(content, _)| &**content);
+        let contents = || self.contents.iter();
         let words = || contents().filter(|word| truth_of(word).is_none() && word.starts_with(char::is_alphabetic));
         let says = |answer| words().any(|word| Answer::named(word) == Some(answer));
         let is_code = |content: &str| content.len() == 3 && Answer::named(content).is_some();
-        let zeros: u64 = self.contents.iter().filter(|(content, _)| !is_set(content)).map(|(_, count)| count).sum();
+        let zeros: u64 = self.kinds.iter().map(|kind| kind.filled - kind.set).sum();
         let all: u64 = self.kinds.iter().map(|kind| kind.filled).sum();
 
+        // Reads that returned a value have succeeded and found their key, whatever they say about a cache.
+        let successes =
+            || self.samples.iter().filter(|one| one.is_of_get() && is_set(&one.value)).map(|one| &*one.content);
+        let doubtful = || words().filter(|word| successes().all(|success| success != *word));
+        let has_absence = doubtful().any(|word| Answer::named(word) == Some(Answer::NotFound));
         let has_negation =
-            words().any(|word| words().any(|other| plain(word).strip_prefix("not") == Some(&plain(other))));
-        let has_words =
-            has_negation || says(Answer::Failed) || says(Answer::NotFound) || says(Answer::Ok) && self.varies();
+            doubtful().any(|word| words().any(|other| plain(word).strip_prefix("not") == Some(&plain(other))));
+        let has_words = has_negation || says(Answer::Failed) || has_absence || says(Answer::Ok) && self.varies();
         let has_codes = contents().all(is_code) && contents().any(|code| code.starts_with("20")) || 2 * zeros >= all;
         let is_few = (2..MOST_CONTENTS).contains(&self.contents.len());
 
-        // Reads that returned a value have all succeeded.
-        let answered = self.samples.iter().filter(|one| one.is_of_get() && is_set(&one.value));
-        let varies_among_successes = BTreeSet::from_iter(answered.map(|one| &one.content)).len() > 1;
+        let varies_among_successes = BTreeSet::from_iter(successes()).len() > 1;
         let is_label = varies_among_successes || is_descriptive(&self.name) || self.depends_on(|one| &one.key);
 
         let fits = has_words || is_few && (has_codes || self.has_truths()) && !is_label;
@@ -292,7 +302,7 @@ impl UnusedField {
 
     fn as_key(&self) -> Option<OpenQuestion> {
         let has_keys = self.samples.iter().any(|sample| !sample.key.is_empty());
-        let has_truths = self.contents.iter().all(|(content, _)| content == "true" || content == "false");
+        let has_truths = self.contents.iter().all(|content| content == "true" || content == "false");
         let is_label = is_descriptive(&self.name) || has_truths;
         let for_valid = if has_keys || is_label { Stake::None } else { Stake::Tried };
         let for_invalid = if is_label { Stake::Noted } else { Stake::Tried };

@@ -122,6 +122,27 @@ fn harmless_operations_in_front_hide_no_violation() {
 }
 
 #[test]
+fn counters_and_remarks_on_a_cache_are_harmless() {
+    let flat = |history| {
+        let [_, flat, ..] = layouts(&operations(history, &mut str::to_owned));
+        flat
+    };
+
+    let harmless = [
+        "put value=a > retries=2; get > result=a retries=0; put value=b > retries=1; get > result=b retries=0",
+        "put value=a > nr=0; get > result=a nr=1; get > result=a nr=2; get > result=a nr=3",
+        "put value=a > cache=hit; get > result=a cache=miss; get > result=a cache=hit",
+    ];
+    assert_eq!(judged(&harmless.map(flat), |verdict| verdict != "valid"), [""; 0]);
+
+    let doubtful = [
+        "put value=a > guard=2; get > result=a guard=0; put value=b > guard=1; get > result=b guard=0",
+        "put value=a > said=hit; delete > said=miss; put value=b > said=hit; get > result=b said=hit",
+    ];
+    assert_eq!(judged(&doubtful.map(flat), |verdict| verdict != "refused"), [""; 0]);
+}
+
+#[test]
 fn the_user_says_whether_a_false_in_every_put_is_padding() {
     let [found, lost] = [true, false].map(|exists| {
         let history = format!("put key=x value=a > result=false; exists key=x > result={exists}");

@@ -460,9 +460,10 @@ impl Reading<'_> {
             at: self.record.line as usize,
             function: &self.function.name,
             event_type: operation.outcome,
-            process: &self.record.client,
-            key: &operation.key.as_ref().map(text_of).unwrap_or_default(),
-            value: &text_of(value),
+            texts: &|| {
+                let key = operation.key.as_ref().map(text_of).unwrap_or_default();
+                [self.record.client.to_string(), key.to_string(), text_of(value).to_string()]
+            },
             states_outcome: self.states_outcome == Some(true),
             lacks_time: self.record.span.is_open(),
         };

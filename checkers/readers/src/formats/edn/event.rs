@@ -60,9 +60,7 @@ fn account(unused: &[(&str, &str)], event: &BatchedEvent, batch: &mut Batch) {
         at: event.at as usize,
         function: batch.renaming.of(batch.names.get(event.function)),
         event_type: event.event_type,
-        process: "",
-        key: "",
-        value: "",
+        texts: &Default::default,
         states_outcome: true,
         lacks_time: false,
     };
@@ -78,7 +76,7 @@ fn account(unused: &[(&str, &str)], event: &BatchedEvent, batch: &mut Batch) {
             _ if content.starts_with(['{', '[', '(', '#']) => Standing::Dismissed,
             _ => Standing::OfJepsen,
         };
-        batch.tally.survey.add(name, standing, if *content == "nil" { "" } else { content }, &context);
+        batch.survey.add(name, standing, if *content == "nil" { "" } else { content }, &context);
     }
 }
 

@@ -6,16 +6,18 @@ use shakedown_history::internal::{OpenList, pack_item};
 use shakedown_history::{EventType, Item};
 
 use super::super::batch::{Batch, Lists, ParsedProcess};
+use super::super::extras::Extras;
 use super::super::names::Names;
-use super::super::predictions::{Next, Predictions};
-use super::super::usual::{self, Cursor, Grammar};
+use super::super::predictions::{Field, Next, Predictions};
+use super::super::usual::{self, Cursor, Grammar, Unused};
 use crate::edn::token::digits;
 
 /// Adds consecutive events to a batch, from the one at this offset, as long as they have the usual shape. Returns the
 /// offset of the end of the last one, or `None` if the first has another shape.
 pub(super) fn events(text: &str, at: usize, batch: &mut Batch) -> Option<usize> {
     let (mut cursor, mut last) = (Cursor::new(text, at), None);
-    while let Some((event, end)) = usual::event::<Edn>(cursor, batch) {
+    let mut unused = Unused::default();
+    while let Some((event, end)) = usual::event::<Edn, false>(cursor, &mut unused, batch) {
         batch.events.push(event);
         (cursor, last) = (end, Some(end.at()));
         cursor.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' ' | b','));
@@ -41,13 +43,13 @@ impl Grammar for Edn {
         &mut batch.edn_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, unused: &[Box<str>]) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, _: &Extras) -> Option<Next> {
         (!is_first || cursor.skip("{")).then_some(())?;
         skip_blanks(cursor);
         if cursor.skip("}") {
             return Some(Next::End);
         }
-        let next = Next::named(Edn::name(cursor)?, unused)?;
+        let next = Next::Field(Field::named(Edn::name(cursor)?)?);
         // A blank must end the gap, or it would also match the beginning of a longer name.
         cursor.skip(" ").then_some(())?;
         skip_blanks(cursor);
@@ -124,7 +126,8 @@ mod tests {
     use crate::formats::batch::BatchedEvent;
 
     fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-        usual::event::<Edn>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
+        usual::event::<Edn, false>(Cursor::new(text, at), &mut Unused::default(), batch)
+            .map(|(event, end)| (event, end.at()))
     }
 
     proptest! {

@@ -14,6 +14,7 @@ use crate::problem::Problem;
 use crate::question::{NO_ANSWER, OpenQuestion, Stake};
 use crate::records::{self, Fields, Found, Named, Tally};
 use crate::renaming::Target;
+use crate::survey::Survey;
 use crate::words::{Answer, is_no_answer};
 
 /// The type of an event, and how its operation ended.
@@ -43,14 +44,14 @@ pub(super) fn error_in<'f, 'r>(fields: &'f Fields<'r, Field>) -> Option<&'f Foun
 }
 
 /// Asks about a field that may contradict the type of its event.
-fn doubt_outcome(found: &Found<'_, Field>, at: usize, tally: &mut Tally) {
+fn doubt_outcome(found: &Found<'_, Field>, at: usize, survey: &mut Survey) {
     let finding = format!("the field `{}` was ignored, but its `{:.40}` may be an outcome", found.name(), found.text);
-    tally.survey.dismiss(found.name(), at);
+    survey.dismiss(found.name(), at);
 
     // A history that is valid with a success is also valid with a timeout in its place.
     let for_valid = if is_no_answer(&found.text) { Stake::None } else { Stake::Open };
     let for_invalid = if found.field == Of(Column::Error) { Stake::Open } else { Stake::None };
-    tally.survey.ask(at, OpenQuestion::new(finding, found.name(), "ignored", &[]).at_stake(for_valid, for_invalid));
+    survey.ask(at, OpenQuestion::new(finding, found.name(), "ignored", &[]).at_stake(for_valid, for_invalid));
 }
 
 impl Batch {
@@ -100,7 +101,7 @@ impl Batch {
 
     /// The outcome, if other fields say more than the type of the event.
     pub(super) fn answer(
-        &self,
+        &mut self,
         fields: &Fields<'_, Field>,
         ended: &Ended<'_>,
         has_value: bool,
@@ -118,7 +119,7 @@ impl Batch {
         if let Some(found) = error.take_if(|_| !is_end && stated == EventType::Ok)
             && (Answer::named(&found.text) != Some(Answer::NotFound) || !has_result(function))
         {
-            doubt_outcome(found, at, tally);
+            doubt_outcome(found, at, &mut self.survey);
         }
 
         let error = error.map(|found| &*found.text);
@@ -131,7 +132,7 @@ impl Batch {
                 (Some((Answer::Unknown, _)), _) if !is_end => {}
                 (None, _) if event_type::is_end(&found.text) => {}
                 (None, _) if is_end => return Err(found.wrong(EXPECTED)),
-                (None, _) => doubt_outcome(found, at, tally),
+                (None, _) => doubt_outcome(found, at, &mut self.survey),
                 (Some((Answer::Failed, _)), EventType::Ok) if !is_end && has_result(function) => {}
                 (Some((Answer::Failed, _)), EventType::Ok) if !is_end => {
                     return Err(found
@@ -154,7 +155,7 @@ impl Batch {
                 Some(new) => answer = Answer::named(new).unwrap_or(answer),
             }
         }
-        question.into_iter().for_each(|question| tally.survey.ask(at, question));
+        question.into_iter().for_each(|question| self.survey.ask(at, question));
         Ok(Some(answer))
     }
 

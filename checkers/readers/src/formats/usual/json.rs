@@ -5,24 +5,26 @@ use shakedown_history::internal::{OpenList, pack_int, pack_item, pack_text};
 use shakedown_history::{EventType, Item};
 
 use super::super::batch::{Batch, Lists, ParsedProcess};
+use super::super::extras::Extras;
 use super::super::names::Names;
-use super::super::predictions::{Next, Predictions};
-use super::super::usual::{self, Cursor, Grammar};
+use super::super::predictions::{Field, Next, Predictions};
+use super::super::usual::{self, Cursor, Grammar, Unused};
 use crate::integer::integer;
 
 /// Adds the events from this offset on to a batch, while they have the usual shape. Returns the offset after them.
 pub fn events(text: &str, at: usize, batch: &mut Batch) -> usize {
-    if batch.json_predictions.stopped_at == Some(at) {
-        return at;
-    }
+    if batch.extras.is_empty() { events_with::<false>(text, at, batch) } else { events_with::<true>(text, at, batch) }
+}
 
+#[inline(never)]
+fn events_with<const EXTRAS: bool>(text: &str, at: usize, batch: &mut Batch) -> usize {
     let mut next = Cursor::new(text, at);
-    while let Some((event, end)) = usual::event::<Json>(next, batch) {
+    let mut unused = Unused::default();
+    while let Some((event, end)) = usual::event::<Json, EXTRAS>(next, &mut unused, batch) {
         batch.events.push(event);
         next = end;
         next.skip_all(|byte| matches!(byte, b'\n' | b'\r' | b' '));
     }
-    batch.json_predictions.stopped_at = Some(next.at());
     next.at()
 }
 
@@ -48,13 +50,17 @@ impl Grammar for Json {
         &mut batch.json_predictions
     }
 
-    fn gap(cursor: &mut Cursor<'_>, is_first: bool, unused: &[Box<str>]) -> Option<Next> {
+    fn gap(cursor: &mut Cursor<'_>, is_first: bool, extras: &Extras) -> Option<Next> {
         if !is_first && punctuation(cursor, "}") {
             return Some(Next::End);
         }
         cursor.skip(if is_first { "{" } else { "," }).then_some(())?;
         skip_spaces(cursor);
-        let next = Next::named(Json::name(cursor)?, unused)?;
+        let name = Json::name(cursor)?;
+        let next = match Field::named(name) {
+            Some(field) => Next::Field(field),
+            None => Next::Extra(extras.position(name)? as u8),
+        };
         punctuation(cursor, ":").then_some(())?;
         skip_spaces(cursor);
         Some(next)
@@ -172,7 +178,8 @@ mod tests {
     use crate::settings::USUAL;
 
     fn event(text: &str, at: usize, batch: &mut Batch) -> Option<(BatchedEvent, usize)> {
-        usual::event::<Json>(Cursor::new(text, at), batch).map(|(event, end)| (event, end.at()))
+        usual::event::<Json, true>(Cursor::new(text, at), &mut Unused::default(), batch)
+            .map(|(event, end)| (event, end.at()))
     }
 
     proptest! {

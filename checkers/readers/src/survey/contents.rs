@@ -1,0 +1,41 @@
+//! The first distinct contents of a field. Ids and sizes make room for words, because a rare word may be an outcome.
+
+use crate::words::is_same;
+
+pub(super) const MOST_CONTENTS: usize = 16;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Contents {
+    words: Vec<String>,
+    others: Vec<String>,
+}
+
+impl Contents {
+    /// Returns true if the content is new, and was kept.
+    #[inline(always)]
+    pub fn insert(&mut self, content: &str) -> bool {
+        let is_word = !content.bytes().any(|byte| byte.is_ascii_digit());
+        let taken = if is_word { self.words.len() } else { self.len() };
+        let list = if is_word { &mut self.words } else { &mut self.others };
+        if taken == MOST_CONTENTS || list.iter().any(|known| is_same(known, content)) {
+            return false;
+        }
+
+        list.push(content.to_owned());
+        self.others.truncate(MOST_CONTENTS - self.words.len());
+        true
+    }
+
+    pub fn len(&self) -> usize {
+        self.words.len() + self.others.len()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &str> {
+        self.words.iter().chain(&self.others).map(String::as_str)
+    }
+
+    /// True if no content has a digit.
+    pub fn are_words(&self) -> bool {
+        self.others.is_empty()
+    }
+}
