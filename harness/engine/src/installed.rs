@@ -39,6 +39,12 @@ fn newest_first() -> impl Iterator<Item = PathBuf> {
     found.into_values().rev()
 }
 
+/// True if all users may enter this directory, or run this program.
+pub fn is_open_to_all(path: &Path) -> bool {
+    let is_open = |path: &Path| path.ancestors().all(|part| has_mode(part, 0o001));
+    is_open(path) && path.canonicalize().is_ok_and(|target| is_open(&target))
+}
+
 fn has_mode(path: &Path, any_of: u32) -> bool {
     path.metadata().is_ok_and(|metadata| metadata.permissions().mode() & any_of != 0)
 }
@@ -58,7 +64,7 @@ impl Scratch {
     /// Creates a directory that only this program's user can change. The group `guest` may enter it.
     pub fn new(guest: Option<u32>) -> io::Result<Scratch> {
         let mut parent = std::path::absolute(env::temp_dir())?;
-        if guest.is_some() && !parent.ancestors().all(|directory| has_mode(directory, 0o001)) {
+        if guest.is_some() && !is_open_to_all(&parent) {
             parent = PathBuf::from("/tmp");
         }
         let private = fs::Permissions::from_mode(0o700);

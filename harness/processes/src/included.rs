@@ -27,10 +27,13 @@ const SOURCES: [(&str, &str); 7] = [
     ("src/bin/valkey.rs", include_str!("../client-sources/src/bin/valkey.rs")),
 ];
 
+pub fn system_of_client(program: &str) -> Option<&str> {
+    program.strip_prefix("shakedown-client-").filter(|name| INCLUDED.iter().any(|(known, _)| known == name))
+}
+
 /// The path of an included client, which is built if necessary. Returns `None` for any other program.
 pub fn client(program: &str) -> Option<Result<PathBuf, String>> {
-    let system =
-        program.strip_prefix("shakedown-client-").filter(|name| INCLUDED.iter().any(|(known, _)| known == name))?;
+    let system = system_of_client(program)?;
 
     let shipped = env::current_exe().and_then(fs::canonicalize).map(|command| command.with_file_name(program));
     if let Some(shipped) = shipped.ok().filter(|client| client.is_file()) {

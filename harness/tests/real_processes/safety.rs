@@ -1,6 +1,7 @@
 //! A plan chooses no program, and included servers are neither open to others nor changed by the user's settings.
 
 use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
 
 use crate::project::{Project, RUN};
 
@@ -52,6 +53,21 @@ fn postgres_on_loopback_asks_for_the_password_and_leaves_no_memory() {
     let numbers = |line: &str| line.split_whitespace().map_while(|word| word.parse().ok()).collect::<Vec<u64>>();
     let segment = log.lines().map(numbers).find(|numbers| numbers.len() == 2).unwrap();
     assert!(!fs::read_to_string("/proc/sysvipc/shm").unwrap().lines().any(|line| numbers(line).starts_with(&segment)));
+}
+
+/// Only root runs its nodes as another user.
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn postgres_on_loopback_runs_with_its_client_in_a_private_home() {
+    let home = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o700)).tempdir().unwrap();
+    let cache = home.path().join("cache");
+    symlink(env!("CARGO_TARGET_TMPDIR"), &cache).unwrap();
+
+    let mut project = Project::empty();
+    project.namespaces = "off";
+    let mut run = project.command("run postgres/serializable --seed 0 --time 1s --faults none");
+    let output = run.env("XDG_CACHE_HOME", cache).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[test]

@@ -51,7 +51,13 @@ impl Hosts {
         let password_file = scratch.path().join("password.txt");
         let password = draw_password(&password_file, user)?;
         let has_sync_faults = spec.has_fault_that_needs(Need::SyncFilter);
-        let circumstances = Circumstances { password, password_file, is_exposed: !is_isolated, has_sync_faults };
+        let circumstances = Circumstances {
+            password,
+            password_file,
+            is_exposed: !is_isolated,
+            has_sync_faults,
+            shared_with_nobody: user.map(|_| scratch.path().to_owned()),
+        };
 
         let names = host_names(spec);
         let mut addresses: Vec<Address> =

@@ -145,6 +145,9 @@ impl Keeper {
         let done = match order {
             Order::Run(program) => match self.spawn(&program) {
                 Ok(child) => return self.children.extend([(id, child)]),
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied && self.site.user.is_some() => {
+                    Err(io::Error::other(format!("the node runs as `nobody`, who may not run {}", program.words[0])))
+                }
                 Err(error) => Err(error),
             },
             Order::Cancel(id) => {

@@ -1,13 +1,15 @@
 //! The commands of one node, with their placeholders replaced and their programs found.
 
 use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
 use std::net::Ipv4Addr;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Component, Path};
 use std::process::Command;
 
 use shakedown_engine::faults::{AnyFault, Kind};
-use shakedown_engine::installed::find_program;
+use shakedown_engine::installed::{find_program, is_open_to_all};
 use shakedown_engine::spec::RunSpec;
 
 use super::clock;
@@ -114,7 +116,7 @@ impl Recipe {
         let definition::Node { setup, files, start, sidecars, ready, leader, env, .. } = keys;
 
         let env = env.unwrap_or_default();
-        let on_node = |words: Words| program(values, &words, &env, &address.directory);
+        let on_node = |words: Words| within_reach(values, program(values, &words, &env, &address.directory)?);
         let probe = |probe| match probe {
             definition::Probe { log: Some(text), command: None, output: None } => values.expand(&text).map(Probe::Log),
             definition::Probe { log: None, command: Some(words), output } => {
@@ -172,6 +174,24 @@ fn program(values: Placeholders<'_>, words: &[String], env: &Table, directory: &
     let first = words.first_mut().ok_or("a command has no words")?;
     *first = find(values, first)?;
     Ok(Program { words, env: table(values, env)?, unset: unset(values), directory: directory.to_owned() })
+}
+
+/// Copies an included client for a node that runs as `nobody`, who can't enter the home of root.
+fn within_reach(values: Placeholders<'_>, mut program: Program) -> Result<Program, String> {
+    let installed = Path::new(&program.words[0]);
+    if let Some(shared) = &values.run.shared_with_nobody
+        && included::system_of_client(program.name()).is_some()
+        && !is_open_to_all(installed)
+    {
+        let copy = shared.join(program.name());
+        if !copy.is_file() {
+            fs::copy(installed, &copy)
+                .and_then(|_| fs::set_permissions(&copy, Permissions::from_mode(0o755)))
+                .map_err(|error| format!("can't copy {} for `nobody`: {error}", installed.display()))?;
+        }
+        program.words[0] = copy.display().to_string();
+    }
+    Ok(program)
 }
 
 /// The user's settings for other servers must not reach the included ones, and no proxy is reachable from a namespace.

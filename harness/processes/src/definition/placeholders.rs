@@ -27,6 +27,8 @@ pub struct Circumstances {
     /// True without namespaces, when all users of the machine can reach the nodes.
     pub is_exposed: bool,
     pub has_sync_faults: bool,
+    /// If some nodes run as `nobody`, a directory that they can enter and only root can change.
+    pub shared_with_nobody: Option<PathBuf>,
 }
 
 impl Circumstances {
