@@ -32,7 +32,7 @@ pub struct Renaming {
 }
 
 /// The fields whose names are built into the fast parser.
-const OF_EVENTS: [&str; 7] = ["index", "time", "process", "type", "f", "key", "value"];
+const OF_EVENTS: [&str; 8] = ["index", "time", "process", "type", "f", "key", "value", "node"];
 
 impl Renaming {
     pub(super) const NONE: Renaming = Renaming { names: Vec::new(), concerns_events: false, target: Target::Plain };

@@ -45,12 +45,19 @@ pub(crate) struct Context<'a> {
     pub at: usize,
     pub function: &'a str,
     pub event_type: EventType,
-    /// Returns the process, the key and the value. Only the few records that become samples need them.
-    pub texts: &'a dyn Fn() -> [String; 3],
+    /// Only the few records that become samples need their texts.
+    pub texts: &'a dyn Fn() -> Texts,
     /// False if it counts as a success only because nothing says otherwise.
     pub states_outcome: bool,
     /// True if it has no time or index that gives its place in the order.
     pub lacks_time: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Texts {
+    pub process: String,
+    pub key: String,
+    pub value: String,
 }
 
 /// The place at which a survey counts one field, for the records of one function and type.
@@ -169,7 +176,8 @@ impl Survey {
         self.questions.clear();
     }
 
-    /// Takes over what the survey of the next piece of text has found. `line` converts its offsets.
+    /// Takes over what the survey of the next piece of text has found, and leaves it the names that need no more
+    /// samples. `line` converts its offsets.
     pub fn merge(&mut self, next: &mut Survey, line: &dyn Fn(usize) -> usize) {
         for question in next.questions.drain(..) {
             self.ask(line(question.line), question);
@@ -256,13 +264,13 @@ impl UnusedField {
 impl Sample {
     #[cold]
     fn of(content: &str, record: &Context<'_>) -> Sample {
-        let [process, key, value] = (record.texts)().map(|text| shortened(&text).to_owned());
+        let Texts { process, key, value } = (record.texts)();
         Sample {
             content: content.to_owned(),
             function: shortened(record.function).to_owned(),
-            process,
-            key,
-            value,
+            process: shortened(&process).to_owned(),
+            key: shortened(&key).to_owned(),
+            value: shortened(&value).to_owned(),
             is_invocation: record.event_type == EventType::Invoke,
         }
     }

@@ -113,3 +113,8 @@ pub(crate) fn is_descriptive(path: &str) -> bool {
         latency duration elapsed bytes seq term test seed run consistency";
     path == "v" || has_word_beginning(path.rsplit('.').next().unwrap_or(path), BEGINNINGS)
 }
+
+/// True for the name of a count of retries. Many clients repeat only some of their functions.
+pub(crate) fn names_retries(path: &str) -> bool {
+    has_word_beginning(path.rsplit('.').next().unwrap_or(path), "retries retrycount attempt")
+}

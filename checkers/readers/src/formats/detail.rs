@@ -28,7 +28,7 @@ pub(crate) fn returns_data(function: StoreFunction) -> bool {
         || matches!(function, StoreFunction::Swap | StoreFunction::Append | StoreFunction::PutIfAbsent)
 }
 
-pub(crate) fn is_unset(content: &str) -> bool {
+pub(crate) fn is_empty_or_false(content: &str) -> bool {
     content.is_empty() || truth_of(content) == Some(false)
 }
 

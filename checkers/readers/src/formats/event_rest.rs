@@ -6,7 +6,7 @@ use shakedown_history::EventType;
 use shakedown_history::internal::StoreFunction;
 
 use super::batch::Batch;
-use super::detail::{ARGUMENT, Detail, Details, IF_VALUE, RESULT, is_unset, names_argument};
+use super::detail::{ARGUMENT, Detail, Details, IF_VALUE, RESULT, is_empty_or_false, names_argument};
 use super::event_field::Field;
 use super::extras::Extra;
 use super::names::Name;
@@ -93,7 +93,7 @@ impl<'r> Rest<'r> {
             };
 
             let text = spare.cell.text();
-            let is_unset = is_unset(&text);
+            let is_unset = is_empty_or_false(&text);
             let says_nothing = match detail {
                 _ if !detail.suits(function) => is_unset,
                 Detail::Answer(_) if event_type != EventType::Ok => is_unset || event_type != EventType::Invoke,

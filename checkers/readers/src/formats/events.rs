@@ -27,7 +27,7 @@ use super::{edn, event_type, log};
 use crate::problem::Problem;
 use crate::records::{self, Fields, Found, Model, Named, Record, Rejection, Scan, Scanner, State, Tally, moment};
 use crate::source::progress::Progress;
-use crate::survey::{Context, Slot};
+use crate::survey::{Context, Slot, Texts};
 use completion::{Ended, best, error_in};
 
 /// A day in nanoseconds.
@@ -233,9 +233,10 @@ impl Batch {
             at: ended.at,
             function: ended.function,
             event_type: ended.event_type(),
-            texts: &|| {
-                let value = text(Column::Value).or_else(|| text(Column::Result));
-                [text(Column::Process), text(Column::Key), value].map(Option::unwrap_or_default)
+            texts: &|| Texts {
+                process: text(Column::Process).unwrap_or_default(),
+                key: text(Column::Key).unwrap_or_default(),
+                value: text(Column::Value).or_else(|| text(Column::Result)).unwrap_or_default(),
             },
             states_outcome: !ended.is_end || fields.has(Field::Status) || fields.has(Of(Column::Success)),
             lacks_time: !fields.has(Of(Column::Time)) && !fields.has(Of(Column::Index)),

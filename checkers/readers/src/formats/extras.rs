@@ -6,7 +6,7 @@
 use rustc_hash::FxHashMap;
 use shakedown_history::EventType;
 
-use super::detail::is_unset;
+use super::detail::is_empty_or_false;
 use super::names::Name;
 use crate::survey::Slot;
 use crate::words::is_same;
@@ -60,6 +60,6 @@ impl Slots {
     #[inline]
     pub fn get(&self, position: usize, content: &str) -> Option<Slot> {
         let Extra { slot, is_detail } = self.0[position]?;
-        if is_detail && is_unset(content) { None } else { Some(slot) }
+        if is_detail && is_empty_or_false(content) { None } else { Some(slot) }
     }
 }

@@ -1,5 +1,5 @@
-//! The fast parser for the usual shape of an event: only the standard fields, integers, simple text and short lists. JSON
-//! and EDN each provide a [`Grammar`].
+//! The fast parser for the usual shape of an event: the standard fields and known [extras](super::extras), with
+//! integers, simple text and short lists. JSON and EDN each provide a [`Grammar`].
 //!
 //! It rejects everything else without an error. The full parser of the notation then decides if the event is valid.
 //! Property tests check that both parsers agree.
@@ -131,14 +131,14 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
             _ if position + 1 == GAPS => return None,
             Next::Field(field) => field,
             Next::Extra(_) if !EXTRAS => return None,
-            Next::Extra(position) => {
+            Next::Extra(extra) => {
                 let begin = cursor.at();
                 let content = match G::scalar(&mut cursor, &mut false)? {
                     Item::Nil => "",
                     Item::Text(text) => text,
                     _ => &cursor.text[begin..cursor.at()],
                 };
-                unused.push(position, content);
+                unused.push(extra, content);
                 continue;
             }
         };
@@ -154,7 +154,10 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
             Field::F => function = Some(function_at::<G>(&mut cursor, batch)?),
             Field::Key => key = Some(value_at::<G>(&mut cursor, &mut batch.lists)?),
             Field::Value => value = value_at::<G>(&mut cursor, &mut batch.lists)?,
-            Field::Node => node = node_of(G::scalar(&mut cursor, &mut false)?, &mut batch.nodes),
+            Field::Node => match G::scalar(&mut cursor, &mut false)? {
+                Item::Nil => {}
+                name => node = Some(node_of(name, &mut batch.nodes)?),
+            },
         }
     }
 
@@ -219,7 +222,7 @@ fn function_at<G: Grammar>(cursor: &mut Cursor<'_>, batch: &mut Batch) -> Option
 #[cold]
 fn learn_function<'a, G: Grammar>(begin: Cursor<'a>, batch: &mut Batch) -> Option<(&'a [u8], Name)> {
     let mut end = begin;
-    let name = batch.names.id_of(G::name(&mut end)?);
+    let name = batch.names.id_of(G::name(&mut end)?.trim_start_matches(':'));
     G::predictions(batch).learn_function(begin.rest, end.at() - begin.at(), name);
     Some((end.rest, name))
 }

@@ -11,7 +11,7 @@ use shakedown_history::internal::StoreFunction;
 use super::contents::MOST_CONTENTS;
 use super::{Kind, MOST_FIELDS, MOST_SAMPLES, Sample, Standing, Survey, UnusedField, is_set};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
-use crate::words::{Answer, is_descriptive, is_no_answer, plain, truth_of};
+use crate::words::{Answer, is_descriptive, is_no_answer, names_retries, plain, truth_of};
 
 /// The functions of a history.
 #[derive(Debug, Default)]
@@ -179,16 +179,16 @@ impl UnusedField {
                 |is_set: bool| kinds().filter(|kind| (kind.set > 0) == is_set).map(|kind| kind.filled).sum::<u64>();
             let rate = kinds().map(|kind| kind.set).sum::<u64>() as f64 / filled(true) as f64;
             let is_chance = self.standing <= Standing::Beside && (1.0 - rate).powf(filled(false) as f64) > CHANCE;
-            (!is_chance && !self.is_counter()).then(|| format!("it is set only for {some}"))
+            (!is_chance && !self.counts_from_zero()).then(|| format!("it is set only for {some}"))
         })
     }
 
     /// True if 0 is a number like the others: for retries, and for the numbers of the records.
-    fn is_counter(&self) -> bool {
+    fn counts_from_zero(&self) -> bool {
         let completions = || self.samples.iter().filter(|sample| !sample.is_invocation);
         let is_serial = (0_u32..).zip(completions()).all(|(nth, sample)| sample.content.parse() == Ok(nth));
         self.standing <= Standing::Beside
-            && (is_serial && completions().count() > 3 || self.has_numbers() && is_descriptive(&self.name))
+            && (is_serial && completions().count() > 3 || self.has_numbers() && names_retries(&self.name))
     }
 
     fn with_failures(&self) -> Option<String> {
@@ -265,13 +265,13 @@ impl UnusedField {
         let zeros: u64 = self.kinds.iter().map(|kind| kind.filled - kind.set).sum();
         let all: u64 = self.kinds.iter().map(|kind| kind.filled).sum();
 
-        // Reads that returned a value have succeeded and found their key, whatever they say about a cache.
+        // Reads that returned a value count as successes. If one of them says `miss`, that word is about a cache.
         let successes =
             || self.samples.iter().filter(|one| one.is_of_get() && is_set(&one.value)).map(|one| &*one.content);
-        let doubtful = || words().filter(|word| successes().all(|success| success != *word));
-        let has_absence = doubtful().any(|word| Answer::named(word) == Some(Answer::NotFound));
+        let is_of_cache = |word: &str| plain(word) == "miss" && successes().any(|success| success == word);
+        let has_absence = words().any(|word| Answer::named(word) == Some(Answer::NotFound) && !is_of_cache(word));
         let has_negation =
-            doubtful().any(|word| words().any(|other| plain(word).strip_prefix("not") == Some(&plain(other))));
+            words().any(|word| words().any(|other| plain(word).strip_prefix("not") == Some(&plain(other))));
         let has_words = has_negation || says(Answer::Failed) || has_absence || says(Answer::Ok) && self.varies();
         let has_codes = contents().all(is_code) && contents().any(|code| code.starts_with("20")) || 2 * zeros >= all;
         let is_few = (2..MOST_CONTENTS).contains(&self.contents.len());

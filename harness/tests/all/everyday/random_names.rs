@@ -123,8 +123,8 @@ fn harmless_operations_in_front_hide_no_violation() {
 
 #[test]
 fn counters_and_remarks_on_a_cache_are_harmless() {
-    let flat = |history| {
-        let [_, flat, ..] = layouts(&operations(history, &mut str::to_owned));
+    let flat = |history: &str| {
+        let [_, flat, ..] = layouts(&operations(&history.replace('>', "key=x >"), &mut str::to_owned));
         flat
     };
 
@@ -136,7 +136,8 @@ fn counters_and_remarks_on_a_cache_are_harmless() {
     assert_eq!(judged(&harmless.map(flat), |verdict| verdict != "valid"), [""; 0]);
 
     let doubtful = [
-        "put value=a > guard=2; get > result=a guard=0; put value=b > guard=1; get > result=b guard=0",
+        "put value=a > if_seq=2; get > result=a if_seq=0; put value=b > if_seq=1; get > result=b if_seq=0",
+        "put value=a > said=not_leader; get > result=a said=not_leader; get > result=a said=leader",
         "put value=a > said=hit; delete > said=miss; put value=b > said=hit; get > result=b said=hit",
     ];
     assert_eq!(judged(&doubtful.map(flat), |verdict| verdict != "refused"), [""; 0]);

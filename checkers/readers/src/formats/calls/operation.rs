@@ -16,7 +16,7 @@ use crate::formats::ending::Ending;
 use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
 use crate::records::outcome::is_error;
 use crate::renaming::{Renaming, Target};
-use crate::survey::{Context, Standing, Survey};
+use crate::survey::{Context, Standing, Survey, Texts};
 use crate::words::{Answer, plain};
 
 pub(super) struct Operation {
@@ -460,9 +460,10 @@ impl Reading<'_> {
             at: self.record.line as usize,
             function: &self.function.name,
             event_type: operation.outcome,
-            texts: &|| {
-                let key = operation.key.as_ref().map(text_of).unwrap_or_default();
-                [self.record.client.to_string(), key.to_string(), text_of(value).to_string()]
+            texts: &|| Texts {
+                process: self.record.client.to_string(),
+                key: operation.key.as_ref().map(text_of).unwrap_or_default().to_string(),
+                value: text_of(value).to_string(),
             },
             states_outcome: self.states_outcome == Some(true),
             lacks_time: self.record.span.is_open(),

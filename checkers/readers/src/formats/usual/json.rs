@@ -96,7 +96,7 @@ impl Grammar for Json {
     #[inline(always)]
     fn process(cursor: &mut Cursor<'_>, names: &mut Names) -> Option<ParsedProcess> {
         match cursor.rest.first()? {
-            b'"' => ParsedProcess::named(Json::name(cursor)?, names),
+            b'"' => ParsedProcess::named(Json::name(cursor)?.trim_start_matches(':'), names),
             _ => Some(ParsedProcess::numbered(Json::unsigned(cursor)?, names)),
         }
     }
@@ -292,6 +292,18 @@ mod tests {
         ] {
             assert_eq!(event(text, 0, &mut Batch::default()).map(|(_, end)| end), Some(text.len()), "{text}");
         }
+    }
+
+    #[test]
+    fn an_unused_field_takes_the_fast_path_only_in_the_function_that_left_it_unused() {
+        let text = r#"{"process":0,"type":"invoke","f":"get","delta":2}"#;
+        let mut batch = Batch::default();
+        assert!(event(text, 0, &mut batch).is_none());
+
+        let scanner = Scanner::of(&mut text.to_owned(), &VOCABULARY, &USUAL, false);
+        batch.scan(&scanner, text, 0, |scan| scan.read(scanner.beginning(), false));
+        assert!(event(text, 0, &mut batch).is_some());
+        assert!(event(&text.replace("get", "increment"), 0, &mut batch).is_none());
     }
 
     #[test]

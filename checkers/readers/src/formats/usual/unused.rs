@@ -2,9 +2,9 @@
 
 use crate::formats::batch::{Batch, BatchedEvent};
 use crate::records::Cell;
-use crate::survey::Context;
+use crate::survey::{Context, Texts};
 
-/// For each field, the position of its name in [`Batch::extras`], and its content. One list serves all events of a text.
+/// For each field, the position of its name in [`Batch::extras`], and its content. Consecutive events reuse the list.
 #[derive(Default)]
 pub struct Unused<'a>(Vec<(usize, &'a str)>);
 
@@ -48,10 +48,11 @@ impl<'a> Unused<'a> {
     }
 }
 
-fn texts_in(json: &str) -> [String; 3] {
+fn texts_in(json: &str) -> Texts {
     let fields = Cell::Json(json).fields().unwrap_or_default();
-    ["process", "key", "value"].map(|name| {
+    let text = |name: &str| {
         let field = fields.iter().find(|field| field.name == name);
         field.map(|field| field.cell.text().into_owned()).unwrap_or_default()
-    })
+    };
+    Texts { process: text("process"), key: text("key"), value: text("value") }
 }

@@ -8,10 +8,10 @@ use shakedown_history::write_json_lines;
 use super::*;
 use crate::renaming::Target;
 
-const NAMES: [&str; 8] = ["trace", "guard", "version", "delta", "old", "if_absent", "limit", "who"];
+const NAMES: [&str; 9] = ["trace", "guard", "version", "delta", "old", "if_absent", "limit", "who", "node"];
 const CONTENTS: [&str; 10] = ["null", "0", "false", "true", "7", "-1", r#""""#, r#""no""#, r#""é""#, r#"{"a":1}"#];
-const RENAMINGS: [(&str, &str); 4] =
-    [("trace", "ignored"), ("get:guard", "ignored"), ("put:guard", "if_value"), ("who", "client")];
+const RENAMINGS: [(&str, &str); 5] =
+    [("trace", "ignored"), ("get:guard", "ignored"), ("put:guard", "if_value"), ("who", "client"), ("node", "ignored")];
 
 fn a_content() -> impl Strategy<Value = Option<String>> {
     proptest::option::of(prop_oneof![select(&CONTENTS[..]).prop_map(str::to_owned), r#""[a-e][a-e1-5]""#])
@@ -19,8 +19,8 @@ fn a_content() -> impl Strategy<Value = Option<String>> {
 
 fn a_text() -> impl Strategy<Value = String> {
     let operation = (
-        select(&["0", "0", r#""a""#, r#""nemesis""#][..]),
-        select(&["get", "put", "increment", "cas"][..]),
+        select(&["0", "0", r#"":a""#, r#""nemesis""#][..]),
+        select(&["get", "put", "increment", ":cas"][..]),
         select(&["ok", "ok", "fail"][..]),
         vec(vec(a_content(), 2), 2),
     );
