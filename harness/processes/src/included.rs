@@ -27,16 +27,26 @@ const SOURCES: [(&str, &str); 7] = [
     ("src/bin/valkey.rs", include_str!("../client-sources/src/bin/valkey.rs")),
 ];
 
-pub fn system_of_client(program: &str) -> Option<&str> {
+fn system_of_client(program: &str) -> Option<&str> {
     program.strip_prefix("shakedown-client-").filter(|name| INCLUDED.iter().any(|(known, _)| known == name))
+}
+
+fn beside_command(program: &str) -> Option<PathBuf> {
+    Some(env::current_exe().and_then(fs::canonicalize).ok()?.with_file_name(program))
+}
+
+/// True for an included client that came with this command, or that it has built.
+pub fn is_own_client(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_shipped = || path.canonicalize().is_ok_and(|path| Some(path) == beside_command(&name));
+    system_of_client(&name).is_some() && (is_shipped() || cache().is_ok_and(|cache| path.starts_with(cache)))
 }
 
 /// The path of an included client, which is built if necessary. Returns `None` for any other program.
 pub fn client(program: &str) -> Option<Result<PathBuf, String>> {
     let system = system_of_client(program)?;
 
-    let shipped = env::current_exe().and_then(fs::canonicalize).map(|command| command.with_file_name(program));
-    if let Some(shipped) = shipped.ok().filter(|client| client.is_file()) {
+    if let Some(shipped) = beside_command(program).filter(|client| client.is_file()) {
         return Some(Ok(shipped));
     }
 

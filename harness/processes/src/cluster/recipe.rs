@@ -180,7 +180,7 @@ fn program(values: Placeholders<'_>, words: &[String], env: &Table, directory: &
 fn within_reach(values: Placeholders<'_>, mut program: Program) -> Result<Program, String> {
     let installed = Path::new(&program.words[0]);
     if let Some(shared) = &values.run.shared_with_nobody
-        && included::system_of_client(program.name()).is_some()
+        && included::is_own_client(installed)
         && !is_open_to_all(installed)
     {
         let copy = shared.join(program.name());
