@@ -212,23 +212,37 @@ fn answer_joined(
         .settled(read(request.reader()), again)
 }
 
+/// Judges a file again with the ids of its operations as processes. Returns `None` if no such ids pair its events.
+fn paired_by_ids(
+    request: &CheckRequest,
+    limits: &Limits,
+    file: &Path,
+    judge: &dyn Fn(&CheckRequest) -> Result<FileResult, CliError>,
+) -> Option<Result<FileResult, CliError>> {
+    if !doubts::is_repeatable(file) || !request.needs_no_processes() {
+        return None;
+    }
+
+    let id = request.reader().id_of_operations(file, &limits.reading(Instant::now()))?;
+    let mut result = judge(&request.renaming(&[(id.clone(), "process".to_owned())]));
+    if let Ok(FileResult { reading, .. }) = &mut result {
+        reading
+            .notes
+            .push(format!("the calls of a client overlap, so `{id}` pairs the events and names their processes"));
+    }
+    Some(result)
+}
+
 fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileResult, CliError> {
     let begun = Instant::now();
     let options = limits.reading(begun);
     let again = |reader: &Reader| reader.history(file, &options);
     let read = again(request.reader());
     let is_repeatable = doubts::is_repeatable(file);
-    if is_repeatable
-        && matches!(read, Err(ReadError::Malformed { .. }))
-        && request.needs_no_processes()
-        && let Some(id) = request.reader().id_of_operations(file, &options)
+    if matches!(read, Err(ReadError::Malformed { .. }))
+        && let Some(result) = paired_by_ids(request, limits, file, &|request| answer(request, limits, file))
     {
-        let mut result = answer(&request.renaming(&[(id.clone(), "process".to_owned())]), limits, file)?;
-        result
-            .reading
-            .notes
-            .push(format!("the calls of a client overlap, so `{id}` pairs the events and names their processes"));
-        return Ok(result);
+        return result;
     }
 
     let is_broken = match &read {

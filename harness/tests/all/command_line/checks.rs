@@ -373,6 +373,17 @@ fn follow_growing(file: &std::path::Path, beginning: &str, rest: &str) -> (i32, 
 }
 
 #[test]
+fn following_continues_after_a_call_that_never_returns() {
+    let folder = tempfile::tempdir().unwrap();
+    let beginning = "client,id,type,op,value\n0,a,invoke,write,1\n0,b,invoke,write,2\n0,b,ok,write,2\n";
+
+    let (_, result) = follow_growing(&folder.path().join("log"), beginning, "");
+    assert!(result["seconds"].as_f64() >= Some(1.0), "it must wait for --idle: {result}");
+    let (status, result) = follow_growing(&folder.path().join("log"), beginning, "0,c,invoke,read,\n0,c,ok,read,3\n");
+    assert_eq!(status, 1, "{result}");
+}
+
+#[test]
 fn a_growing_history_is_checked_with_follow() {
     let folder = folder();
     let file = folder.path().join("history.jsonl");

@@ -41,6 +41,17 @@ pub(super) fn follow(
             std::process::exit(130);
         }
     });
+    from_beginning(request, limits, file, idle)
+}
+
+fn from_beginning(
+    request: &CheckRequest,
+    limits: &Limits,
+    file: &Path,
+    idle: Option<Duration>,
+) -> Result<FileResult, CliError> {
+    let created = || file.metadata().and_then(|file| file.created()).ok();
+    let first_created = created();
     let begun = Instant::now();
     let mut following = Following {
         request,
@@ -60,9 +71,18 @@ pub(super) fn follow(
     let is_over = |rested: Duration| INTERRUPTED.load(Ordering::SeqCst) || idle.is_some_and(|idle| rested >= idle);
     let rest = request.reader().follow(file, &options, &is_over, &mut |so_far| following.advance(so_far));
     let Following { before, broken, .. } = following;
+
     let account = rest.as_ref().ok().map(|(_, account)| account.clone());
     // The complete file explains a violation better than the operations still in memory, and can settle doubts.
-    let is_complete = is_repeatable(file) && account.as_ref().is_none_or(|account| !account.was_rotated);
+    let is_complete =
+        is_repeatable(file) && account.as_ref().map_or(created() == first_created, |account| !account.was_rotated);
+    if is_complete && matches!(rest, Err(ReadError::Malformed { .. })) {
+        let again = |request: &CheckRequest| from_beginning(request, limits, file, idle);
+        if let Some(result) = super::paired_by_ids(request, &Limits { partial: true, ..*limits }, file, &again) {
+            return result;
+        }
+    }
+
     let is_in_doubt = match &rest {
         Ok((history, account)) => {
             account.out_of_order.is_some()
@@ -149,7 +169,12 @@ impl Following<'_> {
         let whole =
             || super::answer(&self.request.without_output(), &Limits { partial: true, ..*self.limits }, self.file);
         let is_store = |whole: &FileResult| whole.model == Some(ModelSpec::store().name);
-        is_repeatable(self.file) && whole().is_ok_and(|whole| is_store(&whole) && whole.status() != Status::Broken)
+        is_repeatable(self.file)
+            && whole().is_ok_and(|whole| match whole.status() {
+                Status::Held => true,
+                Status::Broken => false,
+                _ => is_store(&whole),
+            })
     }
 
     /// Judges the events in memory. If some can be dropped, returns the number of events that remain.
