@@ -3,6 +3,7 @@
 
 mod contents;
 mod signs;
+mod statuses;
 
 use shakedown_history::EventType;
 
@@ -11,6 +12,7 @@ use crate::words::is_same;
 use contents::Contents;
 
 pub(crate) use signs::Functions;
+pub(crate) use statuses::{Flagged, Statuses};
 
 /// Fields beyond this number are surveyed as one. Some logs have data in the place of names.
 const MOST_FIELDS: usize = 256;
@@ -75,6 +77,7 @@ pub(crate) enum Slot {
 pub(crate) struct Survey {
     fields: Vec<UnusedField>,
     pub questions: Vec<OpenQuestion>,
+    pub statuses: Statuses,
     /// The fields of which earlier pieces of the text have given enough samples.
     sampled: Vec<String>,
 }
@@ -174,11 +177,13 @@ impl Survey {
     pub fn clear(&mut self) {
         self.fields.clear();
         self.questions.clear();
+        self.statuses = Statuses::default();
     }
 
     /// Takes over what the survey of the next piece of text has found, and leaves it the names that need no more
     /// samples. `line` converts its offsets.
     pub fn merge(&mut self, next: &mut Survey, line: &dyn Fn(usize) -> usize) {
+        self.statuses.merge(std::mem::take(&mut next.statuses), line);
         for question in next.questions.drain(..) {
             self.ask(line(question.line), question);
         }

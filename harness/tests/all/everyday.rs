@@ -6,7 +6,9 @@ mod changes;
 mod logs;
 mod meanings;
 mod random_names;
+mod statuses;
 mod stores;
+mod written;
 
 use std::collections::BTreeMap;
 

@@ -54,7 +54,7 @@ fn both_orders_are_judged_if_times_contradict_lines() {
 fn an_ignored_field_is_tried_with_the_meaning_that_it_may_have() {
     let rows =
         |name: &str| format!("client,op,{name},value,start,end\n0,write,a,1,1,2\n0,write,b,2,3,4\n1,read,a,2,5,6\n");
-    assert_says(&rows("shelf mark"), &[], 2, "the verdict is invalid with --rename 'shelf mark=key'");
+    assert_says(&rows("shelf mark"), &[], 2, "it reads as invalid with --rename 'shelf mark=key'");
     assert_says(&rows("shelf"), &["--rename", "shelf=key"], 1, "log: invalid");
     assert_says(&rows("shelf"), &["--rename", "shelf=ignored"], 0, "ignored `shelf`");
     assert_says(&rows("server"), &[], 0, "read 3 records, no noise; ignored `server`");

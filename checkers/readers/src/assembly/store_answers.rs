@@ -1,7 +1,7 @@
 //! Gives the arguments and answers of a store the names that its model has for them. One `put` that returns `a` may
 //! repeat its argument or name the previous value, so all operations of a function decide together.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
 use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
@@ -32,9 +32,11 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
 
     let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     let mut refusals_show_value = false;
+    let mut existences: BTreeMap<&str, BTreeSet<Option<bool>>> = BTreeMap::new();
     for operation in history.operations().filter(is_answered_write) {
         let answer @ Answer { result, is_explicit, .. } = Answer::of(operation, &ambiguous);
         refusals_show_value |= answer.previous_of_refusal().is_some_and(|at| !is_zero(&answer.parts[at].1));
+        existences.entry(operation.function()).or_default().insert(answer.existed());
         let is_echo = result.is_some_and(|result| result == written(operation) || result == operation.argument());
         results.entry(operation.function()).or_default().extend(result.map(|value| Returned {
             value,
@@ -44,6 +46,7 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
     }
     let meanings: BTreeMap<&str, _> =
         results.iter().map(|(function, results)| (*function, meaning(function, results, renaming, survey))).collect();
+    existences.retain(|function, stated| success_shows_existence(function, stated, renaming, survey));
 
     history.rewritten(|operation| {
         let result = match StoreFunction::named(operation.function()) {
@@ -52,6 +55,9 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
                 if !refusals_show_value && let Some(padding) = answer.previous_of_refusal() {
                     answer.parts.remove(padding);
                 }
+                if existences.contains_key(operation.function()) && answer.is_bare_success() {
+                    answer.parts.push((Value::text("existed"), Value::Bool(true)));
+                }
                 answer.of_write(operation, function, meanings[operation.function()], &ambiguous)
             }
             Some(StoreFunction::Get) => Answer::of(operation, &ambiguous).of_read(),
@@ -59,6 +65,25 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
         };
         (operation.key().cloned(), [with_conditions_named(operation), result])
     })
+}
+
+/// If some deletes answer "not found" and the others only succeed, those others have found their key.
+fn success_shows_existence(
+    name: &str,
+    stated: &BTreeSet<Option<bool>>,
+    renaming: &Renaming,
+    survey: &mut Survey,
+) -> bool {
+    if StoreFunction::named(name) != Some(StoreFunction::Delete) || *stated != BTreeSet::from([None, Some(false)]) {
+        return false;
+    }
+    if let Some(new) = renaming.within(name, "result") {
+        return new == "existed";
+    }
+
+    let finding = format!("the success of a {name} was taken to say that its key existed, because others found none");
+    survey.ask(0, OpenQuestion::new(finding, &format!("{name}:result"), "existed", &[IGNORED]));
+    true
 }
 
 fn detail_named(name: &Value) -> Option<Detail> {
@@ -160,6 +185,16 @@ impl<'a> Answer<'a> {
             }
         }
         answer
+    }
+
+    fn existed(&self) -> Option<bool> {
+        let (_, existed) =
+            self.parts.iter().find(|(name, _)| matches!(name, Value::Text(name) if **name == *"existed"))?;
+        truth_in(existed)
+    }
+
+    fn is_bare_success(&self) -> bool {
+        self.parts.is_empty() && self.result.is_none_or(is_acknowledgement)
     }
 
     /// The position of the part `previous`, if the write was not applied.

@@ -5,9 +5,10 @@
 
 use shakedown_history::internal::StoreFunction;
 
-use super::column::has_result;
+use super::column::{has_result, is_lookup};
 use crate::question::{OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
+use crate::survey::{Flagged, Statuses};
 use crate::words::{Answer, is_no_answer, plain, truth_of};
 
 pub(crate) const EXPECTED: &str =
@@ -60,6 +61,31 @@ impl Ending<'_> {
             _ => (stated, self.status.filter(|word| *word != "fail" && renaming.outcome(word).is_none())),
         };
         Some(self.for_function(answer, word, renaming.target))
+    }
+
+    /// Notes a status that neither an error nor the user explains. `name` is that of its field.
+    pub fn note(&self, name: &str, has_value: bool, at: usize, renaming: &Renaming, statuses: &mut Statuses) {
+        let (Some(status), None) = (self.status, self.error) else { return };
+        match self.is_truth {
+            _ if renaming.outcome(status).is_some() => {}
+            false => statuses.add_code(status, at),
+            true if is_lookup(self.function) => statuses.add_flag(name, status, Flagged::Lookup { has_value }, at),
+            // The false of these is an answer, too.
+            true if matches!(StoreFunction::named(self.function), Some(StoreFunction::Cas | StoreFunction::Delete)) => {
+            }
+            true => statuses.add_flag(name, status, Flagged::Other, at),
+        }
+    }
+
+    /// For a flag that may be the `ok` of a lookup in Go: takes `false` as a missing key.
+    pub fn answer_of_lookup(&self, renaming: &Renaming) -> Option<(Answer, Option<OpenQuestion>)> {
+        match (self.answer(renaming)?, self.status) {
+            ((Answer::Failed, _), Some(status)) if self.error.is_none() && renaming.outcome(status).is_none() => {
+                let finding = format!("`{status}` was taken to say that a {} found nothing", self.function);
+                Some((Answer::NotFound, Some(OpenQuestion::new(finding, status, "not-found", &["fail"]))))
+            }
+            (answer, _) => Some(answer),
+        }
     }
 
     fn is_get(&self) -> bool {

@@ -42,7 +42,7 @@ impl Survey {
     }
 
     pub fn ask_about_fields(&mut self, functions: &Functions) {
-        let mut questions = Vec::new();
+        let mut questions = self.statuses.questions();
         for (place, field) in self.fields.iter().enumerate().filter(|(_, field)| field.standing != Standing::Dismissed)
         {
             let question = match field.sign(functions, &self.fields) {
@@ -71,6 +71,11 @@ impl UnusedField {
     }
 
     fn open(&self, sign: &str) -> OpenQuestion {
+        // A failure that was only a timeout may have taken effect.
+        if is_descriptive(&self.name) && self.with_failures().is_some() && self.contents.iter().any(is_no_answer) {
+            return self.question(sign, &["error"]).at_stake(Stake::Open, Stake::Tried);
+        }
+
         // Nothing that an operation without an answer has can explain a violation.
         let may_explain = self.kinds.iter().any(|kind| kind.filled > 0 && kind.event_type != EventType::Info);
         // Nor can a flag beside a value that was read, unless that may stand for a missing key.
@@ -151,6 +156,9 @@ impl UnusedField {
         if self.standing > Standing::InReply && self.matters_to_store(functions) {
             return Some("it is a condition or a result, which `--model store` judges".to_owned());
         }
+        if self.is_length() {
+            return None;
+        }
 
         (self.with_some_functions(functions))
             .or_else(|| self.with_failures())
@@ -162,6 +170,10 @@ impl UnusedField {
     }
 
     fn with_some_functions(&self, functions: &Functions) -> Option<String> {
+        if self.standing <= Standing::Beside && self.has_numbers() && names_retries(&self.name) {
+            return None;
+        }
+
         let sides = [(EventType::Invoke, &functions.all), (EventType::Ok, &functions.succeeded)];
         sides.into_iter().find_map(|(event_type, all)| {
             let kinds =
@@ -179,16 +191,25 @@ impl UnusedField {
                 |is_set: bool| kinds().filter(|kind| (kind.set > 0) == is_set).map(|kind| kind.filled).sum::<u64>();
             let rate = kinds().map(|kind| kind.set).sum::<u64>() as f64 / filled(true) as f64;
             let is_chance = self.standing <= Standing::Beside && (1.0 - rate).powf(filled(false) as f64) > CHANCE;
-            (!is_chance && !self.counts_from_zero()).then(|| format!("it is set only for {some}"))
+            (!is_chance && !self.is_serial()).then(|| format!("it is set only for {some}"))
         })
     }
 
-    /// True if 0 is a number like the others: for retries, and for the numbers of the records.
-    fn counts_from_zero(&self) -> bool {
+    /// True if it numbers the operations from 0.
+    fn is_serial(&self) -> bool {
         let completions = || self.samples.iter().filter(|sample| !sample.is_invocation);
-        let is_serial = (0_u32..).zip(completions()).all(|(nth, sample)| sample.content.parse() == Ok(nth));
         self.standing <= Standing::Beside
-            && (is_serial && completions().count() > 3 || self.has_numbers() && names_retries(&self.name))
+            && completions().count() > 3
+            && (0_u32..).zip(completions()).all(|(nth, sample)| sample.content.parse() == Ok(nth))
+    }
+
+    /// True if it is the length of the value. Like the value, it is 0 for some functions.
+    fn is_length(&self) -> bool {
+        let mut completions = self.samples.iter().filter(|sample| !sample.is_invocation);
+        self.standing <= Standing::Beside
+            && !self.has_truths()
+            && completions.clone().count() > 8
+            && completions.all(|sample| sample.content.parse() == Ok(sample.value.len()))
     }
 
     fn with_failures(&self) -> Option<String> {

@@ -1,10 +1,11 @@
 //! A violation that shows only in one field is never `valid`, whatever that field and the others are called.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use fastrand::Rng;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
+use super::written::{joined, judged, layouts, lines, operations};
 use super::{seeds, verdicts};
 
 /// Operations one after the other: `function arguments > answer`.
@@ -27,52 +28,6 @@ const VIOLATIONS: [&str; 17] = [
     "put value=a > revision=5; get > result=a revision=5; put value=b > revision=4; get > result=b revision=4",
     "put key=x value=a >; put key=y value=b >; get key=x > result=b; get key=y > result=b",
 ];
-
-type Fields = Map<String, Value>;
-
-/// The request and the answer of each operation. `name` renames their fields.
-fn operations(violation: &str, name: &mut dyn FnMut(&str) -> String) -> Vec<[Fields; 2]> {
-    let mut fields = |text: &str| {
-        let pairs = text.split_whitespace().map(|word| word.split_once('=').unwrap_or(("op", word)));
-        pairs.map(|(old, value)| (name(old), value.parse().unwrap_or_else(|_| json!(value)))).collect()
-    };
-    let sides = violation.split(';').filter_map(|operation| operation.split_once('>'));
-    sides.map(|(request, answer)| [fields(request), fields(answer)]).collect()
-}
-
-fn joined(mut record: Value, parts: &[&Fields]) -> Value {
-    parts.iter().copied().flatten().for_each(|(name, value)| record[name] = value.clone());
-    record
-}
-
-fn lines(records: &[Value]) -> String {
-    records.iter().map(|record| format!("{record}\n")).collect()
-}
-
-fn table(records: &[Value]) -> String {
-    let names: BTreeSet<&String> = records.iter().filter_map(Value::as_object).flat_map(Fields::keys).collect();
-    let row = |cell: &dyn Fn(&str) -> String| Vec::from_iter(names.iter().map(|name| cell(name))).join(",") + "\n";
-    let rows = records.iter().map(|record| row(&|name| record[name].to_string().replace("null", "").replace('"', "")));
-    row(&str::to_owned) + &rows.collect::<String>()
-}
-
-/// The same history as Porcupine's operations, flat records, a table and events.
-fn layouts(operations: &[[Fields; 2]]) -> [String; 4] {
-    let [mut nested, mut flat, mut events] = [vec![], vec![], vec![]];
-    for (start, [request, answer]) in (10..).step_by(10).zip(operations) {
-        nested.push(json!({"ClientId": 0, "Input": request, "Call": start, "Output": answer, "Return": start + 5}));
-        flat.push(joined(json!({"client": 0, "start": start, "end": start + 5}), &[request, answer]));
-        events.push(joined(json!({"process": 0, "type": "call"}), &[request]));
-        events.push(joined(json!({"process": 0, "type": "return"}), &[request, answer]));
-    }
-    [lines(&nested), lines(&flat), table(&flat), lines(&events)]
-}
-
-fn judged(files: &[String], is_wrong: fn(&str) -> bool) -> Vec<&str> {
-    let files: Vec<&str> = files.iter().map(String::as_str).collect();
-    let verdicts = verdicts(&[], &files);
-    files.into_iter().zip(verdicts).filter(|(_, verdict)| is_wrong(verdict)).map(|(file, _)| file).collect()
-}
 
 #[test]
 fn with_their_own_names_all_violations_are_found() {

@@ -139,6 +139,13 @@ impl Reading<'_> {
                     self.survey.ask(line, question.at_stake(Stake::Open, Stake::Tried));
                     return true;
                 }
+                (Role::Of(Column::Success), Value::Bool(false), false)
+                    if self.padding.is_doubtful(part.field, self.record.function) =>
+                {
+                    let finding = format!("`{}` was taken to fail each write, but it may be padding", subject());
+                    let question = OpenQuestion::new(finding, &subject(), Column::Success.name(), &[IGNORED]);
+                    self.survey.ask(line, question.at_stake(Stake::Tried, Stake::Tried));
+                }
                 (_, _, false) | (Role::Of(Column::Result), Value::Bool(false), _) => return true,
                 (Role::Detail(Detail::Answer("version")), Value::Int(0), _) if field.place == Place::Top => {
                     let finding = format!("`{}` was ignored, because it is always 0", subject());
@@ -198,24 +205,27 @@ impl Reading<'_> {
             error: Some(&*error).filter(|error| !error.is_empty() && is_error(error)),
         };
 
+        let is_value = |part: &Part| matches!(part.role, Role::Of(Column::Value | Column::Result));
+        let has_value = self.parts.iter().any(|part| is_value(part) && part.value != Value::Nil);
         let mut endings = Vec::new();
         for part in self.parts.extract_if(.., |part| matches!(part.role, Role::Of(Column::Type | Column::Success))) {
             let status = text_of(&part.value);
             self.states_outcome = self.states_outcome.max(Some(!status.is_empty()));
             let ending = Ending { status: Some(&status), is_truth: part.role == Role::Of(Column::Success), ..plain };
 
-            // In Go, a lookup returns its value and `ok`.
-            let is_miss = ending.is_truth
-                && self.fields[part.field as usize].place == Place::Reply
-                && self.record.has_input
-                && has_result(plain.function);
-            endings.extend(ending.answer(self.renaming).map(|(answer, question)| match answer {
-                Answer::Failed if is_miss && plain.error.is_none() && self.renaming.outcome(&status).is_none() => {
-                    let finding = format!("`{status}` was taken to say that a {} found nothing", plain.function);
-                    (Answer::NotFound, Some(OpenQuestion::new(finding, &status, "not-found", &["fail"])))
-                }
-                _ => (answer, question),
-            }));
+            let field = &self.fields[part.field as usize];
+            if ending.is_truth && field.place == Place::Reply && self.record.has_input && has_result(plain.function) {
+                endings.extend(ending.answer_of_lookup(self.renaming));
+            } else {
+                ending.note(
+                    &field.name,
+                    has_value,
+                    self.record.line as usize,
+                    self.renaming,
+                    &mut self.survey.statuses,
+                );
+                endings.extend(ending.answer(self.renaming));
+            }
         }
 
         let worst = endings.into_iter().max_by_key(|(answer, _)| *answer).or_else(|| plain.answer(self.renaming));

@@ -25,6 +25,8 @@ struct Use {
 pub(super) struct Padding {
     /// Pairs of a field and a function.
     unused: FxHashSet<(u32, usize)>,
+    /// Such pairs in which `false` may be padding as well as a failure.
+    doubtful: FxHashSet<(u32, usize)>,
     /// The fields that the records of several functions have, and whether any sets them.
     shared: FxHashMap<u32, bool>,
 }
@@ -39,6 +41,11 @@ impl Padding {
             }
         }
 
+        let reads_values = uses.iter().flat_map(FxHashMap::values).any(|one| {
+            let is_get = parser.functions[one.function].of_store == Some(StoreFunction::Get);
+            is_get && one.is_ever_set && matches!(one.role, Role::Of(Column::Value | Column::Result))
+        });
+
         let mut padding = Padding::default();
         for (field, uses) in (0..).zip(&uses).filter(|(_, uses)| uses.len() > 1 && uses.len() == parser.functions.len())
         {
@@ -50,17 +57,24 @@ impl Padding {
                 setters: functions(|one| one.is_ever_set),
                 has_conditional: parser.functions.iter().any(|function| is_conditional(function.of_store)),
                 has_delete: parser.functions.iter().any(|function| function.of_store == Some(StoreFunction::Delete)),
+                reads_values,
                 has_meaning: uses.values().any(|one| !matches!(one.role, Role::None | Role::Old | Role::Id)),
             };
 
-            let unused = uses.values().filter(|one| {
+            for one in uses.values().filter(|one| !one.is_ever_set) {
                 let name = &parser.functions[one.function].name;
                 let is_named = |path: &str| parser.renaming.within(name, path).is_some();
                 let is_explained = is_named(&parser.catalogue.fields[field as usize].path)
                     || one.role == Role::Of(Column::Result) && is_named("result");
-                !one.is_ever_set && !is_explained && shared.pads(one.role, name)
-            });
-            padding.unused.extend(unused.map(|one| (field, one.function)));
+                match one.role {
+                    _ if is_explained => {}
+                    role if shared.pads(role, name) => _ = padding.unused.insert((field, one.function)),
+                    Role::Of(Column::Success) if shared.may_pad_success(name) => {
+                        _ = padding.doubtful.insert((field, one.function))
+                    }
+                    _ => {}
+                }
+            }
             padding.shared.insert(field, !shared.setters.is_empty());
         }
         padding
@@ -68,6 +82,10 @@ impl Padding {
 
     pub fn is_unused(&self, field: u32, function: usize) -> bool {
         self.unused.contains(&(field, function))
+    }
+
+    pub fn is_doubtful(&self, field: u32, function: usize) -> bool {
+        self.doubtful.contains(&(field, function))
     }
 
     pub fn is_shared(&self, field: u32) -> bool {
@@ -87,6 +105,8 @@ struct Shared {
     /// True if some function always has a condition.
     has_conditional: bool,
     has_delete: bool,
+    /// True if some get returns more than zero.
+    reads_values: bool,
     /// True if some function has a use for it.
     has_meaning: bool,
 }
@@ -96,6 +116,11 @@ fn is_conditional(function: Option<StoreFunction>) -> bool {
 }
 
 impl Shared {
+    /// A write may share its struct with a lookup, which alone sets `Ok`.
+    fn may_pad_success(&self, name: &str) -> bool {
+        self.place == Place::Reply && !has_result(name) && !is_conditional(StoreFunction::named(name))
+    }
+
     /// True if the field means nothing in a function in which it is always zero.
     fn pads(&self, role: Role, name: &str) -> bool {
         use StoreFunction::{Cas, Delete, Exists, Get, Swap};
@@ -106,7 +131,13 @@ impl Shared {
             Role::Of(Column::Success) => self.place == Place::Reply && is_of_conditions && !is_conditional(function),
             Role::Detail(APPLIED) => is_of_conditions && !is_conditional(function),
             Role::Detail(EXISTED) if function == Some(Delete) => !self.setters.is_empty(),
-            Role::Detail(EXISTED) if function == Some(Get) => self.setters.is_empty() && self.has_delete,
+            Role::Detail(EXISTED) if function == Some(Get) => {
+                if self.setters.is_empty() {
+                    self.has_delete
+                } else {
+                    self.reads_values
+                }
+            }
             Role::Detail(EXISTED) => function != Some(Exists),
             Role::Detail(Detail::Condition(_)) => {
                 (self.has_conditional || !self.setters.is_empty()) && function != Some(Cas)

@@ -93,6 +93,7 @@ impl Role {
             (Role::Detail(Detail::Range("to")), Some(StoreFunction::Cas)) => Role::New,
             (Role::Detail(detail), _) if !function.is_some_and(|function| detail.suits(function)) => Role::None,
             (Role::Steps, Some(StoreFunction::Batch)) => value,
+            (Role::None, Some(StoreFunction::GetMany)) if name == "values" => Role::Of(Column::Result),
             (Role::None, Some(function)) if place != Place::Reply && names_argument(name, function) => value,
             _ => self,
         }

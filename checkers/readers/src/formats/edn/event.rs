@@ -6,7 +6,7 @@ use shakedown_history::internal::StoreFunction;
 use shakedown_history::{EventType, Item, Value};
 
 use super::super::batch::{Batch, BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
-use super::super::column::Column;
+use super::super::column::{Column, has_result};
 use super::super::detail::Detail;
 use super::super::names::Names;
 use super::super::rebalances::with_rebalances;
@@ -14,8 +14,10 @@ use crate::edn::number::number;
 use crate::edn::token::{Bracket, Token};
 use crate::edn::value::{Depth, Forms, unescape};
 use crate::problem::Problem;
+use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::records::moment;
 use crate::survey::{Context, Standing};
+use crate::words::Answer;
 
 /// The fields of an event.
 #[derive(Clone, Copy, PartialEq)]
@@ -76,7 +78,26 @@ fn account(unused: &[(&str, &str)], event: &BatchedEvent, batch: &mut Batch) {
             _ if content.starts_with(['{', '[', '(', '#']) => Standing::Dismissed,
             _ => Standing::OfJepsen,
         };
+        if standing == Standing::OfJepsen && changes_write(name, content, &context) {
+            let finding =
+                format!("the field `{name}` was ignored, but in JSON it would change this {}", context.function);
+            let question = OpenQuestion::new(finding, name, IGNORED, &[]);
+            batch.survey.ask(context.at, question.at_stake(Stake::Open, Stake::Open));
+        }
         batch.survey.add(name, standing, if *content == "nil" { "" } else { content }, &context);
+    }
+}
+
+/// True for the amount of an increment, and for a failure beside `:ok`.
+fn changes_write(name: &str, content: &str, event: &Context<'_>) -> bool {
+    let fails = || {
+        let answer = Answer::named(content.trim_matches([':', '"']));
+        event.event_type == EventType::Ok && matches!(answer, Some(Answer::Failed | Answer::NotApplied))
+    };
+    match name.trim_end_matches('?') {
+        "delta" | "amount" => StoreFunction::named(event.function).is_some_and(StoreFunction::is_counting),
+        "ok" | "success" | "succeeded" | "status" | "outcome" => fails() && !has_result(event.function),
+        _ => false,
     }
 }
 

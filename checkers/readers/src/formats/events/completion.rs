@@ -4,7 +4,7 @@ use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
 use shakedown_history::{EventType, Value};
 
 use crate::formats::batch::Batch;
-use crate::formats::column::{Column, has_result};
+use crate::formats::column::{Column, has_result, is_lookup, with_truth_read};
 use crate::formats::detail::{RESULT, returns_data};
 use crate::formats::ending::{EXPECTED, Ending};
 use crate::formats::event_field::Field::{self, Of};
@@ -50,7 +50,7 @@ fn doubt_outcome(found: &Found<'_, Field>, at: usize, survey: &mut Survey) {
 
     // A history that is valid with a success is also valid with a timeout in its place.
     let for_valid = if is_no_answer(&found.text) { Stake::None } else { Stake::Open };
-    let for_invalid = if found.field == Of(Column::Error) { Stake::Open } else { Stake::None };
+    let for_invalid = if found.field == Field::Status { Stake::None } else { Stake::Open };
     survey.ask(at, OpenQuestion::new(finding, found.name(), "ignored", &[]).at_stake(for_valid, for_invalid));
 }
 
@@ -71,7 +71,7 @@ impl Batch {
         let is_get = function == Some(StoreFunction::Get);
         let is_of_store = function.is_some() && !is_read && self.renaming.target == Target::Store;
         let is_data = function.is_some_and(returns_data);
-        let returned = self.value(result)?;
+        let returned = with_truth_read(ended.function, self.value(result)?);
         let spare =
             || Named { name: RESULT.name().into(), old: Some(result.name().into()), cell: result.cell().clone() };
 
@@ -82,6 +82,15 @@ impl Batch {
             }
             return Ok(Some(returned));
         };
+
+        // A set answers whether the element was new.
+        if ended.function == "add"
+            && !is_of_store
+            && matches!(returned, Value::Bool(_))
+            && !argument.text.starts_with('[')
+        {
+            return Ok(Some(returned));
+        }
 
         let is_echo = result.text == argument.text && !is_data;
         let says_nothing = is_echo || is_acknowledgement(&returned) || ended.stated != EventType::Ok;
@@ -104,10 +113,11 @@ impl Batch {
         &mut self,
         fields: &Fields<'_, Field>,
         ended: &Ended<'_>,
-        has_value: bool,
+        value: Option<&Value>,
         tally: &mut Tally,
     ) -> Result<Option<Answer>, Problem> {
         let Ended { function, stated, is_end, at, .. } = *ended;
+        let has_value = value.is_some();
         let has_status = fields.has(Field::Status) || fields.has(Of(Column::Success));
         if matches!(stated, EventType::Invoke | EventType::Info)
             || has_value && !has_status && !fields.has(Of(Column::Error))
@@ -127,13 +137,24 @@ impl Batch {
         let mut worst = None;
         for found in fields.all(Field::Status).chain(fields.all(Of(Column::Success))) {
             let ending = Ending { status: Some(&found.text), is_truth: found.field != Field::Status, ..plain };
+            if is_end || stated == EventType::Ok && !ending.is_truth {
+                let has_value = value.is_some_and(|value| *value != Value::Nil);
+                ending.note(found.name(), has_value, at, &self.renaming, &mut self.survey.statuses);
+            }
+
             match (ending.answer(&self.renaming), stated) {
                 (Some((Answer::Ok, _)) | None, EventType::Fail) => {}
-                (Some((Answer::Unknown, _)), _) if !is_end => {}
+                (Some((Answer::Unknown, _)), _) if !is_end && self.renaming.outcome(&found.text).is_none() => {}
                 (None, _) if event_type::is_end(&found.text) => {}
                 (None, _) if is_end => return Err(found.wrong(EXPECTED)),
                 (None, _) => doubt_outcome(found, at, &mut self.survey),
-                (Some((Answer::Failed, _)), EventType::Ok) if !is_end && has_result(function) => {}
+                (Some((Answer::Failed, _)), EventType::Ok) if !is_end && has_result(function) => match value {
+                    _ if ending.is_truth && is_lookup(function) && value.is_none_or(is_zero) => {
+                        worst = ending.answer_of_lookup(&self.renaming)
+                    }
+                    None | Some(Value::Nil) if !is_lookup(function) => doubt_outcome(found, at, &mut self.survey),
+                    _ => self.survey.dismiss(found.name(), at),
+                },
                 (Some((Answer::Failed, _)), EventType::Ok) if !is_end => {
                     return Err(found
                         .wrong("no failure in an event of the type ok")

@@ -40,14 +40,20 @@ impl Check<'_> {
             Ok(result) => doubts::with_lines_settled(result, self.file, reader)?,
             Err(CliError(error)) => {
                 let settlement = Settlement::of(&questions, Status::Bad, None);
-                return Err(if settlement.is_open() { settlement.error(self.file, &error) } else { CliError(error) });
+                return Err(if settlement.is_open() {
+                    settlement.error(self.file, &error, &[])
+                } else {
+                    CliError(error)
+                });
             }
         };
 
         let trial = |names: &Names| self.trial(names, again);
         let mut settlement = Settlement::of(&questions, result.status(), again.and(Some(&trial)));
+        let refused =
+            if self.request.is_strict { doubts::unused(result.reading.account.as_ref(), reader) } else { Vec::new() };
         if settlement.is_open() && !reader.skips_unreadable {
-            return Err(settlement.error(self.file, &result.in_a_sentence()));
+            return Err(settlement.error(self.file, &result.in_a_sentence(), &refused));
         }
         if self.request.is_strict {
             doubts::refuse_unused(result.reading.account.as_ref(), self.file, reader)?;

@@ -34,10 +34,15 @@ pub(super) fn is_repeatable(file: &Path) -> bool {
     file != Path::new("-") && (file.is_file() || file.is_dir())
 }
 
+/// The renamings that would dismiss the remaining unused fields.
+pub(super) fn unused(account: Option<&Account>, reader: &Reader) -> Vec<(String, String)> {
+    let unused = account.into_iter().flat_map(Account::ignored).filter(|field| !reader.dismisses(field));
+    unused.map(|field| (field.to_owned(), "ignored".to_owned())).collect()
+}
+
 /// With `--strict`, refuses the unused fields that the user has not dismissed.
 pub(super) fn refuse_unused(account: Option<&Account>, file: &Path, reader: &Reader) -> Result<(), CliError> {
-    let unused = account.into_iter().flat_map(Account::ignored).filter(|field| !reader.dismisses(field));
-    let names: Vec<_> = unused.map(|field| (field.to_owned(), "ignored".to_owned())).collect();
+    let names = unused(account, reader);
     if names.is_empty() {
         return Ok(());
     }

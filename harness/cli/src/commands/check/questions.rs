@@ -42,7 +42,7 @@ impl<'q> Settlement<'q> {
             question.others.iter().find_map(|new| {
                 let other = trial(&[pair(question, new)]).filter(|other| *other != status)?;
                 Some(format!(
-                    "{}; the verdict is {} with {}",
+                    "{}; it reads as {} with {}",
                     question.finding,
                     word(other),
                     option(&[pair(question, new)])
@@ -84,13 +84,20 @@ impl<'q> Settlement<'q> {
         })
     }
 
-    /// One message with all open questions. `outcome` says what the file gave as it was read.
-    pub fn error(&self, file: &Path, outcome: &str) -> CliError {
-        let confirmation: Vec<_> = self.open.iter().map(|(question, _)| pair(question, question.assumed)).collect();
+    /// One message with all open questions. `outcome` says what the file gave as it was read, and `refused` has
+    /// the fields that `--strict` refuses.
+    pub fn error(&self, file: &Path, outcome: &str, refused: &Names) -> CliError {
+        let mut confirmation: Vec<_> = self.open.iter().map(|(question, _)| pair(question, question.assumed)).collect();
 
         let mut lines =
             vec![format!("{}: the verdict depends on {}", file.display(), plural(self.open.len(), "open question"))];
         lines.extend(self.sentences());
+        for pair @ (field, _) in refused {
+            if confirmation.iter().all(|(known, _)| known != field) {
+                lines.push(format!("--strict also refuses the unused field `{}`", visible(field)));
+                confirmation.push(pair.clone());
+            }
+        }
         lines
             .push(format!("As it was read: {}", visible(outcome.trim_start_matches(&format!("{}: ", file.display())))));
         lines.push(format!("If it was read correctly: {}", visible(&option(&confirmation))));

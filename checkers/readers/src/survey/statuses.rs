@@ -1,0 +1,73 @@
+//! Two statuses whose meaning depends on the other records: 0, and `false` in a lookup.
+//!
+//! ```text
+//!   status=0      gRPC's success, but among codes of HTTP no response
+//!   ok=false      a failure, but in Go's `value, ok := Get(key)` a missing key
+//! ```
+
+use crate::question::{OpenQuestion, Stake};
+use crate::words::truth_of;
+
+/// The operation that a flag such as `ok` or `success` stands in.
+#[derive(Clone, Copy)]
+pub(crate) enum Flagged {
+    Lookup { has_value: bool },
+    Other,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Statuses {
+    first_zero: Option<usize>,
+    has_http: bool,
+    /// The first lookup that says false without an error, with its word.
+    first_miss: Option<(usize, String)>,
+    /// True if some record shows that the flag does not say whether something was found.
+    is_flag_outcome: bool,
+}
+
+impl Statuses {
+    pub fn add_code(&mut self, code: &str, at: usize) {
+        match code.as_bytes() {
+            b"0" => _ = self.first_zero.get_or_insert(at),
+            [b'2', b'0', b'0'..=b'9', ..] => self.has_http = true,
+            _ => {}
+        }
+    }
+
+    pub fn add_flag(&mut self, name: &str, word: &str, operation: Flagged, at: usize) {
+        match (operation, truth_of(word)) {
+            (Flagged::Lookup { .. }, Some(false)) => _ = self.first_miss.get_or_insert_with(|| (at, word.to_owned())),
+            (Flagged::Lookup { has_value }, Some(true)) => self.is_flag_outcome |= !has_value,
+            (Flagged::Other, Some(truth)) => self.is_flag_outcome |= !truth || !name.eq_ignore_ascii_case("ok"),
+            (_, None) => {}
+        }
+    }
+
+    pub(super) fn merge(&mut self, next: Statuses, line: &dyn Fn(usize) -> usize) {
+        self.first_zero = self.first_zero.or_else(|| next.first_zero.map(line));
+        self.first_miss = self.first_miss.take().or_else(|| next.first_miss.map(|(at, word)| (line(at), word)));
+        self.has_http |= next.has_http;
+        self.is_flag_outcome |= next.is_flag_outcome;
+    }
+
+    /// Each question comes with its line.
+    pub(super) fn questions(&self) -> Vec<(usize, OpenQuestion)> {
+        let mut questions = Vec::new();
+        if let Some(line) = self.first_zero
+            && self.has_http
+        {
+            let finding = "the status 0 was taken as a success, but among codes of HTTP it may mean no response";
+            let question = OpenQuestion::new(finding.to_owned(), "0", "ok", &["info"]);
+            questions.push((line, question.at_stake(Stake::None, Stake::Open)));
+        }
+
+        if let Some((line, word)) = &self.first_miss
+            && !self.is_flag_outcome
+        {
+            let finding = format!("`{word}` was taken to say that a read failed, but it may have found nothing");
+            let question = OpenQuestion::new(finding, word, "fail", &["not-found"]);
+            questions.push((*line, question.at_stake(Stake::Tried, Stake::None)));
+        }
+        questions
+    }
+}

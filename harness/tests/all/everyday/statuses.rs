@@ -1,0 +1,70 @@
+//! Statuses and flags whose meaning depends on the other records.
+
+use super::verdicts;
+use super::written::{layouts, operations};
+
+/// The verdicts as Porcupine's operations, flat records, a table and events.
+fn in_layouts(history: &str, options: &[&str]) -> Vec<String> {
+    let files = layouts(&operations(history, &mut str::to_owned));
+    verdicts(options, &files.each_ref().map(String::as_str))
+}
+
+#[test]
+fn the_ok_of_a_lookup_may_show_a_lost_key() {
+    let lost = "put value=a > ok=true; get > result=a ok=true; get > result=null ok=false";
+    assert_eq!(in_layouts(lost, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(lost, &["--rename", "false=not-found"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(lost, &["--rename", "false=fail"]), ["valid"; 4]);
+
+    let with_failed_write = format!("{lost}; put value=b > ok=false");
+    assert_eq!(in_layouts(&with_failed_write, &[])[1..], ["valid"; 3]);
+}
+
+#[test]
+fn a_struct_that_all_functions_share_proves_no_violation() {
+    let ok = "put value=a > ok=false; get > result=a ok=true";
+    assert_eq!(in_layouts(ok, &[])[0], "refused");
+    assert_eq!(in_layouts(ok, &["--rename", "put:Output.ok=ignored"])[0], "valid");
+    assert_eq!(in_layouts(ok, &["--rename", "put:Output.ok=success"])[0], "invalid");
+
+    let existed = "put value=a > existed=false; get > result=a existed=false; delete > existed=true";
+    assert_eq!(in_layouts(existed, &[])[0], "valid");
+}
+
+#[test]
+fn the_status_zero_among_codes_of_http_proves_no_violation() {
+    let history = "put value=a > status=200; put value=b > status=0; get > result=a status=200";
+    assert_eq!(in_layouts(history, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(history, &["--rename", "0=info"]), ["valid"; 4]);
+    assert_eq!(in_layouts(&history.replace("200", "0"), &[]), ["invalid"; 4]);
+}
+
+#[test]
+fn a_message_may_show_that_a_failure_was_a_timeout() {
+    let history = "put value=a > ok=true; put value=b > ok=false msg=timeout; get > result=b ok=true";
+    assert_eq!(in_layouts(history, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(history, &["--rename", "msg=error"]), ["valid"; 4]);
+}
+
+#[test]
+fn where_a_delete_can_find_nothing_only_one_succeeds() {
+    let once = "delete > status=404; put value=a > status=200; get > result=a status=200; delete > status=204";
+    let twice = &format!("{once}; delete > status=204");
+    assert_eq!(in_layouts(once, &[]), ["valid"; 4]);
+    assert_eq!(in_layouts(twice, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(twice, &["--rename", "delete:result=existed"]), ["invalid"; 4]);
+}
+
+#[test]
+fn a_set_answers_in_the_words_of_python() {
+    let history = |second| format!("add value=1 > result=True; add value=1 > result={second}; read > result=[1]");
+    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(&history("False"), &["--model", "set"]), ["valid"; 4]);
+}
+
+#[test]
+fn a_failure_beside_ok_in_edn_is_a_question() {
+    let file = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1 :status 403}\n\
+                {:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value 1 :status 200}\n";
+    assert_eq!(verdicts(&[], &[file, &file.replace("403", "200")]), ["refused", "valid"]);
+}
