@@ -23,7 +23,7 @@ use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Verdict};
 
 use super::subset::Subset;
-use super::{Answer, Consistency, Question, QuestionSpec, SubjectSpec, initial_by_key, stale_reads};
+use super::{Answer, Consistency, Question, QuestionSpec, SubjectSpec, initial_by_key, refused, stale_reads};
 
 /// An operation that no legal order explains.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -247,7 +247,7 @@ impl PrefixSearch<'_> {
     fn anomalies_of(&self, history: &History, budget: &Budget) -> Result<Vec<Anomaly>, ()> {
         let verdict = match self.question.subject {
             SubjectSpec::Objects(model) if self.are_linearizable() => {
-                (model.check)(history, self.question.initial.as_ref(), *budget).map_err(|_| ())?
+                refused::linearizable(history, model, self.question.initial.as_ref(), budget).map_err(|_| ())?
             }
             _ => self.question.answer(history, budget).map_err(|_| ())?.verdict,
         };

@@ -90,6 +90,12 @@ fn settle(history: &History, registers: &Registers<'_>, object: &Object, keeps_n
     let operations = || object.operations.iter().map(|&id| history.operation(id));
     operations().filter(is_nothing).for_each(|operation| settled[operation.id().row()] = true);
 
+    // The accesses below would count a refused `cas` as a write.
+    let refusal = history.id_of(&Value::Bool(false));
+    if operations().any(|operation| operation.function() == "cas" && Some(operation.result_id()) == refusal) {
+        return;
+    }
+
     let register = registers.register(object);
     let mut is_written = vec![false; register.values.len()];
     is_written[INITIAL as usize] = true;

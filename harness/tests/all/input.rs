@@ -253,6 +253,14 @@ fn a_call_that_never_returns_stays_open_where_ids_pair_the_events() {
     let rows = "client,id,type,op,value\n0,a,invoke,write,1\n0,b,invoke,write,2\n0,b,ok,write,2\n0,c,invoke,read,\n";
     assert_says(&format!("{rows}0,c,ok,read,1\n"), &[], 0, "`id` pairs the events");
     assert_says(&format!("{rows}0,c,ok,read,3\n"), &[], 1, "log: invalid");
+    assert_says(&format!("{rows}0,d,ok,read,1"), &["--follow", "--idle", "0.1"], 2, "log");
+}
+
+#[test]
+fn a_refused_cas_is_not_blamed_for_a_later_violation() {
+    let rows =
+        "client,op,value,result,start,end\n0,write,1,,1,2\n0,cas,[5 6],false,3,4\n0,write,2,,5,6\n0,read,,1,7,8\n";
+    assert_says(rows, &[], 1, "stale-read");
 }
 
 #[test]
