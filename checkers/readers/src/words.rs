@@ -114,7 +114,11 @@ pub(crate) fn is_descriptive(path: &str) -> bool {
     path == "v" || has_word_beginning(path.rsplit('.').next().unwrap_or(path), BEGINNINGS)
 }
 
-/// True for the name of a count of retries. Many clients repeat only some of their functions.
-pub(crate) fn names_retries(path: &str) -> bool {
-    has_word_beginning(path.rsplit('.').next().unwrap_or(path), "retries retrycount attempt")
+/// True for the name of what a request cost, which may be nothing for some functions: `retries`, `latency_ms`.
+pub(crate) fn names_cost(path: &str) -> bool {
+    const COSTS: &str = "retries retry attempt latency duration elapsed bytes";
+    const ENDINGS: [&str; 6] = ["", "s", "ms", "us", "ns", "count"];
+
+    let name = plain(path.rsplit('.').next().unwrap_or(path));
+    COSTS.split(' ').any(|cost| name.strip_prefix(cost).is_some_and(|ending| ENDINGS.contains(&ending)))
 }

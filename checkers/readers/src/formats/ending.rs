@@ -65,14 +65,14 @@ impl Ending<'_> {
 
     /// Notes a status that neither an error nor the user explains. `name` is that of its field.
     pub fn note(&self, name: &str, has_value: bool, at: usize, renaming: &Renaming, statuses: &mut Statuses) {
+        use StoreFunction::{Cas, Delete, PutIfAbsent};
         let (Some(status), None) = (self.status, self.error) else { return };
         match self.is_truth {
             _ if renaming.outcome(status).is_some() => {}
             false => statuses.add_code(status, at),
             true if is_lookup(self.function) => statuses.add_flag(name, status, Flagged::Lookup { has_value }, at),
             // The false of these is an answer, too.
-            true if matches!(StoreFunction::named(self.function), Some(StoreFunction::Cas | StoreFunction::Delete)) => {
-            }
+            true if matches!(StoreFunction::named(self.function), Some(Cas | Delete | PutIfAbsent)) => {}
             true => statuses.add_flag(name, status, Flagged::Other, at),
         }
     }

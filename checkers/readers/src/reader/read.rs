@@ -100,7 +100,8 @@ impl Reader {
                 history.has_real_time() && history.operations().all(|one| seen.insert(one.process()))
             })
         };
-        names.into_iter().filter(|name| !(VOCABULARY.is_field)(name)).take(TRIED).map(str::to_owned).find(pairs_events)
+        let is_free = |name: &&str| !(VOCABULARY.is_field)(name) && self.renaming.new_name(name) != Some("process");
+        names.into_iter().filter(is_free).take(TRIED).map(str::to_owned).find(pairs_events)
     }
 }
 

@@ -11,7 +11,7 @@ use shakedown_history::internal::StoreFunction;
 use super::contents::MOST_CONTENTS;
 use super::{Kind, MOST_FIELDS, MOST_SAMPLES, Sample, Standing, Survey, UnusedField, is_set};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
-use crate::words::{Answer, is_descriptive, is_no_answer, names_retries, plain, truth_of};
+use crate::words::{Answer, is_descriptive, is_no_answer, names_cost, plain, truth_of};
 
 /// The functions of a history.
 #[derive(Debug, Default)]
@@ -170,7 +170,7 @@ impl UnusedField {
     }
 
     fn with_some_functions(&self, functions: &Functions) -> Option<String> {
-        if self.standing <= Standing::Beside && self.has_numbers() && names_retries(&self.name) {
+        if self.standing <= Standing::Beside && self.has_numbers() && names_cost(&self.name) {
             return None;
         }
 

@@ -29,7 +29,7 @@ impl Statuses {
     pub fn add_code(&mut self, code: &str, at: usize) {
         match code.as_bytes() {
             b"0" => _ = self.first_zero.get_or_insert(at),
-            [b'2', b'0', b'0'..=b'9', ..] => self.has_http = true,
+            [b'2', b'0', _] | [b'2', b'0', _, b' ', ..] => self.has_http = true,
             _ => {}
         }
     }
@@ -58,7 +58,7 @@ impl Statuses {
         {
             let finding = "the status 0 was taken as a success, but among codes of HTTP it may mean no response";
             let question = OpenQuestion::new(finding.to_owned(), "0", "ok", &["info"]);
-            questions.push((line, question.at_stake(Stake::None, Stake::Open)));
+            questions.push((line, question));
         }
 
         if let Some((line, word)) = &self.first_miss

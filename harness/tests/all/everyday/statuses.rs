@@ -58,7 +58,8 @@ fn where_a_delete_can_find_nothing_only_one_succeeds() {
 #[test]
 fn a_set_answers_in_the_words_of_python() {
     let history = |second| format!("add value=1 > result=True; add value=1 > result={second}; read > result=[1]");
-    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["invalid", "invalid", "invalid", "refused"]);
+    assert_eq!(in_layouts(&history("True"), &["--model", "set", "--rename", "add:result=applied"]), ["invalid"; 4]);
     assert_eq!(in_layouts(&history("False"), &["--model", "set"]), ["valid"; 4]);
 }
 

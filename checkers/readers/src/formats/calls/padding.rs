@@ -135,7 +135,7 @@ impl Shared {
                 if self.setters.is_empty() {
                     self.has_delete
                 } else {
-                    self.reads_values
+                    self.reads_values && !self.setters.contains(&Some(Exists))
                 }
             }
             Role::Detail(EXISTED) => function != Some(Exists),

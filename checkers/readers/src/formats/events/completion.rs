@@ -5,13 +5,13 @@ use shakedown_history::{EventType, Value};
 
 use crate::formats::batch::Batch;
 use crate::formats::column::{Column, has_result, is_lookup, with_truth_read};
-use crate::formats::detail::{RESULT, returns_data};
+use crate::formats::detail::{APPLIED, RESULT, returns_data};
 use crate::formats::ending::{EXPECTED, Ending};
 use crate::formats::event_field::Field::{self, Of};
 use crate::formats::event_rest::Rest;
 use crate::formats::event_type;
 use crate::problem::Problem;
-use crate::question::{NO_ANSWER, OpenQuestion, Stake};
+use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
 use crate::records::{self, Fields, Found, Named, Tally};
 use crate::renaming::Target;
 use crate::survey::Survey;
@@ -83,11 +83,11 @@ impl Batch {
             return Ok(Some(returned));
         };
 
-        // A set answers whether the element was new.
         if ended.function == "add"
             && !is_of_store
             && matches!(returned, Value::Bool(_))
             && !argument.text.starts_with('[')
+            && self.judges_truth_of_add(ended.at)
         {
             return Ok(Some(returned));
         }
@@ -106,6 +106,16 @@ impl Batch {
             rest.add(&spare());
         }
         self.value(argument).map(Some)
+    }
+
+    /// A set answers whether the element was new, but `true` may also be a mere acknowledgement.
+    fn judges_truth_of_add(&mut self, at: usize) -> bool {
+        let new = self.renaming.within("add", RESULT.name());
+        if new.is_none() {
+            let finding = "the result of add was taken to say whether the element was new".to_owned();
+            self.survey.ask(at, OpenQuestion::new(finding, "add:result", APPLIED.name(), &[IGNORED]));
+        }
+        new != Some(IGNORED)
     }
 
     /// The outcome, if other fields say more than the type of the event.
@@ -142,9 +152,10 @@ impl Batch {
                 ending.note(found.name(), has_value, at, &self.renaming, &mut self.survey.statuses);
             }
 
+            let is_renamed = self.renaming.outcome(&found.text).is_some();
             match (ending.answer(&self.renaming), stated) {
                 (Some((Answer::Ok, _)) | None, EventType::Fail) => {}
-                (Some((Answer::Unknown, _)), _) if !is_end && self.renaming.outcome(&found.text).is_none() => {}
+                (Some((Answer::Unknown, _)), _) if !is_end && !is_renamed => {}
                 (None, _) if event_type::is_end(&found.text) => {}
                 (None, _) if is_end => return Err(found.wrong(EXPECTED)),
                 (None, _) => doubt_outcome(found, at, &mut self.survey),
@@ -155,7 +166,7 @@ impl Batch {
                     None | Some(Value::Nil) if !is_lookup(function) => doubt_outcome(found, at, &mut self.survey),
                     _ => self.survey.dismiss(found.name(), at),
                 },
-                (Some((Answer::Failed, _)), EventType::Ok) if !is_end => {
+                (Some((Answer::Failed, _)), EventType::Ok) if !is_end && !is_renamed => {
                     return Err(found
                         .wrong("no failure in an event of the type ok")
                         .or_rename([(found.name(), "ignored")]));
