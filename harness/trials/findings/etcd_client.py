@@ -4,6 +4,7 @@ Usage: etcd_client.py HOST PORT
 """
 
 import json
+import os
 import sys
 from base64 import b64decode, b64encode
 from contextlib import closing
@@ -11,6 +12,7 @@ from http.client import HTTPConnection, HTTPException
 from typing import Any
 
 Message = dict[str, Any]
+HEADERS: dict[str, str] = {}
 
 
 def encoded(text: object) -> str:
@@ -19,11 +21,18 @@ def encoded(text: object) -> str:
 
 def call(path: str, **body: object) -> Message:
     with closing(HTTPConnection(sys.argv[1], int(sys.argv[2]), timeout=1)) as member:
-        member.request("POST", f"/v3/{path}", json.dumps(body))
+        member.request("POST", f"/v3/{path}", json.dumps(body), HEADERS)
         answer: Message = json.load(member.getresponse())
     if "header" not in answer:
         raise ValueError(answer)
     return answer
+
+
+def log_in() -> None:
+    """The included etcd asks for a password if there are no namespaces."""
+    if not HEADERS and (password := os.environ.get("PASSWORD")):
+        answer = call("auth/authenticate", name="root", password=password)
+        HEADERS["Authorization"] = answer["token"]
 
 
 def acquire(owner: int) -> Message:
@@ -34,6 +43,10 @@ def acquire(owner: int) -> Message:
 
 
 def perform(request: Message) -> Message:
+    if request["type"] == "init":
+        return {}
+
+    log_in()
     if request["type"] == "acquire":
         return acquire(request["owner"])
     if request["type"] == "read":
@@ -51,5 +64,7 @@ for request in map(json.loads, sys.stdin):
     try:
         reply = {"type": request["type"] + "_ok", **perform(request)}
     except (OSError, HTTPException, ValueError, KeyError) as error:
+        # A member that has started again may have forgotten the token.
+        HEADERS.clear()
         reply = {"type": "error", "code": 13, "text": str(error)}
     print(json.dumps(reply), flush=True)
