@@ -31,6 +31,13 @@ fn lost_commits_are_counted_and_unseen_syncs_cause_no_alarm() {
 
 #[test]
 #[ignore = "needs Redis"]
+fn a_power_loss_tests_nothing_if_the_data_is_elsewhere() {
+    let redis = redis().edit("redis-aof.toml", "{mode}", "{mode}\\ndir {here}");
+    redis.expect(&format!("{REDIS} --workload set --mode always"), 3, "the load changed no file");
+}
+
+#[test]
+#[ignore = "needs Redis"]
 fn a_bank_survives_faults_of_syncs_while_clients_are_paused() {
     let redis = redis().edit("redis-aof.toml", "fault_ms", "overlap = true\nfault_ms");
     for (fault, effect) in [("slow-sync", "syncs delayed"), ("failing-sync", "syncs failed")] {

@@ -116,6 +116,8 @@ struct Keeper {
     capacity: Option<u64>,
     is_paused: bool,
     syncs: Option<Syncs>,
+    /// Whether the load changed the directory before the first power loss. A restart may rewrite a pid file.
+    has_data: Option<bool>,
     /// `None` in namespaces, which take their segments with them.
     segments: Option<Segments>,
 }
@@ -136,6 +138,7 @@ impl Keeper {
             replies,
             children: BTreeMap::new(),
             capacity: None,
+            has_data: None,
             is_paused: false,
         })
     }
@@ -164,8 +167,8 @@ impl Keeper {
                 TcpStream::connect_timeout(&(self.site.address, port).into(), Duration::from_millis(100)).map(drop)
             }
             Order::HoldSyncs => self.hold_syncs(),
-            Order::CutPower => {
-                let cut = self.cut_power().map(|cut| serde_json::json!(cut).to_string());
+            Order::CutPower(ready_at) => {
+                let cut = self.cut_power(ready_at).map(|cut| serde_json::json!(cut).to_string());
                 return self.reply(id, cut);
             }
             Order::Syncs(fault, what) => return self.reply(id, Answer::Ok(self.syncs().set(fault, what).to_string())),

@@ -40,6 +40,7 @@ pub struct Node {
     /// The command that has replaced the server's.
     upgrade: RefCell<Option<Program>>,
     set_up_at: Cell<SystemTime>,
+    first_ready_at: Cell<Option<SystemTime>>,
     /// True if a fault has changed its files, so that it may refuse to run.
     is_damaged: Cell<bool>,
     /// True after a power loss or an allowed exit. It is then a failure if the node does not get ready.
@@ -89,6 +90,7 @@ impl Node {
             steps: Steps::default(),
             upgrade: RefCell::default(),
             set_up_at: Cell::new(SystemTime::now()),
+            first_ready_at: Cell::default(),
             is_damaged: Cell::new(false),
             must_come_back: Cell::new(false),
         })
@@ -197,7 +199,7 @@ impl Node {
 
         let ended = timeout_at(deadline, self.run(program, false, take)).await;
         let ended = ended.unwrap_or(Err("it still runs after `ready_ms`".to_owned()));
-        ended.map_err(|how| format!("failed ({how}){}", tail.borrow()))
+        ended.map_err(|how| format!("failed{} ({how}){}", self.as_user(), tail.borrow()))
     }
 
     /// Runs a program to its end, and passes on each line of its output. Some servers end when their input does, so
@@ -219,6 +221,11 @@ impl Node {
         let patience = if self.state.borrow().is_terminating { Duration::MAX } else { Duration::from_millis(100) };
         _ = timeout(patience, reading).await;
         reply
+    }
+
+    /// Root does not expect that a file of its own can't be read.
+    fn as_user(&self) -> &'static str {
+        if self.recipe.runs_as_nobody { " as the user `nobody`" } else { "" }
     }
 
     /// Adds a line of Shakedown to the node's log.
@@ -253,8 +260,11 @@ impl Node {
         let has_failed_syncs = self.state.borrow().has_failed_syncs;
         self.kill(false);
         if recorder.began.get().is_none() {
-            return recorder
-                .abort(format!("{} did not start, or did not stay in the foreground: {end}{tail}", self.name()));
+            return recorder.abort(format!(
+                "{} did not start{}, or did not stay in the foreground: {end}{tail}",
+                self.name(),
+                self.as_user()
+            ));
         }
         recorder.emit_text(self.position, "stopped", "message", end);
         if self.excuses_exit(exit, has_failed_syncs) {
@@ -328,7 +338,10 @@ impl Node {
 
         let began = Instant::now();
         while !self.has_refused() {
-            let Err(reason) = self.probe(&self.recipe.ready).await else { return Ok(()) };
+            let Err(reason) = self.probe(&self.recipe.ready).await else {
+                self.first_ready_at.update(|first| first.or_else(|| Some(SystemTime::now())));
+                return Ok(());
+            };
             if Instant::now() > deadline {
                 return Err(format!(
                     "{} is not ready within `ready_ms`: {reason}{}",

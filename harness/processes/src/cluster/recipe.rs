@@ -34,6 +34,7 @@ pub struct Recipe {
     pub migrate: Option<Program>,
     pub restart: Restart,
     pub has_sync_filter: bool,
+    pub runs_as_nobody: bool,
     pub commands: BTreeMap<String, OwnCommand>,
     /// `None` if clients do not talk to this node.
     pub client: Option<Program>,
@@ -157,6 +158,7 @@ impl Recipe {
             migrate: if role.migrations.is_empty() { None } else { keys.migrate.map(on_node).transpose()? },
             restart: keys.restart.unwrap_or_default(),
             has_sync_filter: values.run.has_sync_faults,
+            runs_as_nobody: role.refuses_root && values.run.shared_with_nobody.is_some(),
             commands,
             client: serves
                 .then(|| program(values, &definition.client.start, &definition.client.env, &definition.here))

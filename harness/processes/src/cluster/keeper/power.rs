@@ -10,7 +10,7 @@
 use std::io;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use rustix::process::Signal;
 
@@ -34,7 +34,7 @@ impl Keeper {
         copied
     }
 
-    pub(super) fn cut_power(&mut self) -> io::Result<PowerCut> {
+    pub(super) fn cut_power(&mut self, ready_at: SystemTime) -> io::Result<PowerCut> {
         // The processes must not open a further file after the question.
         self.signal_all(Signal::STOP);
         let bypass = self.syncs().bypass();
@@ -42,15 +42,13 @@ impl Keeper {
         if let Some(means) = bypass {
             return Ok(PowerCut::OnlyKilled(format!("the server uses {means}, with which writes need no sync")));
         }
-        if self.site.directory.read_dir()?.chain(self.copy().read_dir()?).next().is_none() {
-            return Ok(PowerCut::NoFiles);
-        }
+        let has_data = *self.has_data.get_or_insert_with(|| has_changed(&self.site.directory, ready_at));
 
         let is_full = self.capacity.is_some();
         is_full.then(|| self.fill(false)).transpose()?;
         replace(&self.site.directory, self.copy())?;
         is_full.then(|| self.fill(true)).transpose()?;
-        Ok(PowerCut::SetBack)
+        Ok(if has_data { PowerCut::SetBack } else { PowerCut::NoData })
     }
 
     fn copy(&self) -> &Path {
@@ -76,6 +74,14 @@ impl Keeper {
         }
         Ok(())
     }
+}
+
+/// True if a file below the directory has changed since this time.
+fn has_changed(directory: &Path, since: SystemTime) -> bool {
+    directory.read_dir().into_iter().flatten().flatten().any(|entry| match entry.metadata() {
+        Ok(inner) if inner.is_dir() => has_changed(&entry.path(), since),
+        other => other.and_then(|file| file.modified()).is_ok_and(|at| at > since),
+    })
 }
 
 /// `cp` keeps holes, hard links, modes and times.

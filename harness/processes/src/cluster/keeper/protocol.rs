@@ -89,8 +89,9 @@ pub enum Order {
     Syncs(u32, Option<SyncFault>),
     /// Copies the directory, and lets no sync return until the processes are killed.
     HoldSyncs,
-    /// Kills all processes, and puts the copy in place. The answer is a [`PowerCut`].
-    CutPower,
+    /// Kills all processes, and puts the copy in place. Holds the time at which the node was first ready. The
+    /// answer is a [`PowerCut`].
+    CutPower(SystemTime),
     /// The answer describes the damage.
     Damage(Damage),
 }
@@ -115,7 +116,8 @@ pub struct Damage {
 #[derive(Serialize, Deserialize)]
 pub enum PowerCut {
     SetBack,
-    NoFiles,
+    /// The load changed nothing in the directory.
+    NoData,
     /// For this reason, the files stay as they are.
     OnlyKilled(String),
 }

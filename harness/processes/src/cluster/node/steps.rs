@@ -100,7 +100,7 @@ impl Node {
                 self.announce("the disk hangs: no sync returns, and nothing more becomes durable");
                 sleep(Duration::from_millis(HANG_MS)).await;
                 self.host
-                    .query(&Order::CutPower)
+                    .query(&Order::CutPower(self.first_ready_at.get().unwrap_or(self.set_up_at.get())))
                     .await
                     .map(|cut| serde_json::from_str(&cut).expect("the keeper is this program"))
             }
@@ -110,7 +110,7 @@ impl Node {
 
         match cut {
             Ok(PowerCut::SetBack) => self.count(fault, SET_BACK),
-            Ok(PowerCut::NoFiles) => {}
+            Ok(PowerCut::NoData) => {}
             Ok(PowerCut::OnlyKilled(reason)) => {
                 self.recorder.spoil(fault, format!("power-loss was only a kill of {}: {reason}", self.name()))
             }
