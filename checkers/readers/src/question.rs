@@ -40,6 +40,8 @@ pub(crate) const NO_ANSWER: &str = "no-answer";
 /// The new name of a field that tells objects with the same key apart.
 pub(crate) const KEY_PART: &str = "key-part";
 pub(crate) const IGNORED: &str = "ignored";
+/// The meaning of a result that is nil if the write was not applied.
+pub(crate) const OK_OR_NIL: &str = "ok-or-nil";
 
 impl OpenQuestion {
     /// A question about the strictest meaning: a pass stands, and a violation is tried with the others.

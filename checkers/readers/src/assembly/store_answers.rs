@@ -8,13 +8,10 @@ use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
 use shakedown_history::{History, Item, Operation, Outcome, Value};
 
 use crate::formats::column::has_result;
-use crate::formats::detail::{Detail, RESULT, map_of, returns_data, truth_in};
-use crate::question::{IGNORED, OpenQuestion};
+use crate::formats::detail::{Detail, IF_VALUE, RESULT, map_of, returns_data, truth_in};
+use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
 use crate::renaming::Renaming;
 use crate::survey::Survey;
-
-/// The meaning of a result that is nil if the write was not applied.
-const OK_OR_NIL: &str = "ok-or-nil";
 
 /// The answer of a write: its bare result, and its named parts.
 struct Answer<'a> {
@@ -44,8 +41,10 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
             is_explicit,
         }));
     }
-    let meanings: BTreeMap<&str, _> =
-        results.iter().map(|(function, results)| (*function, meaning(function, results, renaming, survey))).collect();
+    let meanings: BTreeMap<&str, _> = results
+        .iter()
+        .map(|(function, results)| (*function, meaning(function, results, history, renaming, survey)))
+        .collect();
     existences.retain(|function, stated| success_shows_existence(function, stated, renaming, survey));
 
     history.rewritten(|operation| {
@@ -152,6 +151,15 @@ fn with_conditions_named(operation: Operation<'_>) -> Value {
     }
 }
 
+fn expected_value(argument: &Value) -> Option<&Value> {
+    match argument {
+        Value::Map(fields) => {
+            fields.iter().find(|(name, _)| detail_named(name) == Some(IF_VALUE)).map(|(_, value)| value)
+        }
+        other => other.as_pair().map(|(expected, _)| expected),
+    }
+}
+
 fn written(operation: Operation<'_>) -> &Value {
     match operation.argument() {
         Value::Map(fields) if has_conditions(fields) => {
@@ -237,11 +245,9 @@ impl<'a> Answer<'a> {
             (Some("value"), Some(Value::Nil)) => {}
             (Some(name), Some(result)) => {
                 // A conditional write that returns the value which it found has applied if that is the expected one.
-                match (name, function, operation.argument().as_pair()) {
+                match (name, function, expected_value(operation.argument())) {
                     ("previous", StoreFunction::PutIfAbsent, _) => add("applied", Value::Bool(is_missing(result))),
-                    ("previous", StoreFunction::Cas, Some((expected, _))) => {
-                        add("applied", Value::Bool(expected == result))
-                    }
+                    ("previous", StoreFunction::Cas, Some(expected)) => add("applied", Value::Bool(expected == result)),
                     _ => {}
                 }
                 add(name, result.clone());
@@ -259,7 +265,13 @@ struct Returned<'a> {
 }
 
 /// The name for the results of a function. `None` if they say nothing.
-fn meaning<'a>(name: &str, results: &[Returned<'_>], renaming: &'a Renaming, survey: &mut Survey) -> Option<&'a str> {
+fn meaning<'a>(
+    name: &str,
+    results: &[Returned<'_>],
+    history: &History,
+    renaming: &'a Renaming,
+    survey: &mut Survey,
+) -> Option<&'a str> {
     use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, PutIfAbsent, Swap};
     if let Some(new) = renaming.within(name, "result") {
         return (new != IGNORED).then(|| Detail::named(new).map_or(new, |detail| detail.name()));
@@ -293,6 +305,18 @@ fn meaning<'a>(name: &str, results: &[Returned<'_>], renaming: &'a Renaming, sur
     };
 
     let finding = format!("the result of {name} was taken as `{assumed}`");
-    survey.ask(0, OpenQuestion::new(finding, &format!("{name}:result"), assumed, others));
+    let question = OpenQuestion::new(finding, &format!("{name}:result"), assumed, others);
+    let is_unlikely = assumed == "previous" && are_unwritten_words(results, history);
+    survey.ask(0, if is_unlikely { question.at_stake(Stake::None, Stake::Open) } else { question });
     Some(assumed)
+}
+
+/// True for results such as `STORED` and `NOT_STORED`, which are more likely outcomes than values.
+fn are_unwritten_words(results: &[Returned<'_>], history: &History) -> bool {
+    if !results.iter().all(|one| matches!(one.value, Value::Text(word) if !word.is_empty())) {
+        return false;
+    }
+
+    let words: FxHashSet<&Value> = results.iter().map(|one| one.value).collect();
+    words.len() > 1 && !history.operations().any(|one| words.contains(written(one)))
 }

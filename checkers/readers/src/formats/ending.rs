@@ -119,7 +119,8 @@ fn cause(error: &str, renaming: &Renaming) -> Option<Answer> {
     match Answer::named(error) {
         _ if let Some(new) = renaming.error(error) => Answer::named(new),
         Some(Answer::NotFound) => Some(Answer::NotFound),
-        _ if is_no_answer(error) => Some(Answer::Unknown),
+        // The word for a timeout may be a part of the key.
+        _ if is_no_answer(error) && !plain(error).ends_with("notfound") => Some(Answer::Unknown),
         _ if ["true", "error", "fail", "failed", "failure"].contains(&&*plain(error)) => None,
         named => named,
     }

@@ -76,6 +76,12 @@ impl UnusedField {
             return self.question(sign, &["error"]).at_stake(Stake::Open, Stake::Tried);
         }
 
+        // It may have the answers of reads that seem to have none.
+        let is_of_empty_reads = self.samples.iter().all(|one| one.is_of_get() && one.value.is_empty());
+        if is_descriptive(&self.name) && self.standing != Standing::OfJepsen && is_of_empty_reads {
+            return self.question(sign, &["result"]).at_stake(Stake::Open, Stake::Tried);
+        }
+
         // Nothing that an operation without an answer has can explain a violation.
         let may_explain = self.kinds.iter().any(|kind| kind.filled > 0 && kind.event_type != EventType::Info);
         // Nor can a flag beside a value that was read, unless that may stand for a missing key.

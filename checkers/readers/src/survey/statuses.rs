@@ -1,11 +1,16 @@
-//! Two statuses whose meaning depends on the other records: 0, and `false` in a lookup.
+//! Statuses whose meaning depends on the other records.
 //!
 //! ```text
 //!   status=0      gRPC's success, but among codes of HTTP no response
 //!   ok=false      a failure, but in Go's `value, ok := Get(key)` a missing key
+//!   result=null   nothing, but among puts that answer OK a refusal, as in Redis
 //! ```
 
-use crate::question::{OpenQuestion, Stake};
+use shakedown_history::Value;
+use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
+
+use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
+use crate::renaming::{Renaming, Target};
 use crate::words::truth_of;
 
 /// The operation that a flag such as `ok` or `success` stands in.
@@ -23,6 +28,9 @@ pub(crate) struct Statuses {
     first_miss: Option<(usize, String)>,
     /// True if some record shows that the flag does not say whether something was found.
     is_flag_outcome: bool,
+    /// The first successful put with an empty result, and the name of its function.
+    first_empty: Option<(usize, String)>,
+    has_ok: bool,
 }
 
 impl Statuses {
@@ -43,9 +51,26 @@ impl Statuses {
         }
     }
 
+    /// Adds the result of a successful operation. The model `store` looks at those itself.
+    pub fn add_result(&mut self, function: &str, result: &Value, at: usize, renaming: &Renaming) {
+        let is_plain_put =
+            renaming.target == Target::Plain && StoreFunction::named(function) == Some(StoreFunction::Put);
+        if !is_plain_put || !is_acknowledgement(result) || renaming.within(function, "result").is_some() {
+            return;
+        }
+
+        if is_zero(result) {
+            self.first_empty.get_or_insert_with(|| (at, function.to_owned()));
+        } else {
+            self.has_ok |= matches!(result, Value::Text(_));
+        }
+    }
+
     pub(super) fn merge(&mut self, next: Statuses, line: &dyn Fn(usize) -> usize) {
         self.first_zero = self.first_zero.or_else(|| next.first_zero.map(line));
         self.first_miss = self.first_miss.take().or_else(|| next.first_miss.map(|(at, word)| (line(at), word)));
+        self.first_empty = self.first_empty.take().or_else(|| next.first_empty.map(|(at, name)| (line(at), name)));
+        self.has_ok |= next.has_ok;
         self.has_http |= next.has_http;
         self.is_flag_outcome |= next.is_flag_outcome;
     }
@@ -67,6 +92,14 @@ impl Statuses {
             let finding = format!("`{word}` was taken to say that a read failed, but it may have found nothing");
             let question = OpenQuestion::new(finding, word, "fail", &["not-found"]);
             questions.push((*line, question.at_stake(Stake::Tried, Stake::None)));
+        }
+
+        if let Some((line, function)) = &self.first_empty
+            && self.has_ok
+        {
+            let finding = format!("a {function} with an empty result was taken as applied, but others answer OK");
+            let question = OpenQuestion::new(finding, &format!("{function}:result"), IGNORED, &[OK_OR_NIL]);
+            questions.push((*line, question.at_stake(Stake::Tried, Stake::Tried)));
         }
         questions
     }

@@ -64,6 +64,26 @@ fn a_set_answers_in_the_words_of_python() {
 }
 
 #[test]
+fn an_answer_with_two_meanings_is_a_question() {
+    for history in [
+        "put value=a > result=OK; put value=b > result=null; get > result=b",
+        "put value=a > result=OK; put value=b > result=null; get > result=a",
+        "put value=a > result=STORED; put value=b > result=NOT_STORED; get > result=a",
+        "put value=a >; get > result=a; get > error=key:session-timeout:not-found",
+        "put value=a >; get > msg=a",
+        "put value=a >; get > value=a; delete > result=0",
+    ] {
+        assert_eq!(in_layouts(history, &[]), ["refused"; 4], "{history}");
+    }
+}
+
+#[test]
+fn a_cas_may_return_the_value_that_it_found() {
+    let history = "put value=2 >; cas old=1 new=3 > result=2; get > result=2";
+    assert_eq!(in_layouts(history, &[]), ["valid"; 4]);
+}
+
+#[test]
 fn a_failure_beside_ok_in_edn_is_a_question() {
     let file = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1 :status 403}\n\
                 {:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value 1 :status 200}\n";

@@ -323,7 +323,12 @@ impl Reading<'_> {
 
     /// An operation whose plain form returns nothing.
     fn write(&mut self, listed: Option<Value>) -> (Value, Value, Answer) {
+        let stated = self.peek(Role::Of(Column::Result)).map(|part| part.value.clone());
         let mut answer = self.answer();
+        if let (Some(result), Answer::Ok) = (stated, answer) {
+            self.survey.statuses.add_result(&self.function.name, &result, self.record.line as usize, self.renaming);
+        }
+
         let argument = self.written(listed);
         let is_cas = self.is(StoreFunction::Cas);
 

@@ -6,6 +6,7 @@
 //! ```
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use shakedown_history::Value;
 use shakedown_history::internal::{StoreFunction, is_zero};
 
 use super::record::{Parser, Record};
@@ -19,6 +20,7 @@ struct Use {
     function: usize,
     role: Role,
     is_ever_set: bool,
+    is_always_nil: bool,
 }
 
 #[derive(Default)]
@@ -36,8 +38,10 @@ impl Padding {
         let mut uses: Vec<FxHashMap<usize, Use>> = vec![FxHashMap::default(); parser.catalogue.fields.len()];
         for Record { function, parts, .. } in records {
             for part in parts {
-                let first = Use { function: *function, role: part.role, is_ever_set: false };
-                uses[part.field as usize].entry(*function).or_insert(first).is_ever_set |= !is_zero(&part.value);
+                let first = Use { function: *function, role: part.role, is_ever_set: false, is_always_nil: true };
+                let known = uses[part.field as usize].entry(*function).or_insert(first);
+                known.is_ever_set |= !is_zero(&part.value);
+                known.is_always_nil &= part.value == Value::Nil;
             }
         }
 
@@ -61,6 +65,7 @@ impl Padding {
                 has_meaning: uses.values().any(|one| !matches!(one.role, Role::None | Role::Old | Role::Id)),
             };
 
+            let is_left_empty = uses.values().any(|one| one.is_always_nil);
             for one in uses.values().filter(|one| !one.is_ever_set) {
                 let name = &parser.functions[one.function].name;
                 let is_named = |path: &str| parser.renaming.within(name, path).is_some();
@@ -68,6 +73,11 @@ impl Padding {
                     || one.role == Role::Of(Column::Result) && is_named("result");
                 match one.role {
                     _ if is_explained => {}
+                    // Where other functions leave the cell empty, a 0 is an answer.
+                    Role::Of(Column::Result)
+                        if !one.is_always_nil
+                            && is_left_empty
+                            && StoreFunction::named(name) == Some(StoreFunction::Delete) => {}
                     role if shared.pads(role, name) => _ = padding.unused.insert((field, one.function)),
                     Role::Of(Column::Success) if shared.may_pad_success(name) => {
                         _ = padding.doubtful.insert((field, one.function))

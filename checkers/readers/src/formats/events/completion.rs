@@ -72,6 +72,10 @@ impl Batch {
         let is_of_store = function.is_some() && !is_read && self.renaming.target == Target::Store;
         let is_data = function.is_some_and(returns_data);
         let returned = with_truth_read(ended.function, self.value(result)?);
+        if ended.stated == EventType::Ok && error_in(fields).is_none() {
+            self.survey.statuses.add_result(ended.function, &returned, ended.at, &self.renaming);
+        }
+
         let spare =
             || Named { name: RESULT.name().into(), old: Some(result.name().into()), cell: result.cell().clone() };
 

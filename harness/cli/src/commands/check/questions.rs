@@ -32,9 +32,14 @@ impl<'q> Settlement<'q> {
         settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));
 
         let Some(trial) = trial else {
-            let untried = with_stake(Stake::Tried)
-                .map(|question| format!("{}; a pipe cannot be judged twice", with_choices(question)));
-            settlement.notes.extend(untried);
+            for question in with_stake(Stake::Tried) {
+                let sentence = format!("{}; a pipe cannot be judged twice", with_choices(question));
+                if status == Status::Held && is_about_answer(question) {
+                    settlement.open.push((question, sentence));
+                } else {
+                    settlement.notes.push(sentence);
+                }
+            }
             return settlement;
         };
 
@@ -117,6 +122,11 @@ fn stake(question: &OpenQuestion, status: Status) -> Stake {
         _ if question.for_invalid == Stake::Open => Stake::Open,
         _ => Stake::None,
     }
+}
+
+/// False for a field that was ignored, such as the name of a host.
+fn is_about_answer(question: &OpenQuestion) -> bool {
+    question.assumed != "ignored" || question.subject.ends_with(":result")
 }
 
 fn pair(question: &OpenQuestion, new: &str) -> (String, String) {
