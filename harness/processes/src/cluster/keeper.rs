@@ -167,8 +167,8 @@ impl Keeper {
                 TcpStream::connect_timeout(&(self.site.address, port).into(), Duration::from_millis(100)).map(drop)
             }
             Order::HoldSyncs => self.hold_syncs(),
-            Order::CutPower(ready_at) => {
-                let cut = self.cut_power(ready_at).map(|cut| serde_json::json!(cut).to_string());
+            Order::CutPower(load_began) => {
+                let cut = self.cut_power(load_began).map(|cut| serde_json::json!(cut).to_string());
                 return self.reply(id, cut);
             }
             Order::Syncs(fault, what) => return self.reply(id, Answer::Ok(self.syncs().set(fault, what).to_string())),

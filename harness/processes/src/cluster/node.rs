@@ -40,7 +40,6 @@ pub struct Node {
     /// The command that has replaced the server's.
     upgrade: RefCell<Option<Program>>,
     set_up_at: Cell<SystemTime>,
-    first_ready_at: Cell<Option<SystemTime>>,
     /// True if a fault has changed its files, so that it may refuse to run.
     is_damaged: Cell<bool>,
     /// True after a power loss or an allowed exit. It is then a failure if the node does not get ready.
@@ -90,7 +89,6 @@ impl Node {
             steps: Steps::default(),
             upgrade: RefCell::default(),
             set_up_at: Cell::new(SystemTime::now()),
-            first_ready_at: Cell::default(),
             is_damaged: Cell::new(false),
             must_come_back: Cell::new(false),
         })
@@ -223,7 +221,7 @@ impl Node {
         reply
     }
 
-    /// Root does not expect that a file of its own can't be read.
+    /// Names the user in errors, because `nobody` may lack access to the files of root.
     fn as_user(&self) -> &'static str {
         if self.recipe.runs_as_nobody { " as the user `nobody`" } else { "" }
     }
@@ -338,10 +336,7 @@ impl Node {
 
         let began = Instant::now();
         while !self.has_refused() {
-            let Err(reason) = self.probe(&self.recipe.ready).await else {
-                self.first_ready_at.update(|first| first.or_else(|| Some(SystemTime::now())));
-                return Ok(());
-            };
+            let Err(reason) = self.probe(&self.recipe.ready).await else { return Ok(()) };
             if Instant::now() > deadline {
                 return Err(format!(
                     "{} is not ready within `ready_ms`: {reason}{}",

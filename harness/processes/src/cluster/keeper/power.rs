@@ -34,7 +34,7 @@ impl Keeper {
         copied
     }
 
-    pub(super) fn cut_power(&mut self, ready_at: SystemTime) -> io::Result<PowerCut> {
+    pub(super) fn cut_power(&mut self, load_began: SystemTime) -> io::Result<PowerCut> {
         // The processes must not open a further file after the question.
         self.signal_all(Signal::STOP);
         let bypass = self.syncs().bypass();
@@ -42,7 +42,7 @@ impl Keeper {
         if let Some(means) = bypass {
             return Ok(PowerCut::OnlyKilled(format!("the server uses {means}, with which writes need no sync")));
         }
-        let has_data = *self.has_data.get_or_insert_with(|| has_changed(&self.site.directory, ready_at));
+        let has_data = *self.has_data.get_or_insert_with(|| has_changed(&self.site.directory, load_began));
 
         let is_full = self.capacity.is_some();
         is_full.then(|| self.fill(false)).transpose()?;

@@ -89,7 +89,7 @@ pub enum Order {
     Syncs(u32, Option<SyncFault>),
     /// Copies the directory, and lets no sync return until the processes are killed.
     HoldSyncs,
-    /// Kills all processes, and puts the copy in place. Holds the time at which the node was first ready. The
+    /// Kills all processes, and puts the copy in place. Holds the time at which the load began. The
     /// answer is a [`PowerCut`].
     CutPower(SystemTime),
     /// The answer describes the damage.

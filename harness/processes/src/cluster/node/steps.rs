@@ -4,7 +4,7 @@
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use shakedown_engine::faults::DiskLoss;
 use shakedown_engine::nemesis::Action;
@@ -99,8 +99,9 @@ impl Node {
             Ok(()) => {
                 self.announce("the disk hangs: no sync returns, and nothing more becomes durable");
                 sleep(Duration::from_millis(HANG_MS)).await;
+                let load_began = SystemTime::now() - Duration::from_nanos(self.recorder.now());
                 self.host
-                    .query(&Order::CutPower(self.first_ready_at.get().unwrap_or(self.set_up_at.get())))
+                    .query(&Order::CutPower(load_began))
                     .await
                     .map(|cut| serde_json::from_str(&cut).expect("the keeper is this program"))
             }
