@@ -161,6 +161,7 @@ fn rename_future_read(history: &History, anomaly: &mut Anomaly) {
         if read.function() == "cas" { read.argument().as_pair().map(|pair| pair.0) } else { Some(read.result()) };
     let written = |operation: Operation<'_>| match operation.function() {
         "read" => None,
+        "cas" if refused::is_refused(operation) => None,
         "cas" => operation.argument().as_pair().map(|pair| pair.1.clone()),
         _ => Some(operation.argument().clone()),
     };

@@ -11,7 +11,7 @@ use crate::verdict::{Budget, Verdict};
 
 use super::subset::Subset;
 
-fn is_refused(operation: Operation<'_>) -> bool {
+pub(super) fn is_refused(operation: Operation<'_>) -> bool {
     operation.outcome() == Outcome::Ok
         && *operation.result() == Value::Bool(false)
         && matches!(operation.function(), "cas" | "acquire" | "release")

@@ -15,8 +15,8 @@
 //! reads that were open then have ended. Of the reads of a value that stays, only the one that ended first and the one
 //! that began last are kept, because they determine its zone (`zones.rs`).
 //!
-//! *Limits:* a register to which some value was written twice, or which was emptied, is kept completely. So are
-//! operations of unknown outcome that no read has observed yet.
+//! *Limits:* a register to which some value was written twice, which was emptied, or whose `cas` returned false, is
+//! kept completely. So are operations of unknown outcome that no read has observed yet.
 //!
 //! *Cost:* near-linear in the operations.
 //!
