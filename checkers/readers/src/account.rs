@@ -54,6 +54,8 @@ pub struct BeyondPlain {
     /// True if it has conditions or parts of answers in fields of their own, and if it has them inside of values.
     pub has_fields: bool,
     pub has_parts: bool,
+    /// A function whose empty results the user has given a meaning. No plain model sees those.
+    pub telling_nil: Option<String>,
     /// The fields that only have the name of a store's field, such as the `version` of a program.
     pub namesakes: Vec<String>,
     /// What is assumed if it is read as a store without being asked to.

@@ -116,6 +116,7 @@ struct Sample {
     key: String,
     value: String,
     is_invocation: bool,
+    has_failed: bool,
 }
 
 fn shortened(text: &str) -> &str {
@@ -277,6 +278,7 @@ impl Sample {
             key: shortened(&key).to_owned(),
             value: shortened(&value).to_owned(),
             is_invocation: record.event_type == EventType::Invoke,
+            has_failed: record.event_type == EventType::Fail,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Words whose meaning does not depend on a format: outcomes such as `timeout`, `yes` and `409 Conflict`, and the names
 //! of loggers' fields.
 
-use shakedown_history::EventType;
+use shakedown_history::{EventType, Value};
 
 /// Of several answers in one record, the last in this order counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,6 +76,14 @@ pub(crate) fn truth_of(word: &str) -> Option<bool> {
     }
 }
 
+/// True for the `OK` of Redis, which some clients turn into `true`.
+pub(crate) fn says_ok(result: &Value) -> bool {
+    match result {
+        Value::Text(word) => word.eq_ignore_ascii_case("ok") || word.eq_ignore_ascii_case("true"),
+        other => *other == Value::Bool(true),
+    }
+}
+
 /// Compares two short texts. A loop is faster than a call of `memcmp`.
 #[inline(always)]
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
@@ -117,8 +125,10 @@ pub(crate) fn is_descriptive(path: &str) -> bool {
 /// True for the name of what a request cost, which may be nothing for some functions: `retries`, `latency_ms`.
 pub(crate) fn names_cost(path: &str) -> bool {
     const COSTS: &str = "retries retry attempt latency duration elapsed bytes";
-    const ENDINGS: [&str; 6] = ["", "s", "ms", "us", "ns", "count"];
+    const BEFORE: [&str; 5] = ["", "n", "num", "total", "retry"];
+    const AFTER: [&str; 9] = ["", "s", "ms", "us", "ns", "count", "no", "num", "number"];
 
     let name = plain(path.rsplit('.').next().unwrap_or(path));
-    COSTS.split(' ').any(|cost| name.strip_prefix(cost).is_some_and(|ending| ENDINGS.contains(&ending)))
+    let mut around = COSTS.split(' ').filter_map(|cost| name.split_once(cost));
+    around.any(|(before, after)| BEFORE.contains(&before) && AFTER.contains(&after))
 }

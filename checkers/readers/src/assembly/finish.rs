@@ -11,7 +11,7 @@ use crate::account::{Account, BeyondPlain};
 use crate::formats::debug_output::notation_of;
 use crate::formats::layout::EXPECTED;
 use crate::origin::{Origin, START};
-use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
+use crate::question::{IGNORED, NO_ANSWER, OK_OR_NIL, OpenQuestion, Stake};
 use crate::records::{moment, unit_name};
 use crate::renaming::{Renaming, Target};
 use crate::settings::EventOrder;
@@ -166,6 +166,11 @@ fn with_meanings(mut history: History, account: &mut Account, renaming: &Renamin
     *beyond = BeyondPlain {
         has_parts: store_answers::has_parts(&history),
         has_fields: functions.all.iter().any(|name| renaming.within(name, "result").is_some_and(|new| new != IGNORED)),
+        telling_nil: functions
+            .all
+            .iter()
+            .find(|name| matches!(renaming.within(name, "result"), Some(OK_OR_NIL | "previous")))
+            .cloned(),
         results: results.of_writes(renaming),
         ..BeyondPlain::default()
     };

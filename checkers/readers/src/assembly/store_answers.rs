@@ -12,6 +12,7 @@ use crate::formats::detail::{Detail, IF_VALUE, RESULT, map_of, returns_data, tru
 use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
 use crate::renaming::Renaming;
 use crate::survey::Survey;
+use crate::words::says_ok;
 
 /// The answer of a write: its bare result, and its named parts.
 struct Answer<'a> {
@@ -169,6 +170,10 @@ fn written(operation: Operation<'_>) -> &Value {
     }
 }
 
+fn new_value(cas: Operation<'_>) -> &Value {
+    cas.argument().as_pair().map_or(written(cas), |(_, new)| new)
+}
+
 impl<'a> Answer<'a> {
     fn of(operation: Operation<'a>, ambiguous: &FxHashSet<&Value>) -> Answer<'a> {
         let whole = operation.result();
@@ -202,7 +207,9 @@ impl<'a> Answer<'a> {
     }
 
     fn is_bare_success(&self) -> bool {
-        self.parts.is_empty() && self.result.is_none_or(is_acknowledgement)
+        let tells_more =
+            |name: &Value| matches!(name, Value::Text(name) if matches!(&**name, "existed" | "previous" | "applied"));
+        !self.parts.iter().any(|(name, _)| tells_more(name)) && self.result.is_none_or(is_acknowledgement)
     }
 
     /// The position of the part `previous`, if the write was not applied.
@@ -230,12 +237,16 @@ impl<'a> Answer<'a> {
     ) -> Value {
         let is_missing = |value: &Value| is_zero(value) && !ambiguous.contains(value);
         let is_refused = self.parts.contains(&(Value::text("applied"), Value::Bool(false)));
+        let is_stated = |result: &Value| self.is_explicit || result != operation.argument();
         let mut add = |name: &str, value: Value| self.parts.push((Value::text(name), value));
         match (meaning, self.result) {
-            (Some(name @ ("applied" | "existed")), Some(result)) => {
-                truth_in(result).into_iter().for_each(|truth| add(name, Value::Bool(truth)))
-            }
-            (Some(OK_OR_NIL), Some(result)) => add("applied", Value::Bool(!is_zero(result))),
+            (Some(name @ ("applied" | "existed")), Some(result)) => match truth_in(result) {
+                Some(truth) => add(name, Value::Bool(truth)),
+                None if is_acknowledgement(result) || !is_stated(result) => {}
+                // The model refuses it.
+                None => add(name, result.clone()),
+            },
+            (Some(OK_OR_NIL), Some(result)) => add("applied", Value::Bool(is_stated(result) && !is_zero(result))),
             (_, Some(result)) if is_refused && is_missing(result) => {}
             (_, Some(result @ Value::Bool(false)))
                 if is_missing(result) && !matches!(function, StoreFunction::Delete | StoreFunction::Swap) =>
@@ -248,6 +259,9 @@ impl<'a> Answer<'a> {
                 match (name, function, expected_value(operation.argument())) {
                     ("previous", StoreFunction::PutIfAbsent, _) => add("applied", Value::Bool(is_missing(result))),
                     ("previous", StoreFunction::Cas, Some(expected)) => add("applied", Value::Bool(expected == result)),
+                    ("value", StoreFunction::Cas, _) if !is_refused && result != new_value(operation) => {
+                        add("applied", Value::Bool(false))
+                    }
                     _ => {}
                 }
                 add(name, result.clone());
@@ -280,14 +294,14 @@ fn meaning<'a>(
     let function = StoreFunction::named(name)?;
     let all = |holds: &dyn Fn(&Returned<'_>) -> bool| results.iter().all(holds);
     let is_echo = |one: &Returned<'_>| one.is_echo && !(one.is_explicit && returns_data(function));
-    let are_empty = all(&|one| is_echo(one) || is_acknowledgement(one.value) || *one.value == Value::Bool(false));
+    let are_empty = all(&|one| {
+        is_echo(one) || is_acknowledgement(one.value) || says_ok(one.value) || *one.value == Value::Bool(false)
+    });
     let are_truths = all(&|one| {
         one.is_echo && !one.is_explicit || matches!(one.value, Value::Nil | Value::Bool(_) | Value::Int(0 | 1))
     });
     let has_nil = results.iter().any(|one| one.is_explicit && is_zero(one.value) && is_acknowledgement(one.value));
-    let has_ok = results
-        .iter()
-        .any(|one| !one.is_echo && matches!(one.value, Value::Text(text) if text.eq_ignore_ascii_case("ok")));
+    let has_ok = results.iter().any(|one| !one.is_echo && says_ok(one.value));
 
     let (assumed, others): (_, &[_]) = match function {
         Swap => return (!all(&is_echo)).then_some("previous"),
@@ -305,18 +319,22 @@ fn meaning<'a>(
     };
 
     let finding = format!("the result of {name} was taken as `{assumed}`");
-    let question = OpenQuestion::new(finding, &format!("{name}:result"), assumed, others);
-    let is_unlikely = assumed == "previous" && are_unwritten_words(results, history);
-    survey.ask(0, if is_unlikely { question.at_stake(Stake::None, Stake::Open) } else { question });
+    let mut question = OpenQuestion::new(finding, &format!("{name}:result"), assumed, others);
+    if assumed == "previous" && are_unwritten_words(results, history) {
+        question.finding += ", but its words may be outcomes, to be renamed to ok or fail";
+        question.for_invalid = Stake::Open;
+    }
+    survey.ask(0, question);
     Some(assumed)
 }
 
 /// True for results such as `STORED` and `NOT_STORED`, which are more likely outcomes than values.
 fn are_unwritten_words(results: &[Returned<'_>], history: &History) -> bool {
-    if !results.iter().all(|one| matches!(one.value, Value::Text(word) if !word.is_empty())) {
+    let stated = results.iter().filter(|one| (one.is_explicit || !one.is_echo) && !is_zero(one.value));
+    if !stated.clone().all(|one| matches!(one.value, Value::Text(_))) {
         return false;
     }
 
-    let words: FxHashSet<&Value> = results.iter().map(|one| one.value).collect();
+    let words: FxHashSet<&Value> = stated.map(|one| one.value).collect();
     words.len() > 1 && !history.operations().any(|one| words.contains(written(one)))
 }

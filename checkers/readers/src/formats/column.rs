@@ -38,13 +38,15 @@ pub(crate) fn is_lookup(function: &str) -> bool {
 
 /// Reads Python's `True` and a spreadsheet's `TRUE` in the result of a function that answers yes or no.
 pub(crate) fn with_truth_read(function: &str, result: Value) -> Value {
+    use StoreFunction::{Cas, Delete, Exists, PutIfAbsent};
     let truth = match &result {
         Value::Text(word) if matches!(&**word, "True" | "TRUE") => true,
         Value::Text(word) if matches!(&**word, "False" | "FALSE") => false,
         _ => return result,
     };
 
-    let is_yes_or_no = matches!(function, "exists" | "add" | "contains" | "acquire" | "lock" | "release" | "unlock");
+    let is_yes_or_no = matches!(StoreFunction::named(function), Some(Cas | Delete | Exists | PutIfAbsent))
+        || matches!(function, "add" | "contains" | "acquire" | "lock" | "release" | "unlock");
     if is_yes_or_no { Value::Bool(truth) } else { result }
 }
 

@@ -71,8 +71,11 @@ impl Ending<'_> {
             _ if renaming.outcome(status).is_some() => {}
             false => statuses.add_code(status, at),
             true if is_lookup(self.function) => statuses.add_flag(name, status, Flagged::Lookup { has_value }, at),
+            true if StoreFunction::named(self.function) == Some(Delete) => {
+                statuses.add_flag(name, status, Flagged::Delete, at)
+            }
             // The false of these is an answer, too.
-            true if matches!(StoreFunction::named(self.function), Some(Cas | Delete | PutIfAbsent)) => {}
+            true if matches!(StoreFunction::named(self.function), Some(Cas | PutIfAbsent)) => {}
             true => statuses.add_flag(name, status, Flagged::Other, at),
         }
     }
@@ -116,11 +119,12 @@ impl Ending<'_> {
 }
 
 fn cause(error: &str, renaming: &Renaming) -> Option<Answer> {
+    let mentions_absence = || ["notfound", "nosuchkey", "notexist"].iter().any(|words| plain(error).contains(words));
     match Answer::named(error) {
         _ if let Some(new) = renaming.error(error) => Answer::named(new),
         Some(Answer::NotFound) => Some(Answer::NotFound),
         // The word for a timeout may be a part of the key.
-        _ if is_no_answer(error) && !plain(error).ends_with("notfound") => Some(Answer::Unknown),
+        _ if is_no_answer(error) && !mentions_absence() => Some(Answer::Unknown),
         _ if ["true", "error", "fail", "failed", "failure"].contains(&&*plain(error)) => None,
         named => named,
     }

@@ -143,6 +143,7 @@ impl Batch {
         let mut ended = Ended { function: name, stated, is_end, answer: None, at };
         let value = self.value_of_event(fields, &ended, &mut rest)?.or(value);
         ended.answer = self.answer(fields, &ended, value.as_ref(), tally)?;
+        self.note_result(fields, &ended)?;
         let event_type = ended.event_type();
 
         let familiar = self.sort_unknown(fields, id, event_type, &mut rest);

@@ -51,7 +51,11 @@ impl Survey {
                 }
                 Some(sign) => Some(field.open(&sign)),
                 None if field.standing == Standing::OfJepsen => None,
-                None => field.as_outcome().or_else(|| field.as_time()).or_else(|| field.as_key()),
+                None => field
+                    .as_outcome()
+                    .or_else(|| field.as_error())
+                    .or_else(|| field.as_time())
+                    .or_else(|| field.as_key()),
             };
             questions.extend(question.map(|question| (field.at, question)));
         }
@@ -76,10 +80,9 @@ impl UnusedField {
             return self.question(sign, &["error"]).at_stake(Stake::Open, Stake::Tried);
         }
 
-        // It may have the answers of reads that seem to have none.
-        let is_of_empty_reads = self.samples.iter().all(|one| one.is_of_get() && one.value.is_empty());
-        if is_descriptive(&self.name) && self.standing != Standing::OfJepsen && is_of_empty_reads {
-            return self.question(sign, &["result"]).at_stake(Stake::Open, Stake::Tried);
+        if is_descriptive(&self.name) && self.standing != Standing::OfJepsen && self.may_answer_reads() {
+            let for_invalid = if self.repeats_values() { Stake::Open } else { Stake::Tried };
+            return self.question(sign, &["result"]).at_stake(Stake::Open, for_invalid);
         }
 
         // Nothing that an operation without an answer has can explain a violation.
@@ -96,6 +99,12 @@ impl UnusedField {
             };
         let others = self.as_key().map(|question| question.others).unwrap_or_default();
         self.question(sign, &others).at_stake(Stake::Open, for_invalid)
+    }
+
+    /// True if it occurs in reads, and those seem to have no answer.
+    fn may_answer_reads(&self) -> bool {
+        let mut reads = self.samples.iter().filter(|one| one.is_of_get()).peekable();
+        reads.peek().is_some() && reads.all(|one| one.value.is_empty())
     }
 
     fn varies(&self) -> bool {
@@ -310,6 +319,12 @@ impl UnusedField {
         let question = self.question("it looks like an outcome", &["status", "success", "error"]);
         let for_invalid = if has_negation { Stake::Open } else { Stake::Tried };
         (self.may_be_outcome && fits || has_negation).then(|| question.at_stake(Stake::Open, for_invalid))
+    }
+
+    /// A text that every record has may still show that a failure was only a timeout.
+    fn as_error(&self) -> Option<OpenQuestion> {
+        let fits = self.samples.iter().any(|one| one.has_failed && is_no_answer(&one.content));
+        fits.then(|| self.question("it says that a failed operation got no answer", &["error"]))
     }
 
     /// The times of one process never decrease.

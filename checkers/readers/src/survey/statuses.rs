@@ -7,16 +7,17 @@
 //! ```
 
 use shakedown_history::Value;
-use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
+use shakedown_history::internal::{is_acknowledgement, is_zero};
 
 use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
-use crate::words::truth_of;
+use crate::words::{says_ok, truth_of};
 
 /// The operation that a flag such as `ok` or `success` stands in.
 #[derive(Clone, Copy)]
 pub(crate) enum Flagged {
     Lookup { has_value: bool },
+    Delete,
     Other,
 }
 
@@ -24,7 +25,7 @@ pub(crate) enum Flagged {
 pub(crate) struct Statuses {
     first_zero: Option<usize>,
     has_http: bool,
-    /// The first lookup that says false without an error, with its word.
+    /// The first lookup or delete that says false without an error, with its word.
     first_miss: Option<(usize, String)>,
     /// True if some record shows that the flag does not say whether something was found.
     is_flag_outcome: bool,
@@ -44,25 +45,24 @@ impl Statuses {
 
     pub fn add_flag(&mut self, name: &str, word: &str, operation: Flagged, at: usize) {
         match (operation, truth_of(word)) {
-            (Flagged::Lookup { .. }, Some(false)) => _ = self.first_miss.get_or_insert_with(|| (at, word.to_owned())),
+            (Flagged::Lookup { .. } | Flagged::Delete, Some(false)) => {
+                _ = self.first_miss.get_or_insert_with(|| (at, word.to_owned()))
+            }
             (Flagged::Lookup { has_value }, Some(true)) => self.is_flag_outcome |= !has_value,
             (Flagged::Other, Some(truth)) => self.is_flag_outcome |= !truth || !name.eq_ignore_ascii_case("ok"),
-            (_, None) => {}
+            (Flagged::Delete, Some(true)) | (_, None) => {}
         }
     }
 
-    /// Adds the result of a successful operation. The model `store` looks at those itself.
+    /// Adds the result of a successful put. The model `store` looks at those itself.
     pub fn add_result(&mut self, function: &str, result: &Value, at: usize, renaming: &Renaming) {
-        let is_plain_put =
-            renaming.target == Target::Plain && StoreFunction::named(function) == Some(StoreFunction::Put);
-        if !is_plain_put || !is_acknowledgement(result) || renaming.within(function, "result").is_some() {
+        if renaming.target != Target::Plain || renaming.within(function, "result").is_some() {
             return;
         }
 
-        if is_zero(result) {
+        self.has_ok |= says_ok(result);
+        if is_zero(result) && is_acknowledgement(result) {
             self.first_empty.get_or_insert_with(|| (at, function.to_owned()));
-        } else {
-            self.has_ok |= matches!(result, Value::Text(_));
         }
     }
 
@@ -89,7 +89,7 @@ impl Statuses {
         if let Some((line, word)) = &self.first_miss
             && !self.is_flag_outcome
         {
-            let finding = format!("`{word}` was taken to say that a read failed, but it may have found nothing");
+            let finding = format!("`{word}` was taken to say that an operation failed, but it may have found nothing");
             let question = OpenQuestion::new(finding, word, "fail", &["not-found"]);
             questions.push((*line, question.at_stake(Stake::Tried, Stake::None)));
         }

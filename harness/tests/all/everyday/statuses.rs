@@ -64,13 +64,64 @@ fn a_set_answers_in_the_words_of_python() {
 }
 
 #[test]
+fn a_set_removes_an_element_only_once() {
+    let history = |second| {
+        format!("add value=1 >; remove value=1 > result=True; remove value=1 > result={second}; read > result=[]")
+    };
+    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["invalid", "invalid", "invalid", "refused"]);
+    assert_eq!(in_layouts(&history("False"), &["--model", "set"]), ["valid"; 4]);
+}
+
+#[test]
+fn the_truth_values_of_python_are_judged_like_those_of_json() {
+    for history in [
+        "put value=1 >; delete > result=True; delete > result=True; delete > result=False",
+        "put value=1 >; delete > result=False; get > result=1",
+        "put value=1 >; cas old=2 new=3 > result=False; get > result=1",
+        "setnx value=1 > result=True; setnx value=2 > result=False; get > result=1",
+    ] {
+        assert_eq!(in_layouts(history, &[]), in_layouts(&history.to_lowercase(), &[]), "{history}");
+    }
+}
+
+#[test]
+fn the_words_of_a_result_can_be_renamed_to_outcomes() {
+    let history = |read| format!("put value=a > result=STORED; put value=b > result=NOT_STORED; get > result={read}");
+    let outcomes = ["--rename", "STORED=ok,NOT_STORED=fail"];
+    assert_eq!(in_layouts(&history("a"), &outcomes), ["valid"; 4]);
+    assert_eq!(in_layouts(&history("b"), &outcomes), ["invalid"; 4]);
+    assert_eq!(in_layouts(&history("b"), &["--rename", "put:result=applied"]), ["refused"; 4]);
+}
+
+#[test]
+fn a_meaning_that_cannot_be_tried_rules_out_a_pass() {
+    let history = "write value=a > result=OK; write value=b > result=null; read > result=b";
+    assert_eq!(in_layouts(history, &["--consistency", "sequential"]), ["refused"; 4]);
+}
+
+#[test]
+fn retries_pass_even_if_only_writes_need_them() {
+    let history = "put value=a > num_retries=1; get > result=a num_retries=0;".repeat(9);
+    assert_eq!(in_layouts(&history, &[])[1..], ["valid"; 3]);
+}
+
+#[test]
 fn an_answer_with_two_meanings_is_a_question() {
     for history in [
         "put value=a > result=OK; put value=b > result=null; get > result=b",
         "put value=a > result=OK; put value=b > result=null; get > result=a",
         "put value=a > result=STORED; put value=b > result=NOT_STORED; get > result=a",
         "put value=a >; get > result=a; get > error=key:session-timeout:not-found",
+        "put value=a >; get > result=a; get > error=not-found:session-timeout",
+        "put value=a > ok=true; get > result=a ok=true; delete > ok=true; delete > ok=true; delete > ok=false",
         "put value=a >; get > msg=a",
+        "put value=a > msg=stored; get > msg=a",
+        "put value=a > ok=true msg=done; put value=b > ok=false msg=timeout; get > result=b ok=true msg=done",
+        "put value=a > result=true; put value=b > result=null; get > result=b",
+        "put value=a > result=True; put value=b > result=null; get > result=b",
+        "put value=4 >; cas old=4 new=2 > result=2; cas old=4 new=3 > result=2; get > result=2",
+        "delete > status=404; put value=a > status=200 revision=1; delete > status=200 revision=2; \
+         delete > status=200 revision=3",
         "put value=a >; get > value=a; delete > result=0",
     ] {
         assert_eq!(in_layouts(history, &[]), ["refused"; 4], "{history}");

@@ -17,7 +17,7 @@ use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
 use crate::records::outcome::is_error;
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Context, Standing, Survey, Texts};
-use crate::words::{Answer, plain};
+use crate::words::{Answer, plain, says_ok};
 
 pub(super) struct Operation {
     pub key: Option<Value>,
@@ -247,7 +247,7 @@ impl Reading<'_> {
             return;
         }
         // Redis answers OK, or nothing if a condition did not hold.
-        if self.is_store() && !has_result(&self.function.name) && word.eq_ignore_ascii_case("ok") {
+        if self.is_store() && !has_result(&self.function.name) && says_ok(&self.parts[at].value) {
             return;
         }
 
@@ -323,10 +323,10 @@ impl Reading<'_> {
 
     /// An operation whose plain form returns nothing.
     fn write(&mut self, listed: Option<Value>) -> (Value, Value, Answer) {
-        let stated = self.peek(Role::Of(Column::Result)).map(|part| part.value.clone());
+        let stated = self.peek(Role::Of(Column::Result)).map(|part| part.value.clone()).unwrap_or_default();
         let mut answer = self.answer();
-        if let (Some(result), Answer::Ok) = (stated, answer) {
-            self.survey.statuses.add_result(&self.function.name, &result, self.record.line as usize, self.renaming);
+        if answer == Answer::Ok && self.is(StoreFunction::Put) {
+            self.survey.statuses.add_result(&self.function.name, &stated, self.record.line as usize, self.renaming);
         }
 
         let argument = self.written(listed);

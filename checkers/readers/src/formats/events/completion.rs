@@ -12,10 +12,10 @@ use crate::formats::event_rest::Rest;
 use crate::formats::event_type;
 use crate::problem::Problem;
 use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
-use crate::records::{self, Fields, Found, Named, Tally};
+use crate::records::{self, Cell, Fields, Found, Named, Tally};
 use crate::renaming::Target;
 use crate::survey::Survey;
-use crate::words::{Answer, is_no_answer};
+use crate::words::{Answer, is_no_answer, truth_of};
 
 /// The type of an event, and how its operation ended.
 pub(super) struct Ended<'a> {
@@ -63,7 +63,8 @@ impl Batch {
         rest: &mut Rest<'r>,
     ) -> Result<Option<Value>, Problem> {
         let argument = best(fields, Column::Value);
-        let Some(result) = best(fields, Column::Result).filter(|_| ended.stated != EventType::Invoke) else {
+        let is_result = |found: &&Found<'_, Field>| ended.stated != EventType::Invoke && !self.is_outcome(found, ended);
+        let Some(result) = best(fields, Column::Result).filter(is_result) else {
             return argument.map(|found| self.value(found)).transpose();
         };
         let function = StoreFunction::named(ended.function);
@@ -72,12 +73,13 @@ impl Batch {
         let is_of_store = function.is_some() && !is_read && self.renaming.target == Target::Store;
         let is_data = function.is_some_and(returns_data);
         let returned = with_truth_read(ended.function, self.value(result)?);
-        if ended.stated == EventType::Ok && error_in(fields).is_none() {
-            self.survey.statuses.add_result(ended.function, &returned, ended.at, &self.renaming);
-        }
 
-        let spare =
-            || Named { name: RESULT.name().into(), old: Some(result.name().into()), cell: result.cell().clone() };
+        let cell = match returned {
+            Value::Bool(true) => &Cell::Json("true"),
+            Value::Bool(false) => &Cell::Json("false"),
+            _ => result.cell(),
+        };
+        let spare = || Named { name: RESULT.name().into(), old: Some(result.name().into()), cell: cell.clone() };
 
         let Some(argument) = argument.filter(|found| !found.text.is_empty()) else {
             let is_simple = matches!(returned, Value::Int(_) | Value::Text(_)) && !is_acknowledgement(&returned);
@@ -87,13 +89,13 @@ impl Batch {
             return Ok(Some(returned));
         };
 
-        if ended.function == "add"
+        if matches!(ended.function, "add" | "remove")
             && !is_of_store
             && matches!(returned, Value::Bool(_))
             && !argument.text.starts_with('[')
-            && self.judges_truth_of_add(ended.at)
         {
-            return Ok(Some(returned));
+            let answer = self.answer_of_set(returned, ended);
+            return answer.map_or_else(|| self.value(argument), Ok).map(Some);
         }
 
         let is_echo = result.text == argument.text && !is_data;
@@ -112,14 +114,41 @@ impl Batch {
         self.value(argument).map(Some)
     }
 
-    /// A set answers whether the element was new, but `true` may also be a mere acknowledgement.
-    fn judges_truth_of_add(&mut self, at: usize) -> bool {
-        let new = self.renaming.within("add", RESULT.name());
-        if new.is_none() {
-            let finding = "the result of add was taken to say whether the element was new".to_owned();
-            self.survey.ask(at, OpenQuestion::new(finding, "add:result", APPLIED.name(), &[IGNORED]));
+    /// True if the user has translated the result of a write into an outcome: `STORED=ok`.
+    fn is_outcome(&self, result: &Found<'_, Field>, ended: &Ended<'_>) -> bool {
+        self.renaming.outcome(&result.text).is_some()
+            && result.text.starts_with(char::is_alphabetic)
+            && truth_of(&result.text).is_none()
+            && !has_result(ended.function)
+    }
+
+    /// A set answers whether it changed, but `true` may also be a mere acknowledgement. Asks, unless the user has said.
+    fn answer_of_set(&mut self, truth: Value, ended: &Ended<'_>) -> Option<Value> {
+        let subject = format!("{}:result", ended.function);
+        match self.renaming.new_name(&subject) {
+            Some(IGNORED) => {
+                self.survey.dismiss(&subject, ended.at);
+                return None;
+            }
+            Some(_) => {}
+            None => {
+                let finding = format!("the result of {} was taken to say whether it changed the set", ended.function);
+                self.survey.ask(ended.at, OpenQuestion::new(finding, &subject, APPLIED.name(), &[IGNORED]));
+            }
         }
-        new != Some(IGNORED)
+        Some(truth)
+    }
+
+    /// Passes the result of a successful put to the survey.
+    pub(super) fn note_result(&mut self, fields: &Fields<'_, Field>, ended: &Ended<'_>) -> Result<(), Problem> {
+        if ended.event_type() == EventType::Ok
+            && let Some(found) = best(fields, Column::Result)
+            && StoreFunction::named(ended.function) == Some(StoreFunction::Put)
+        {
+            let result = self.value(found)?;
+            self.survey.statuses.add_result(ended.function, &result, ended.at, &self.renaming);
+        }
+        Ok(())
     }
 
     /// The outcome, if other fields say more than the type of the event.
@@ -132,7 +161,8 @@ impl Batch {
     ) -> Result<Option<Answer>, Problem> {
         let Ended { function, stated, is_end, at, .. } = *ended;
         let has_value = value.is_some();
-        let has_status = fields.has(Field::Status) || fields.has(Of(Column::Success));
+        let outcome = best(fields, Column::Result).filter(|found| self.is_outcome(found, ended));
+        let has_status = outcome.is_some() || fields.has(Field::Status) || fields.has(Of(Column::Success));
         if matches!(stated, EventType::Invoke | EventType::Info)
             || has_value && !has_status && !fields.has(Of(Column::Error))
         {
@@ -149,8 +179,8 @@ impl Batch {
         let error = error.map(|found| &*found.text);
         let plain = Ending { function, status: (stated == EventType::Fail).then_some("fail"), is_truth: false, error };
         let mut worst = None;
-        for found in fields.all(Field::Status).chain(fields.all(Of(Column::Success))) {
-            let ending = Ending { status: Some(&found.text), is_truth: found.field != Field::Status, ..plain };
+        for found in fields.all(Field::Status).chain(fields.all(Of(Column::Success))).chain(outcome) {
+            let ending = Ending { status: Some(&found.text), is_truth: found.field == Of(Column::Success), ..plain };
             if is_end || stated == EventType::Ok && !ending.is_truth {
                 let has_value = value.is_some_and(|value| *value != Value::Nil);
                 ending.note(found.name(), has_value, at, &self.renaming, &mut self.survey.statuses);

@@ -91,6 +91,10 @@ impl Check<'_> {
                 drop(read);
                 return Check { request, ..self }.under_fitting_model(read_again(request.reader()), again, questions);
             }
+            if let Some(function) = &account.beyond_plain().telling_nil {
+                let problem = "is judged only for the model store, and only for linearizability";
+                return Err(CliError(format!("{}: the renamed result of {function} {problem}", self.file.display())));
+            }
             questions.extend_from_slice(account.questions());
         }
 

@@ -45,7 +45,12 @@ impl<'q> Settlement<'q> {
 
         let change = |question: &OpenQuestion| {
             question.others.iter().find_map(|new| {
-                let other = trial(&[pair(question, new)]).filter(|other| *other != status)?;
+                let other = trial(&[pair(question, new)]);
+                if other.is_none() && status == Status::Held && is_about_result(question) {
+                    return Some(format!("{}; as `{new}`, it cannot be judged here", question.finding));
+                }
+
+                let other = other.filter(|other| *other != status)?;
                 Some(format!(
                     "{}; it reads as {} with {}",
                     question.finding,
@@ -126,7 +131,11 @@ fn stake(question: &OpenQuestion, status: Status) -> Stake {
 
 /// False for a field that was ignored, such as the name of a host.
 fn is_about_answer(question: &OpenQuestion) -> bool {
-    question.assumed != "ignored" || question.subject.ends_with(":result")
+    question.assumed != "ignored" || is_about_result(question)
+}
+
+fn is_about_result(question: &OpenQuestion) -> bool {
+    question.subject.ends_with(":result")
 }
 
 fn pair(question: &OpenQuestion, new: &str) -> (String, String) {
