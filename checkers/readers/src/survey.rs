@@ -115,8 +115,7 @@ struct Sample {
     process: String,
     key: String,
     value: String,
-    is_invocation: bool,
-    has_failed: bool,
+    event_type: EventType,
 }
 
 fn shortened(text: &str) -> &str {
@@ -277,8 +276,7 @@ impl Sample {
             process: shortened(&process).to_owned(),
             key: shortened(&key).to_owned(),
             value: shortened(&value).to_owned(),
-            is_invocation: record.event_type == EventType::Invoke,
-            has_failed: record.event_type == EventType::Fail,
+            event_type: record.event_type,
         }
     }
 }

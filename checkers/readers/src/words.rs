@@ -103,6 +103,11 @@ pub(crate) fn is_no_answer(error: &str) -> bool {
     error.ends_with("EOF") || has_word_beginning(error, SIGNS)
 }
 
+/// True for an error that may be about a missing key. `ENOTFOUND` is about a host.
+pub(crate) fn mentions_absence(error: &str) -> bool {
+    has_word_beginning(error, "notfound nosuchkey notexist") && !error.contains("ENOTFOUND")
+}
+
 /// True if the text goes on with one of these beginnings at the start of a word. Separators and case do not matter.
 fn has_word_beginning(text: &str, beginnings: &str) -> bool {
     let before = std::iter::once(' ').chain(text.chars());

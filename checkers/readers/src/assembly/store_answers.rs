@@ -28,6 +28,10 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
     let ambiguous: FxHashSet<&Value> = history.operations().map(written).filter(is_ambiguous).collect();
     let is_answered_write = |one: &Operation<'_>| one.outcome() == Outcome::Ok && !has_result(one.function());
 
+    // Where conditions are recorded, a write without one cannot have been refused.
+    let conditional: BTreeSet<&str> = history.operations().filter(is_conditional).map(|one| one.function()).collect();
+    let may_be_refused = |one: &Operation<'_>| !conditional.contains(one.function()) || is_conditional(one);
+
     let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     let mut refusals_show_value = false;
     let mut existences: BTreeMap<&str, BTreeSet<Option<bool>>> = BTreeMap::new();
@@ -40,6 +44,7 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
             value,
             is_echo,
             is_explicit,
+            is_conditional: is_conditional(&operation),
         }));
     }
     let meanings: BTreeMap<&str, _> = results
@@ -58,7 +63,9 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
                 if existences.contains_key(operation.function()) && answer.is_bare_success() {
                     answer.parts.push((Value::text("existed"), Value::Bool(true)));
                 }
-                answer.of_write(operation, function, meanings[operation.function()], &ambiguous)
+                let meaning =
+                    meanings[operation.function()].filter(|one| *one != OK_OR_NIL || may_be_refused(&operation));
+                answer.of_write(operation, function, meaning, &ambiguous)
             }
             Some(StoreFunction::Get) => Answer::of(operation, &ambiguous).of_read(),
             _ => operation.result().clone(),
@@ -101,6 +108,10 @@ fn has_conditions(fields: &[(Value, Value)]) -> bool {
     let has_value = names().any(|name| matches!(name, "value" | "Value" | "new"));
     names()
         .any(|name| (has_value || name.starts_with("if")) && matches!(Detail::named(name), Some(Detail::Condition(_))))
+}
+
+fn is_conditional(operation: &Operation<'_>) -> bool {
+    matches!(operation.argument(), Value::Map(fields) if has_conditions(fields))
 }
 
 /// True if a write has conditions in its argument, or a read has parts in its answer although no document is written.
@@ -275,6 +286,7 @@ impl<'a> Answer<'a> {
 struct Returned<'a> {
     value: &'a Value,
     is_echo: bool,
+    is_conditional: bool,
     is_explicit: bool,
 }
 
@@ -286,7 +298,7 @@ fn meaning<'a>(
     renaming: &'a Renaming,
     survey: &mut Survey,
 ) -> Option<&'a str> {
-    use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, PutIfAbsent, Swap};
+    use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, Put, PutIfAbsent, Swap};
     if let Some(new) = renaming.within(name, "result") {
         return (new != IGNORED).then(|| Detail::named(new).map_or(new, |detail| detail.name()));
     }
@@ -323,6 +335,10 @@ fn meaning<'a>(
     if assumed == "previous" && are_unwritten_words(results, history) {
         question.finding += ", but its words may be outcomes, to be renamed to ok or fail";
         question.for_invalid = Stake::Open;
+    }
+    // Taking a plain put as refused would hide its loss.
+    if assumed == OK_OR_NIL && function == Put && all(&|one| !one.is_conditional) {
+        question.for_valid = Stake::Tried;
     }
     survey.ask(0, question);
     Some(assumed)

@@ -9,7 +9,7 @@ use super::column::{has_result, is_lookup};
 use crate::question::{OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Flagged, Statuses};
-use crate::words::{Answer, is_no_answer, plain, truth_of};
+use crate::words::{Answer, is_no_answer, mentions_absence, plain, truth_of};
 
 pub(crate) const EXPECTED: &str =
     "an outcome: ok, fail, info, not-found or not-applied, to which --rename translates other words";
@@ -48,7 +48,7 @@ impl Ending<'_> {
             stated == Answer::Ok
                 || word.is_some_and(|word| ["false", "failed", "failure", "error"].contains(&&*plain(word)))
         };
-        let (answer, word) = match self.error.map(|error| (error, cause(error, renaming))) {
+        let (answer, word) = match self.error.map(|error| (error, cause(error, self.function, renaming))) {
             Some((error, None)) if is_vague() => return Some((Answer::Unknown, Some(unexplained(error)))),
             Some((error, Some(cause))) if is_vague() => {
                 (cause, Some(error).filter(|_| renaming.error(error).is_none()))
@@ -118,13 +118,13 @@ impl Ending<'_> {
     }
 }
 
-fn cause(error: &str, renaming: &Renaming) -> Option<Answer> {
-    let mentions_absence = || ["notfound", "nosuchkey", "notexist"].iter().any(|words| plain(error).contains(words));
+fn cause(error: &str, function: &str, renaming: &Renaming) -> Option<Answer> {
+    let may_miss_key = || StoreFunction::named(function) != Some(StoreFunction::Put) && mentions_absence(error);
     match Answer::named(error) {
         _ if let Some(new) = renaming.error(error) => Answer::named(new),
         Some(Answer::NotFound) => Some(Answer::NotFound),
         // The word for a timeout may be a part of the key.
-        _ if is_no_answer(error) && !mentions_absence() => Some(Answer::Unknown),
+        _ if is_no_answer(error) && !may_miss_key() => Some(Answer::Unknown),
         _ if ["true", "error", "fail", "failed", "failure"].contains(&&*plain(error)) => None,
         named => named,
     }

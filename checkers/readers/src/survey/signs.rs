@@ -64,6 +64,10 @@ impl Survey {
 }
 
 impl Sample {
+    fn is_invocation(&self) -> bool {
+        self.event_type == EventType::Invoke
+    }
+
     fn is_of_get(&self) -> bool {
         StoreFunction::named(&self.function) == Some(StoreFunction::Get)
     }
@@ -121,7 +125,7 @@ impl UnusedField {
 
     /// True if the first of each pair decides the second, in all completions, and some first occurs twice.
     fn decides<'a, A: Ord, B: PartialEq + Copy>(&'a self, pair: impl Fn(&'a Sample) -> Option<(A, B)>) -> bool {
-        let mut pairs = self.samples.iter().filter(|sample| !sample.is_invocation).filter_map(&pair);
+        let mut pairs = self.samples.iter().filter(|sample| !sample.is_invocation()).filter_map(&pair);
         let count = pairs.clone().count();
         let mut known = BTreeMap::new();
         pairs.all(|(first, second)| *known.entry(first).or_insert(second) == second) && known.len() < count
@@ -212,7 +216,7 @@ impl UnusedField {
 
     /// True if it numbers the operations from 0.
     fn is_serial(&self) -> bool {
-        let completions = || self.samples.iter().filter(|sample| !sample.is_invocation);
+        let completions = || self.samples.iter().filter(|sample| !sample.is_invocation());
         self.standing <= Standing::Beside
             && completions().count() > 3
             && (0_u32..).zip(completions()).all(|(nth, sample)| sample.content.parse() == Ok(nth))
@@ -220,7 +224,7 @@ impl UnusedField {
 
     /// True if it is the length of the value. Like the value, it is 0 for some functions.
     fn is_length(&self) -> bool {
-        let mut completions = self.samples.iter().filter(|sample| !sample.is_invocation);
+        let mut completions = self.samples.iter().filter(|sample| !sample.is_invocation());
         self.standing <= Standing::Beside
             && !self.has_truths()
             && completions.clone().count() > 8
@@ -271,7 +275,7 @@ impl UnusedField {
     /// True if several operations share a content, as they do with a key, and unlike with an id.
     fn forms_groups(&self) -> bool {
         let mut seen = BTreeSet::new();
-        self.varies() && !self.samples.iter().all(|sample| seen.insert((&sample.content, sample.is_invocation)))
+        self.varies() && !self.samples.iter().all(|sample| seen.insert((&sample.content, sample.is_invocation())))
     }
 
     fn as_argument(&self, functions: &Functions) -> Option<String> {
@@ -280,7 +284,7 @@ impl UnusedField {
             || (self.has_numbers() || self.contents.are_words()) && self.standing != Standing::InRequest;
         let sign = match self.standing {
             _ if is_descriptive(&self.name) => return None,
-            _ if !functions.have_answers && self.samples.first().is_some_and(|first| !first.is_invocation) => {
+            _ if !functions.have_answers && self.samples.first().is_some_and(|first| !first.is_invocation()) => {
                 "nothing else could make this history wrong"
             }
             Standing::InRequest if self.varies() && is_data => "it is a part of the request",
@@ -323,7 +327,10 @@ impl UnusedField {
 
     /// A text that every record has may still show that a failure was only a timeout.
     fn as_error(&self) -> Option<OpenQuestion> {
-        let fits = self.samples.iter().any(|one| one.has_failed && is_no_answer(&one.content));
+        let is_of_answer =
+            |text: &str| self.samples.iter().any(|one| one.event_type == EventType::Ok && one.content == text);
+        let mut failures = self.samples.iter().filter(|one| one.event_type == EventType::Fail);
+        let fits = failures.any(|one| !is_of_answer(&one.content) && is_no_answer(&one.content));
         fits.then(|| self.question("it says that a failed operation got no answer", &["error"]))
     }
 
@@ -338,7 +345,7 @@ impl UnusedField {
 
         let distinct = BTreeSet::from_iter(self.samples.iter().map(|sample| &sample.content)).len();
         let fits = self.may_be_time && grows && 2 * distinct > self.samples.len() + 1 && !is_descriptive(&self.name);
-        let name = if self.samples.iter().any(|sample| sample.is_invocation) { "time" } else { "end" };
+        let name = if self.samples.iter().any(|sample| sample.is_invocation()) { "time" } else { "end" };
         fits.then(|| self.question("it looks like a time", &[name]).at_stake(Stake::Tried, Stake::Noted))
     }
 

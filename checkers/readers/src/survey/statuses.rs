@@ -6,6 +6,8 @@
 //!   result=null   nothing, but among puts that answer OK a refusal, as in Redis
 //! ```
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use shakedown_history::Value;
 use shakedown_history::internal::{is_acknowledgement, is_zero};
 
@@ -29,9 +31,10 @@ pub(crate) struct Statuses {
     first_miss: Option<(usize, String)>,
     /// True if some record shows that the flag does not say whether something was found.
     is_flag_outcome: bool,
-    /// The first successful put with an empty result, and the name of its function.
-    first_empty: Option<(usize, String)>,
-    has_ok: bool,
+    /// For each name of a put, the first success with an empty result.
+    first_empty: BTreeMap<String, usize>,
+    /// The names of the puts that answer OK.
+    with_ok: BTreeSet<String>,
 }
 
 impl Statuses {
@@ -60,17 +63,21 @@ impl Statuses {
             return;
         }
 
-        self.has_ok |= says_ok(result);
-        if is_zero(result) && is_acknowledgement(result) {
-            self.first_empty.get_or_insert_with(|| (at, function.to_owned()));
+        if says_ok(result) && !self.with_ok.contains(function) {
+            self.with_ok.insert(function.to_owned());
+        }
+        if is_zero(result) && is_acknowledgement(result) && !self.first_empty.contains_key(function) {
+            self.first_empty.insert(function.to_owned(), at);
         }
     }
 
     pub(super) fn merge(&mut self, next: Statuses, line: &dyn Fn(usize) -> usize) {
         self.first_zero = self.first_zero.or_else(|| next.first_zero.map(line));
         self.first_miss = self.first_miss.take().or_else(|| next.first_miss.map(|(at, word)| (line(at), word)));
-        self.first_empty = self.first_empty.take().or_else(|| next.first_empty.map(|(at, name)| (line(at), name)));
-        self.has_ok |= next.has_ok;
+        for (function, at) in next.first_empty {
+            self.first_empty.entry(function).or_insert_with(|| line(at));
+        }
+        self.with_ok.extend(next.with_ok);
         self.has_http |= next.has_http;
         self.is_flag_outcome |= next.is_flag_outcome;
     }
@@ -94,9 +101,7 @@ impl Statuses {
             questions.push((*line, question.at_stake(Stake::Tried, Stake::None)));
         }
 
-        if let Some((line, function)) = &self.first_empty
-            && self.has_ok
-        {
+        for (function, line) in self.first_empty.iter().filter(|(function, _)| self.with_ok.contains(*function)) {
             let finding = format!("a {function} with an empty result was taken as applied, but others answer OK");
             let question = OpenQuestion::new(finding, &format!("{function}:result"), IGNORED, &[OK_OR_NIL]);
             questions.push((*line, question.at_stake(Stake::Tried, Stake::Tried)));

@@ -100,6 +100,18 @@ fn a_meaning_that_cannot_be_tried_rules_out_a_pass() {
 }
 
 #[test]
+fn beside_conditional_puts_a_plain_one_needs_no_result() {
+    for (applied, refused, plain) in [("true", "false", "result=null"), ("OK", "null", "")] {
+        let puts = format!(
+            "put value=a if_absent=true > result={applied}; put value=b if_absent=true > result={refused}; \
+             put value=c > {plain}"
+        );
+        assert_eq!(in_layouts(&format!("{puts}; get > result=c"), &[]), ["valid"; 4], "{puts}");
+        assert_eq!(in_layouts(&format!("{puts}; get > result=a"), &[]), ["invalid"; 4], "{puts}");
+    }
+}
+
+#[test]
 fn retries_pass_even_if_only_writes_need_them() {
     let history = "put value=a > num_retries=1; get > result=a num_retries=0;".repeat(9);
     assert_eq!(in_layouts(&history, &[])[1..], ["valid"; 3]);

@@ -325,11 +325,11 @@ impl Reading<'_> {
     fn write(&mut self, listed: Option<Value>) -> (Value, Value, Answer) {
         let stated = self.peek(Role::Of(Column::Result)).map(|part| part.value.clone()).unwrap_or_default();
         let mut answer = self.answer();
-        if answer == Answer::Ok && self.is(StoreFunction::Put) {
+        let argument = self.written(listed);
+        if answer == Answer::Ok && self.is(StoreFunction::Put) && stated != argument {
             self.survey.statuses.add_result(&self.function.name, &stated, self.record.line as usize, self.renaming);
         }
 
-        let argument = self.written(listed);
         let is_cas = self.is(StoreFunction::Cas);
 
         let applied =

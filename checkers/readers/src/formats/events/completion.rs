@@ -119,7 +119,9 @@ impl Batch {
         self.renaming.outcome(&result.text).is_some()
             && result.text.starts_with(char::is_alphabetic)
             && truth_of(&result.text).is_none()
+            && !result.text.eq_ignore_ascii_case("ok")
             && !has_result(ended.function)
+            && self.renaming.within(ended.function, RESULT.name()).is_none()
     }
 
     /// A set answers whether it changed, but `true` may also be a mere acknowledgement. Asks, unless the user has said.
@@ -144,6 +146,8 @@ impl Batch {
         if ended.event_type() == EventType::Ok
             && let Some(found) = best(fields, Column::Result)
             && StoreFunction::named(ended.function) == Some(StoreFunction::Put)
+            && best(fields, Column::Value)
+                .is_none_or(|argument| argument.text.is_empty() || argument.text != found.text)
         {
             let result = self.value(found)?;
             self.survey.statuses.add_result(ended.function, &result, ended.at, &self.renaming);
