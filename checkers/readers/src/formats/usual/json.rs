@@ -44,6 +44,32 @@ fn punctuation(cursor: &mut Cursor<'_>, sign: &str) -> bool {
     }
 }
 
+fn ends_plain_text(byte: &u8) -> bool {
+    matches!(byte, b'"' | b'\\' | 0..=0x1f)
+}
+
+/// The position of the first quote, backslash or control character. Tests eight bytes at once, as one word.
+#[inline(always)]
+fn plain_length(text: &[u8]) -> Option<usize> {
+    const fn each(byte: u8) -> u64 {
+        u64::from_le_bytes([byte; 8])
+    }
+    /// Sets the high bit of the first byte below the limit. Its borrow changes only later bytes.
+    const fn below(word: u64, limit: u8) -> u64 {
+        word.wrapping_sub(each(limit)) & !word & each(0x80)
+    }
+
+    let (words, tail) = text.as_chunks();
+    for (nth, bytes) in words.iter().enumerate() {
+        let word = u64::from_le_bytes(*bytes);
+        let ends = below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1) | below(word, b' ');
+        if ends != 0 {
+            return Some(8 * nth + ends.trailing_zeros() as usize / 8);
+        }
+    }
+    Some(8 * words.len() + tail.iter().position(ends_plain_text)?)
+}
+
 impl Grammar for Json {
     #[inline(always)]
     fn predictions(batch: &mut Batch) -> &mut Predictions {
@@ -77,7 +103,7 @@ impl Grammar for Json {
     #[inline(always)]
     fn name<'a>(cursor: &mut Cursor<'a>) -> Option<&'a str> {
         cursor.skip("\"").then_some(())?;
-        let length = cursor.rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..=0x1f))?;
+        let length = plain_length(cursor.rest)?;
         let name = cursor.take(length);
         cursor.skip("\"").then_some(name)
     }
@@ -183,6 +209,11 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn a_text_ends_where_a_search_of_single_bytes_ends(text in proptest::collection::vec(any::<u8>(), 0..30)) {
+            prop_assert_eq!(plain_length(&text), text.iter().position(ends_plain_text));
+        }
+
         #[test]
         fn plain_parser_agrees_with_the_reader_of_records((before, text) in similar_events()) {
             let (mut batch, mut serde_batch) = (Batch::default(), Batch::default());
