@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stages: [tests, lint, main manual browser cases, promises unsafe, long]
+        stages: [tests, lint, main manual browser cases, promises unsafe, servers, long]
     name: ${{ matrix.stages }}
     runs-on: ubuntu-latest
     timeout-minutes: 60

@@ -14,8 +14,8 @@ jobs:
         include:
           - { rust: 1.95.0, stages: trials clone }
           - { rust: 1.95.0, stages: platforms packages release }
-          - { rust: stable, stages: clone long }
-          - { rust: beta, stages: clone long }
+          - { rust: stable, stages: clone servers long }
+          - { rust: beta, stages: clone servers long }
     runs-on: ubuntu-latest
     timeout-minutes: 180
     env:
