@@ -26,4 +26,4 @@ pub use shakedown_readers::{
 };
 #[cfg(feature = "read")]
 #[doc(hidden)]
-pub use shakedown_readers::{OpenQuestion, RAW_CALL, Stake, Target};
+pub use shakedown_readers::{OpenQuestion, Pipe, RAW_CALL, Stake, Target};

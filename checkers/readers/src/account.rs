@@ -55,7 +55,7 @@ pub struct BeyondPlain {
     pub has_fields: bool,
     pub has_parts: bool,
     /// A function whose empty results the user has given a meaning. No plain model sees those.
-    pub telling_nil: Option<String>,
+    pub function_with_nil_answers: Option<String>,
     /// The fields that only have the name of a store's field, such as the `version` of a program.
     pub namesakes: Vec<String>,
     /// What is assumed if it is read as a store without being asked to.

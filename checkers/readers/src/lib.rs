@@ -47,5 +47,6 @@ pub use {
     account::BeyondPlain,
     formats::calls::RAW_CALL,
     question::{OpenQuestion, Stake},
+    reader::Pipe,
     renaming::Target,
 };

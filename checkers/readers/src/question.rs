@@ -42,6 +42,10 @@ pub(crate) const KEY_PART: &str = "key-part";
 pub(crate) const IGNORED: &str = "ignored";
 /// The meaning of a result that is nil if the write was not applied.
 pub(crate) const OK_OR_NIL: &str = "ok-or-nil";
+/// The meaning of a result that is the outcome of its write.
+pub(crate) const STATUS: &str = "status";
+/// Follows the name of a function in the subject for its results.
+const OF_RESULT: &str = ":result";
 
 impl OpenQuestion {
     /// A question about the strictest meaning: a pass stands, and a violation is tried with the others.
@@ -55,6 +59,20 @@ impl OpenQuestion {
             for_valid: Stake::None,
             for_invalid: Stake::Tried,
         }
+    }
+
+    pub(crate) fn of_result(
+        finding: String,
+        function: &str,
+        assumed: &'static str,
+        others: &[&'static str],
+    ) -> OpenQuestion {
+        OpenQuestion::new(finding, &format!("{function}{OF_RESULT}"), assumed, others)
+    }
+
+    /// True if the subject is what a function returns.
+    pub fn is_about_result(&self) -> bool {
+        self.subject.ends_with(OF_RESULT)
     }
 
     pub(crate) fn at_stake(self, for_valid: Stake, for_invalid: Stake) -> OpenQuestion {

@@ -16,10 +16,12 @@ mod growing;
 mod join;
 mod look;
 mod merge;
+mod pipe;
 mod read;
 mod turns;
 
 pub use growing::{follow_file, read_growing};
 pub use join::read_joined;
 pub use look::{Look, Next, SoFar};
+pub use pipe::Pipe;
 pub use read::{read, read_file, read_file_with, read_with};

@@ -8,6 +8,7 @@
 //! Readers ask for the new name wherever a word has a meaning: for fields, also nested ones such as `request.status`,
 //! and for functions, events and outcomes. Values are never changed.
 
+use crate::question::STATUS;
 use crate::words::Answer;
 
 /// The notation into which operations are translated.
@@ -70,6 +71,11 @@ impl Renaming {
     /// The new name that a field has only in one function: `put:result=previous`.
     pub(super) fn within(&self, function: &str, path: &str) -> Option<&str> {
         self.joined(function, ':', path)
+    }
+
+    /// The meaning that the user has given to the results of a function, unless they are its outcomes.
+    pub(super) fn of_result(&self, function: &str) -> Option<&str> {
+        self.within(function, "result").filter(|new| *new != STATUS)
     }
 
     fn joined(&self, first: &str, sign: char, second: &str) -> Option<&str> {

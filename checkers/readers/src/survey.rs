@@ -4,12 +4,15 @@
 mod contents;
 mod signs;
 mod statuses;
+mod write_results;
 
-use shakedown_history::EventType;
+use shakedown_history::{EventType, Value};
 
-use crate::question::OpenQuestion;
+use crate::question::{IGNORED, OpenQuestion};
+use crate::renaming::Renaming;
 use crate::words::is_same;
 use contents::Contents;
+use write_results::WriteResults;
 
 pub(crate) use signs::Functions;
 pub(crate) use statuses::{Flagged, Statuses};
@@ -78,6 +81,7 @@ pub(crate) struct Survey {
     fields: Vec<UnusedField>,
     pub questions: Vec<OpenQuestion>,
     pub statuses: Statuses,
+    pub results: WriteResults,
     /// The fields of which earlier pieces of the text have given enough samples.
     sampled: Vec<String>,
 }
@@ -159,6 +163,16 @@ impl Survey {
         }
     }
 
+    /// The answer of a set to `add` or `remove`, unless the user has said that it means nothing.
+    pub fn answer_of_set(&mut self, function: &str, truth: bool, at: usize, renaming: &Renaming) -> Option<Value> {
+        if renaming.of_result(function) == Some(IGNORED) {
+            self.dismiss(&format!("{function}:result"), at);
+            return None;
+        }
+        self.results.add_of_set(function, truth, at);
+        Some(Value::Bool(truth))
+    }
+
     /// Keeps one question about each subject. A full list still takes one that is graver than all others.
     pub fn ask(&mut self, at: usize, question: OpenQuestion) {
         self.questions.retain(|one| one.subject != question.subject || one.for_valid >= question.for_valid);
@@ -178,12 +192,14 @@ impl Survey {
         self.fields.clear();
         self.questions.clear();
         self.statuses = Statuses::default();
+        self.results = WriteResults::default();
     }
 
     /// Takes over what the survey of the next piece of text has found, and leaves it the names that need no more
     /// samples. `line` converts its offsets.
     pub fn merge(&mut self, next: &mut Survey, line: &dyn Fn(usize) -> usize) {
         self.statuses.merge(std::mem::take(&mut next.statuses), line);
+        self.results.merge(std::mem::take(&mut next.results), line);
         for question in next.questions.drain(..) {
             self.ask(line(question.line), question);
         }
@@ -242,9 +258,15 @@ impl UnusedField {
 
         self.may_be_outcome |= !record.states_outcome;
         self.may_be_time |= record.lacks_time;
-        if self.contents.insert(content) || self.samples.len() < self.wanted {
+        if self.wants_sample(content) {
             self.samples.push(Sample::of(content, record));
         }
+    }
+
+    /// Adds a content. Returns true if its record should become a sample.
+    #[inline(always)]
+    fn wants_sample(&mut self, content: &str) -> bool {
+        self.contents.insert(content, self.may_be_outcome) || self.samples.len() < self.wanted
     }
 
     fn merge(&mut self, next: UnusedField) {
@@ -259,7 +281,7 @@ impl UnusedField {
         self.may_be_outcome |= next.may_be_outcome;
         self.may_be_time |= next.may_be_time;
         for sample in next.samples {
-            if self.contents.insert(&sample.content) || self.samples.len() < self.wanted {
+            if self.wants_sample(&sample.content) {
                 self.samples.push(sample);
             }
         }

@@ -123,7 +123,7 @@ fn has_word_beginning(text: &str, beginnings: &str) -> bool {
 pub(crate) fn is_descriptive(path: &str) -> bool {
     const BEGINNINGS: &str = "level severity logger msg message comment note caller source stream pid thread trace span \
         node host server replica leader peer addr endpoint url port region zone pod container service attempt retr \
-        latency duration elapsed bytes seq term test seed run consistency";
+        latency duration elapsed bytes seq term test seed run consistency sampled";
     path == "v" || has_word_beginning(path.rsplit('.').next().unwrap_or(path), BEGINNINGS)
 }
 

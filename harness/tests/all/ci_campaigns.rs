@@ -11,7 +11,7 @@ use std::time::Duration;
 const SEEDS: &str = "0..12";
 const SHORT: [&str; 8] = ["--operations", "20", "--clients", "4", "--time", "1s", "--faults", "partition,kill"];
 
-fn shakedown(folder: &Path, arguments: &[&str]) -> Command {
+pub fn shakedown(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shakedown"));
     command.args(arguments).current_dir(folder).env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
     command

@@ -5,6 +5,7 @@
 mod changes;
 mod logs;
 mod meanings;
+mod pipes;
 mod random_names;
 mod statuses;
 mod stores;

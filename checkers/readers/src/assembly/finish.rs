@@ -146,6 +146,9 @@ impl Assembly {
 /// Decides the meanings that depend on the whole history, and lists those that stay open.
 fn with_meanings(mut history: History, account: &mut Account, renaming: &Renaming) -> History {
     let survey = &mut account.survey;
+    for (line, question) in survey.results.questions(&history, renaming) {
+        survey.ask(line, question);
+    }
     if renaming.target == Target::Store {
         history = store_answers::named_for_store(&history, renaming, survey);
     }
@@ -165,11 +168,11 @@ fn with_meanings(mut history: History, account: &mut Account, renaming: &Renamin
     let beyond = &mut account.beyond_plain;
     *beyond = BeyondPlain {
         has_parts: store_answers::has_parts(&history),
-        has_fields: functions.all.iter().any(|name| renaming.within(name, "result").is_some_and(|new| new != IGNORED)),
-        telling_nil: functions
+        has_fields: functions.all.iter().any(|name| renaming.of_result(name).is_some_and(|new| new != IGNORED)),
+        function_with_nil_answers: functions
             .all
             .iter()
-            .find(|name| matches!(renaming.within(name, "result"), Some(OK_OR_NIL | "previous")))
+            .find(|name| matches!(renaming.of_result(name), Some(OK_OR_NIL | "previous")))
             .cloned(),
         results: results.of_writes(renaming),
         ..BeyondPlain::default()

@@ -86,13 +86,13 @@ impl Results {
                 || ["release", "unlock"].contains(&&**function);
             let index = returns.first_result.or(returns.first_truth.filter(|_| !is_refusal))?;
             let finding = format!("the {function} #{index} has a result that this check does not use");
-            let question = OpenQuestion::new(finding, &format!("{function}:result"), IGNORED, &[]);
+            let question = OpenQuestion::of_result(finding, function, IGNORED, &[]);
             let for_invalid = if returns.first_truth.is_some() { Stake::Open } else { Stake::None };
             Some((question.at_stake(Stake::Open, for_invalid), returns.first_result.is_none()))
         };
         self.0
             .iter()
-            .filter(|(function, _)| renaming.within(function, "result") != Some(IGNORED))
+            .filter(|(function, _)| renaming.of_result(function) != Some(IGNORED))
             .filter_map(question)
             .collect()
     }

@@ -84,12 +84,12 @@ fn success_shows_existence(
     if StoreFunction::named(name) != Some(StoreFunction::Delete) || *stated != BTreeSet::from([None, Some(false)]) {
         return false;
     }
-    if let Some(new) = renaming.within(name, "result") {
+    if let Some(new) = renaming.of_result(name) {
         return new == "existed";
     }
 
     let finding = format!("the success of a {name} was taken to say that its key existed, because others found none");
-    survey.ask(0, OpenQuestion::new(finding, &format!("{name}:result"), "existed", &[IGNORED]));
+    survey.ask(0, OpenQuestion::of_result(finding, name, "existed", &[IGNORED]));
     true
 }
 
@@ -299,7 +299,7 @@ fn meaning<'a>(
     survey: &mut Survey,
 ) -> Option<&'a str> {
     use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, Put, PutIfAbsent, Swap};
-    if let Some(new) = renaming.within(name, "result") {
+    if let Some(new) = renaming.of_result(name) {
         return (new != IGNORED).then(|| Detail::named(new).map_or(new, |detail| detail.name()));
     }
 
@@ -331,7 +331,7 @@ fn meaning<'a>(
     };
 
     let finding = format!("the result of {name} was taken as `{assumed}`");
-    let mut question = OpenQuestion::new(finding, &format!("{name}:result"), assumed, others);
+    let mut question = OpenQuestion::of_result(finding, name, assumed, others);
     if assumed == "previous" && are_unwritten_words(results, history) {
         question.finding += ", but its words may be outcomes, to be renamed to ok or fail";
         question.for_invalid = Stake::Open;

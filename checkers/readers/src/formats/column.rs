@@ -1,6 +1,5 @@
 //! The names and words by which the records of a history are recognised.
 
-use shakedown_history::Value;
 use shakedown_history::internal::StoreFunction;
 
 pub(crate) fn has(names: &[&str], column: Column) -> bool {
@@ -34,20 +33,6 @@ pub(crate) fn has_result(function: &str) -> bool {
 /// True if the function returns one value, or finds none.
 pub(crate) fn is_lookup(function: &str) -> bool {
     StoreFunction::named(function) == Some(StoreFunction::Get) || matches!(function, "dequeue" | "deq" | "pop")
-}
-
-/// Reads Python's `True` and a spreadsheet's `TRUE` in the result of a function that answers yes or no.
-pub(crate) fn with_truth_read(function: &str, result: Value) -> Value {
-    use StoreFunction::{Cas, Delete, Exists, PutIfAbsent};
-    let truth = match &result {
-        Value::Text(word) if matches!(&**word, "True" | "TRUE") => true,
-        Value::Text(word) if matches!(&**word, "False" | "FALSE") => false,
-        _ => return result,
-    };
-
-    let is_yes_or_no = matches!(StoreFunction::named(function), Some(Cas | Delete | Exists | PutIfAbsent))
-        || matches!(function, "add" | "contains" | "acquire" | "lock" | "release" | "unlock");
-    if is_yes_or_no { Value::Bool(truth) } else { result }
 }
 
 /// The meaning of a table column or of a record field.

@@ -1,28 +1,54 @@
 //! The first distinct contents of a field. Ids and sizes make room for words, because a rare word may be an outcome.
+//! Other words make room for those that are known as outcomes.
 
-use crate::words::is_same;
+use std::hash::BuildHasher;
+
+use rustc_hash::FxBuildHasher;
+
+use crate::words::{Answer, is_same};
 
 pub(super) const MOST_CONTENTS: usize = 16;
+const RECENT: usize = 32;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contents {
     words: Vec<String>,
     others: Vec<String>,
+    /// The hashes of recent contents. Levels and host names repeat, and so need no search.
+    recent: [u64; RECENT],
 }
 
 impl Contents {
     /// Returns true if the content is new, and was kept.
     #[inline(always)]
-    pub fn insert(&mut self, content: &str) -> bool {
+    pub fn insert(&mut self, content: &str, may_be_outcome: bool) -> bool {
+        let hash = FxBuildHasher.hash_one((content, may_be_outcome));
+        if std::mem::replace(&mut self.recent[hash as usize % RECENT], hash) == hash {
+            return false;
+        }
+
         let is_word = !content.bytes().any(|byte| byte.is_ascii_digit());
         let taken = if is_word { self.words.len() } else { self.len() };
         let list = if is_word { &mut self.words } else { &mut self.others };
-        if taken == MOST_CONTENTS || list.iter().any(|known| is_same(known, content)) {
+        if taken == MOST_CONTENTS {
+            return is_word && may_be_outcome && self.insert_outcome(content);
+        }
+        if list.iter().any(|known| is_same(known, content)) {
             return false;
         }
 
         list.push(content.to_owned());
         self.others.truncate(MOST_CONTENTS - self.words.len());
+        true
+    }
+
+    fn insert_outcome(&mut self, word: &str) -> bool {
+        if self.words.iter().any(|known| is_same(known, word)) || Answer::named(word).is_none() {
+            return false;
+        }
+
+        let Some(other) = self.words.iter_mut().find(|known| Answer::named(known).is_none()) else { return false };
+        word.clone_into(other);
         true
     }
 

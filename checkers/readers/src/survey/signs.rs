@@ -210,8 +210,17 @@ impl UnusedField {
                 |is_set: bool| kinds().filter(|kind| (kind.set > 0) == is_set).map(|kind| kind.filled).sum::<u64>();
             let rate = kinds().map(|kind| kind.set).sum::<u64>() as f64 / filled(true) as f64;
             let is_chance = self.standing <= Standing::Beside && (1.0 - rate).powf(filled(false) as f64) > CHANCE;
-            (!is_chance && !self.is_serial()).then(|| format!("it is set only for {some}"))
+            (!is_chance && !self.is_serial() || self.is_flag_of_writes()).then(|| format!("it is set only for {some}"))
         })
+    }
+
+    /// True for a truth value that only writes set. However rare, it may be their condition or their refusal.
+    fn is_flag_of_writes(&self) -> bool {
+        let is_write = |kind: &Kind| StoreFunction::named(&kind.function).is_some_and(|function| !function.is_read());
+        self.has_truths()
+            && !self.has_numbers()
+            && !is_descriptive(&self.name)
+            && self.kinds.iter().filter(|kind| kind.set > 0).all(is_write)
     }
 
     /// True if it numbers the operations from 0.

@@ -3,17 +3,10 @@
 //! ```text
 //!   status=0      gRPC's success, but among codes of HTTP no response
 //!   ok=false      a failure, but in Go's `value, ok := Get(key)` a missing key
-//!   result=null   nothing, but among puts that answer OK a refusal, as in Redis
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use shakedown_history::Value;
-use shakedown_history::internal::{is_acknowledgement, is_zero};
-
-use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
-use crate::renaming::{Renaming, Target};
-use crate::words::{says_ok, truth_of};
+use crate::question::{OpenQuestion, Stake};
+use crate::words::truth_of;
 
 /// The operation that a flag such as `ok` or `success` stands in.
 #[derive(Clone, Copy)]
@@ -31,10 +24,6 @@ pub(crate) struct Statuses {
     first_miss: Option<(usize, String)>,
     /// True if some record shows that the flag does not say whether something was found.
     is_flag_outcome: bool,
-    /// For each name of a put, the first success with an empty result.
-    first_empty: BTreeMap<String, usize>,
-    /// The names of the puts that answer OK.
-    with_ok: BTreeSet<String>,
 }
 
 impl Statuses {
@@ -57,27 +46,9 @@ impl Statuses {
         }
     }
 
-    /// Adds the result of a successful put. The model `store` looks at those itself.
-    pub fn add_result(&mut self, function: &str, result: &Value, at: usize, renaming: &Renaming) {
-        if renaming.target != Target::Plain || renaming.within(function, "result").is_some() {
-            return;
-        }
-
-        if says_ok(result) && !self.with_ok.contains(function) {
-            self.with_ok.insert(function.to_owned());
-        }
-        if is_zero(result) && is_acknowledgement(result) && !self.first_empty.contains_key(function) {
-            self.first_empty.insert(function.to_owned(), at);
-        }
-    }
-
     pub(super) fn merge(&mut self, next: Statuses, line: &dyn Fn(usize) -> usize) {
         self.first_zero = self.first_zero.or_else(|| next.first_zero.map(line));
         self.first_miss = self.first_miss.take().or_else(|| next.first_miss.map(|(at, word)| (line(at), word)));
-        for (function, at) in next.first_empty {
-            self.first_empty.entry(function).or_insert_with(|| line(at));
-        }
-        self.with_ok.extend(next.with_ok);
         self.has_http |= next.has_http;
         self.is_flag_outcome |= next.is_flag_outcome;
     }
@@ -99,12 +70,6 @@ impl Statuses {
             let finding = format!("`{word}` was taken to say that an operation failed, but it may have found nothing");
             let question = OpenQuestion::new(finding, word, "fail", &["not-found"]);
             questions.push((*line, question.at_stake(Stake::Tried, Stake::None)));
-        }
-
-        for (function, line) in self.first_empty.iter().filter(|(function, _)| self.with_ok.contains(*function)) {
-            let finding = format!("a {function} with an empty result was taken as applied, but others answer OK");
-            let question = OpenQuestion::new(finding, &format!("{function}:result"), IGNORED, &[OK_OR_NIL]);
-            questions.push((*line, question.at_stake(Stake::Tried, Stake::Tried)));
         }
         questions
     }

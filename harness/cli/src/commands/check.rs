@@ -36,13 +36,13 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde_json::json;
 use shakedown_checkers::check::{Unconfirmed, values_exceed};
-use shakedown_checkers::history::{ReadError, ReadOptions, Reader};
+use shakedown_checkers::history::{Pipe, ReadError, ReadOptions, Reader};
 use shakedown_checkers::requests::log::is_request_log;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Answer, Budget, History, Value, parallel};
 
 use super::{CliError, Status, latest, output::warn, print};
-use accounted::Check;
+use accounted::{Again, Check};
 use clients::Recording;
 use file_result::FileResult;
 use operation_counts::OperationCounts;
@@ -236,9 +236,18 @@ fn paired_by_ids(
 fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileResult, CliError> {
     let begun = Instant::now();
     let options = limits.reading(begun);
-    let again = |reader: &Reader| reader.history(file, &options);
-    let read = again(request.reader());
+    let from_file = |reader: &Reader| reader.history(file, &options);
     let is_repeatable = doubts::is_repeatable(file);
+
+    let mut pipe = None;
+    let read = if is_repeatable {
+        from_file(request.reader())
+    } else {
+        Pipe::open(file, &options).and_then(|opened| pipe.insert(opened).history(request.reader(), &options))
+    };
+    let from_copy = pipe.as_ref().and_then(|pipe| pipe.again(&options));
+    let again: Again<'_> = if is_repeatable { Some(&from_file) } else { from_copy.as_ref().map(|read| read as _) };
+
     if matches!(read, Err(ReadError::Malformed { .. }))
         && let Some(result) = paired_by_ids(request, limits, file, &|request| answer(request, limits, file))
     {
@@ -264,7 +273,7 @@ fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileRe
     };
     let may_leave_out = || is_broken && !limits.partial && is_repeatable && has_whole_lines();
     let check = Check { request, limits, file, begun, before: &OperationCounts::default() };
-    check.settled(read, is_repeatable.then_some(&again as _)).map_err(|CliError(trouble)| match may_leave_out() {
+    check.settled(read, again).map_err(|CliError(trouble)| match may_leave_out() {
         true => CliError(format!("{trouble}; its last line is incomplete: --partial ignores it")),
         false if are_requests => CliError(format!("{trouble}; for retries and overload: --model {}", requests::MODEL)),
         false => CliError(trouble),

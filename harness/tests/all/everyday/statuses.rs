@@ -58,7 +58,7 @@ fn where_a_delete_can_find_nothing_only_one_succeeds() {
 #[test]
 fn a_set_answers_in_the_words_of_python() {
     let history = |second| format!("add value=1 > result=True; add value=1 > result={second}; read > result=[1]");
-    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["invalid", "invalid", "invalid", "refused"]);
+    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["refused"; 4]);
     assert_eq!(in_layouts(&history("True"), &["--model", "set", "--rename", "add:result=applied"]), ["invalid"; 4]);
     assert_eq!(in_layouts(&history("False"), &["--model", "set"]), ["valid"; 4]);
 }
@@ -68,7 +68,7 @@ fn a_set_removes_an_element_only_once() {
     let history = |second| {
         format!("add value=1 >; remove value=1 > result=True; remove value=1 > result={second}; read > result=[]")
     };
-    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["invalid", "invalid", "invalid", "refused"]);
+    assert_eq!(in_layouts(&history("True"), &["--model", "set"]), ["refused"; 4]);
     assert_eq!(in_layouts(&history("False"), &["--model", "set"]), ["valid"; 4]);
 }
 
@@ -151,4 +151,42 @@ fn a_failure_beside_ok_in_edn_is_a_question() {
     let file = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1 :status 403}\n\
                 {:process 0 :type :invoke :f :read}\n{:process 0 :type :ok :f :read :value 1 :status 200}\n";
     assert_eq!(verdicts(&[], &[file, &file.replace("403", "200")]), ["refused", "valid"]);
+}
+
+#[test]
+fn the_true_of_an_add_is_an_answer_only_beside_a_false() {
+    let twice = "add value=1 > result=true; add value=1 > result=true; read > result=[1]";
+    assert_eq!(in_layouts(twice, &["--model", "set"]), ["refused"; 4]);
+    assert_eq!(in_layouts(twice, &["--model", "set", "--rename", "add:result=ignored"]), ["valid"; 4]);
+    assert_eq!(in_layouts(&format!("{twice}; add value=1 > result=false"), &["--model", "set"]), ["invalid"; 4]);
+}
+
+#[test]
+fn a_result_that_is_also_stored_may_be_the_previous_value() {
+    let jobs = "put value=done > result=null; put value=new > result=done; put value=old > result=done";
+    assert_eq!(in_layouts(jobs, &["--rename", "done=ok"]), ["refused"; 4]);
+    assert_eq!(in_layouts(jobs, &["--rename", "done=ok,put:result=previous"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(jobs, &["--rename", "put:result=status"]), ["valid"; 4]);
+
+    let flags = "put value=True >; put value=False >; delete > result=True";
+    assert_eq!(in_layouts(flags, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(flags, &["--rename", "delete:result=previous"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(flags, &["--rename", "delete:result=existed"]), ["valid"; 4]);
+}
+
+#[test]
+fn a_flag_of_a_single_write_is_a_question() {
+    let usual = "put value=a excl=false > ok=true; get excl=false > result=a ok=true;".repeat(50);
+    let history = usual + "put value=b excl=true > ok=true";
+    assert_eq!(in_layouts(&history, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(&history.replace("excl", "retried"), &[])[1..], ["valid"; 3]);
+}
+
+#[test]
+fn an_outcome_is_found_among_many_words() {
+    let usual: String =
+        ('a'..='z').map(|one| format!("put key=k value=1 > why=q{one}; get key=k > result=1 why=q{one};")).collect();
+    let history = |word| format!("{usual} put key=k value=2 > why={word}; get key=k > result=2 why=qa");
+    assert_eq!(in_layouts(&history("rejected"), &[])[1..], ["refused"; 3]);
+    assert_eq!(in_layouts(&history("qqq"), &[])[1..], ["valid"; 3]);
 }

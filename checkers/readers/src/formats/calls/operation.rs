@@ -243,7 +243,7 @@ impl Reading<'_> {
     fn find_outcome_in_result(&mut self) {
         let Some(at) = self.position(Role::Of(Column::Result)) else { return };
         let Value::Text(word) = &self.parts[at].value else { return };
-        if self.is(StoreFunction::Swap) || self.renaming.within(&self.function.name, "result").is_some() {
+        if self.is(StoreFunction::Swap) || self.renaming.of_result(&self.function.name).is_some() {
             return;
         }
         // Redis answers OK, or nothing if a condition did not hold.
@@ -259,6 +259,9 @@ impl Reading<'_> {
         if (has_value || is_write)
             && (self.renaming.outcome(word).is_some() || is_word() && Answer::named(word).is_some())
         {
+            if is_write {
+                self.survey.results.add_outcome(&self.function.name, word, self.record.line as usize);
+            }
             self.parts[at].role = Role::Of(Column::Type);
         }
     }
@@ -327,7 +330,7 @@ impl Reading<'_> {
         let mut answer = self.answer();
         let argument = self.written(listed);
         if answer == Answer::Ok && self.is(StoreFunction::Put) && stated != argument {
-            self.survey.statuses.add_result(&self.function.name, &stated, self.record.line as usize, self.renaming);
+            self.survey.results.add_of_put(&self.function.name, &stated, self.record.line as usize);
         }
 
         let is_cas = self.is(StoreFunction::Cas);
@@ -345,6 +348,7 @@ impl Reading<'_> {
         let may_be_data = self.function.of_store.is_some_and(returns_data);
         let returned = Role::Of(Column::Result);
         let is_answered = answer.event_type() == EventType::Ok;
+        let is_of_set = matches!(&*self.function.name, "add" | "remove") && argument != Value::Nil;
         let has_truth =
             is_cas || self.is(StoreFunction::Delete) || matches!(&*self.function.name, "add" | "release" | "unlock");
         let result = match self.take_if(returned, |result| {
@@ -354,6 +358,12 @@ impl Reading<'_> {
                 || *result == argument && !may_be_data
         }) {
             _ if matches!(answer, Answer::NotApplied | Answer::NotFound) => Value::Bool(false),
+            Some(Value::Bool(truth)) if is_of_set && is_answered => {
+                let line = self.record.line as usize;
+                self.survey
+                    .answer_of_set(&self.function.name, truth, line, self.renaming)
+                    .unwrap_or_else(|| argument.clone())
+            }
             Some(truth @ Value::Bool(_)) if has_truth && is_answered && (!is_cas || is_zero(&truth)) => truth,
             Some(Value::Bool(false)) if is_answered && argument != Value::Bool(false) => {
                 answer = Answer::Failed;

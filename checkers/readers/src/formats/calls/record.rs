@@ -8,7 +8,7 @@ use super::leaves::{Catalogue, Leaf};
 use super::role::{Place, Role};
 use super::times::{Span, Stamp};
 use super::{times, tools};
-use crate::formats::column::{Column, is_function, with_truth_read};
+use crate::formats::column::{Column, is_function};
 use crate::formats::detail::map_of;
 use crate::formats::ending::EXPECTED;
 use crate::problem::{Problem, quoted};
@@ -88,11 +88,13 @@ impl Parser {
         self.check_status(leaves, function, span)?;
         let client =
             self.take(leaves, Role::Of(Column::Process)).map(|leaf| leaf.cell.text().trim_start_matches(':').into());
-        let parts = leaves
-            .iter()
-            .filter(|leaf| !self.is_time(leaf))
-            .map(|leaf| part(leaf, &self.functions[function].name))
-            .collect::<Result<_, _>>()?;
+        let mut parts: Vec<Part> =
+            leaves.iter().filter(|leaf| !self.is_time(leaf)).map(part).collect::<Result<_, _>>()?;
+
+        let name = &self.functions[function].name;
+        for Part { value, .. } in parts.iter_mut().filter(|part| part.role == Role::Of(Column::Result)) {
+            *value = self.survey.results.read_truth(name, std::mem::take(value), line as usize, &self.renaming);
+        }
         Ok(Record { line, client: client.unwrap_or_default(), span, function, has_input, whole, parts })
     }
 
@@ -305,7 +307,7 @@ impl Parser {
     }
 }
 
-fn part(leaf: &Leaf<'_>, function: &str) -> Result<Part, String> {
+fn part(leaf: &Leaf<'_>) -> Result<Part, String> {
     /// The number of bytes to keep of a field without a meaning.
     const KEPT: usize = 80;
 
@@ -320,7 +322,6 @@ fn part(leaf: &Leaf<'_>, function: &str) -> Result<Part, String> {
             if text == "[]" { Value::Nil } else { Value::text(&text[..text.floor_char_boundary(KEPT)]) }
         }
         (Role::None, cell) => cell.value().unwrap_or_else(|_| Value::text(&cell.text())),
-        (Role::Of(Column::Result), cell) => with_truth_read(function, cell.value()?),
         (_, cell) => cell.value()?,
     };
     Ok(Part { field: leaf.field as u32, role: leaf.role, value })

@@ -4,14 +4,14 @@ use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
 use shakedown_history::{EventType, Value};
 
 use crate::formats::batch::Batch;
-use crate::formats::column::{Column, has_result, is_lookup, with_truth_read};
-use crate::formats::detail::{APPLIED, RESULT, returns_data};
+use crate::formats::column::{Column, has_result, is_lookup};
+use crate::formats::detail::{RESULT, returns_data};
 use crate::formats::ending::{EXPECTED, Ending};
 use crate::formats::event_field::Field::{self, Of};
 use crate::formats::event_rest::Rest;
 use crate::formats::event_type;
 use crate::problem::Problem;
-use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
+use crate::question::{NO_ANSWER, OpenQuestion, STATUS, Stake};
 use crate::records::{self, Cell, Fields, Found, Named, Tally};
 use crate::renaming::Target;
 use crate::survey::Survey;
@@ -72,7 +72,8 @@ impl Batch {
         let is_get = function == Some(StoreFunction::Get);
         let is_of_store = function.is_some() && !is_read && self.renaming.target == Target::Store;
         let is_data = function.is_some_and(returns_data);
-        let returned = with_truth_read(ended.function, self.value(result)?);
+        let returned = self.value(result)?;
+        let returned = self.survey.results.read_truth(ended.function, returned, ended.at, &self.renaming);
 
         let cell = match returned {
             Value::Bool(true) => &Cell::Json("true"),
@@ -91,10 +92,10 @@ impl Batch {
 
         if matches!(ended.function, "add" | "remove")
             && !is_of_store
-            && matches!(returned, Value::Bool(_))
+            && let Value::Bool(truth) = returned
             && !argument.text.starts_with('[')
         {
-            let answer = self.answer_of_set(returned, ended);
+            let answer = self.survey.answer_of_set(ended.function, truth, ended.at, &self.renaming);
             return answer.map_or_else(|| self.value(argument), Ok).map(Some);
         }
 
@@ -114,31 +115,21 @@ impl Batch {
         self.value(argument).map(Some)
     }
 
-    /// True if the user has translated the result of a write into an outcome: `STORED=ok`.
+    /// True if the user has said that the result of a write is an outcome: `STORED=ok`, or `put:result=status`.
     fn is_outcome(&self, result: &Found<'_, Field>, ended: &Ended<'_>) -> bool {
-        self.renaming.outcome(&result.text).is_some()
-            && result.text.starts_with(char::is_alphabetic)
-            && truth_of(&result.text).is_none()
-            && !result.text.eq_ignore_ascii_case("ok")
-            && !has_result(ended.function)
-            && self.renaming.within(ended.function, RESULT.name()).is_none()
-    }
+        let word = &*result.text;
+        let is_translated = self.renaming.outcome(word).is_some();
+        let is_declared = match self.renaming.within(ended.function, RESULT.name()) {
+            Some(new) => new == STATUS && (is_translated || Answer::named(word).is_some()),
+            None => is_translated,
+        };
 
-    /// A set answers whether it changed, but `true` may also be a mere acknowledgement. Asks, unless the user has said.
-    fn answer_of_set(&mut self, truth: Value, ended: &Ended<'_>) -> Option<Value> {
-        let subject = format!("{}:result", ended.function);
-        match self.renaming.new_name(&subject) {
-            Some(IGNORED) => {
-                self.survey.dismiss(&subject, ended.at);
-                return None;
-            }
-            Some(_) => {}
-            None => {
-                let finding = format!("the result of {} was taken to say whether it changed the set", ended.function);
-                self.survey.ask(ended.at, OpenQuestion::new(finding, &subject, APPLIED.name(), &[IGNORED]));
-            }
-        }
-        Some(truth)
+        is_declared
+            && word.starts_with(char::is_alphabetic)
+            && truth_of(word).is_none()
+            && !word.eq_ignore_ascii_case("ok")
+            && !has_result(ended.function)
+            && StoreFunction::named(ended.function) != Some(StoreFunction::Swap)
     }
 
     /// Passes the result of a successful put to the survey.
@@ -150,7 +141,7 @@ impl Batch {
                 .is_none_or(|argument| argument.text.is_empty() || argument.text != found.text)
         {
             let result = self.value(found)?;
-            self.survey.statuses.add_result(ended.function, &result, ended.at, &self.renaming);
+            self.survey.results.add_of_put(ended.function, &result, ended.at);
         }
         Ok(())
     }
@@ -166,6 +157,10 @@ impl Batch {
         let Ended { function, stated, is_end, at, .. } = *ended;
         let has_value = value.is_some();
         let outcome = best(fields, Column::Result).filter(|found| self.is_outcome(found, ended));
+        if let Some(found) = outcome {
+            self.survey.results.add_outcome(function, &found.text, at);
+        }
+
         let has_status = outcome.is_some() || fields.has(Field::Status) || fields.has(Of(Column::Success));
         if matches!(stated, EventType::Invoke | EventType::Info)
             || has_value && !has_status && !fields.has(Of(Column::Error))

@@ -17,8 +17,8 @@ use crate::commands::{CliError, Status};
 
 pub(super) type Read = Result<(History, Account), ReadError>;
 
-/// Reads the same source with another reader. `None` for a pipe.
-type Again<'a> = Option<&'a dyn Fn(&Reader) -> Read>;
+/// Reads the same source with another reader. `None` for a pipe that is long or followed.
+pub(super) type Again<'a> = Option<&'a dyn Fn(&Reader) -> Read>;
 
 /// The check of one history.
 #[derive(Clone, Copy)]
@@ -91,7 +91,7 @@ impl Check<'_> {
                 drop(read);
                 return Check { request, ..self }.under_fitting_model(read_again(request.reader()), again, questions);
             }
-            if let Some(function) = &account.beyond_plain().telling_nil {
+            if let Some(function) = &account.beyond_plain().function_with_nil_answers {
                 let problem = "is judged only for the model store, and only for linearizability";
                 return Err(CliError(format!("{}: the renamed result of {function} {problem}", self.file.display())));
             }

@@ -33,7 +33,7 @@ impl<'q> Settlement<'q> {
 
         let Some(trial) = trial else {
             for question in with_stake(Stake::Tried) {
-                let sentence = format!("{}; a pipe cannot be judged twice", with_choices(question));
+                let sentence = format!("{}; only a file or a short pipe can be judged twice", with_choices(question));
                 if status == Status::Held && is_about_answer(question) {
                     settlement.open.push((question, sentence));
                 } else {
@@ -46,7 +46,7 @@ impl<'q> Settlement<'q> {
         let change = |question: &OpenQuestion| {
             question.others.iter().find_map(|new| {
                 let other = trial(&[pair(question, new)]);
-                if other.is_none() && status == Status::Held && is_about_result(question) {
+                if other.is_none() && status == Status::Held && question.is_about_result() {
                     return Some(format!("{}; as `{new}`, it cannot be judged here", question.finding));
                 }
 
@@ -131,11 +131,7 @@ fn stake(question: &OpenQuestion, status: Status) -> Stake {
 
 /// False for a field that was ignored, such as the name of a host.
 fn is_about_answer(question: &OpenQuestion) -> bool {
-    question.assumed != "ignored" || is_about_result(question)
-}
-
-fn is_about_result(question: &OpenQuestion) -> bool {
-    question.subject.ends_with(":result")
+    question.assumed != "ignored" || question.is_about_result()
 }
 
 fn pair(question: &OpenQuestion, new: &str) -> (String, String) {

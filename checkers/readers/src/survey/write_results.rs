@@ -1,0 +1,158 @@
+//! Results of writes whose meaning depends on the other records. Events and records of whole operations share these rules.
+//!
+//! ```text
+//!   put     result=null     nothing, but among puts that answer OK a refusal, as in Redis
+//!   put     result=failed   an outcome, but where `failed` is also stored, the previous value
+//!   delete  result=True     the key existed, but where `True` is also stored, the previous value
+//!   add     result=true     the set changed, but where all adds say so, an acknowledgement
+//! ```
+
+use rustc_hash::FxHashMap;
+use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
+use shakedown_history::{History, Value};
+
+use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, STATUS, Stake};
+use crate::renaming::{Renaming, Target};
+use crate::words::says_ok;
+
+/// The number of words to keep for each function.
+const MOST_WORDS: usize = 64;
+
+/// The results by the name of their function.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WriteResults(FxHashMap<String, Seen>);
+
+/// The results of one function. Each number is the offset of a record, or in an account its line.
+#[derive(Clone, Debug, Default)]
+struct Seen {
+    has_ok: bool,
+    first_empty: Option<usize>,
+    first_changed: Option<usize>,
+    first_unchanged: Option<usize>,
+    words: Vec<Word>,
+}
+
+/// A text that was not taken as a value.
+#[derive(Clone, Debug)]
+struct Word {
+    text: String,
+    meaning: &'static str,
+    at: usize,
+}
+
+impl WriteResults {
+    /// Adds the result of a successful put.
+    pub fn add_of_put(&mut self, function: &str, result: &Value, at: usize) {
+        if says_ok(result) {
+            self.update(function, |seen| seen.has_ok = true);
+        } else if is_zero(result) && is_acknowledgement(result) {
+            self.update(function, |seen| _ = seen.first_empty.get_or_insert(at));
+        }
+    }
+
+    /// Adds the answer of a set to `add` or `remove`.
+    pub(super) fn add_of_set(&mut self, function: &str, has_changed: bool, at: usize) {
+        self.update(function, |seen| {
+            let first = if has_changed { &mut seen.first_changed } else { &mut seen.first_unchanged };
+            first.get_or_insert(at);
+        });
+    }
+
+    /// Adds a result that was taken as the outcome of its write.
+    pub fn add_outcome(&mut self, function: &str, word: &str, at: usize) {
+        if !word.eq_ignore_ascii_case("ok") {
+            self.update(function, |seen| seen.add_word(word, STATUS, at));
+        }
+    }
+
+    /// Reads Python's `True` and a spreadsheet's `TRUE` in the result of a function that answers yes or no.
+    pub fn read_truth(&mut self, function: &str, result: Value, at: usize, renaming: &Renaming) -> Value {
+        let Value::Text(word) = &result else { return result };
+        let truth = match &**word {
+            "True" | "TRUE" => Value::Bool(true),
+            "False" | "FALSE" => Value::Bool(false),
+            _ => return result,
+        };
+
+        let meaning = match StoreFunction::named(function) {
+            _ if matches!(renaming.of_result(function), Some("previous" | "value")) => return result,
+            _ if matches!(function, "add" | "contains" | "acquire" | "lock" | "release" | "unlock") => return truth,
+            Some(StoreFunction::Exists) => return truth,
+            Some(StoreFunction::Cas | StoreFunction::PutIfAbsent) => "applied",
+            Some(StoreFunction::Delete) => "existed",
+            _ => return result,
+        };
+        self.update(function, |seen| seen.add_word(word, meaning, at));
+        truth
+    }
+
+    /// Copies the name only of a new function.
+    fn update(&mut self, function: &str, change: impl FnOnce(&mut Seen)) {
+        match self.0.get_mut(function) {
+            Some(seen) => change(seen),
+            None => change(self.0.entry(function.to_owned()).or_default()),
+        }
+    }
+
+    pub(super) fn merge(&mut self, next: WriteResults, line: &dyn Fn(usize) -> usize) {
+        for (function, more) in next.0 {
+            let seen = self.0.entry(function).or_default();
+            seen.has_ok |= more.has_ok;
+            seen.first_empty = seen.first_empty.or_else(|| more.first_empty.map(line));
+            seen.first_changed = seen.first_changed.or_else(|| more.first_changed.map(line));
+            seen.first_unchanged = seen.first_unchanged.or_else(|| more.first_unchanged.map(line));
+            for word in more.words {
+                seen.add_word(&word.text, word.meaning, line(word.at));
+            }
+        }
+    }
+
+    /// The questions that the user has not answered, in the order of their lines.
+    pub fn questions(&self, history: &History, renaming: &Renaming) -> Vec<(usize, OpenQuestion)> {
+        let mut questions = Vec::new();
+        for (function, seen) in &self.0 {
+            if renaming.within(function, "result").is_none() {
+                questions.extend(seen.about_stored_word(function, history));
+            }
+            // The model `store` asks its own.
+            if renaming.of_result(function).is_none() && renaming.target == Target::Plain {
+                questions.extend(seen.about_empty_result(function));
+                questions.extend(seen.about_set(function));
+            }
+        }
+        questions.sort_by_key(|(line, question)| (*line, question.subject.clone()));
+        questions
+    }
+}
+
+impl Seen {
+    fn add_word(&mut self, text: &str, meaning: &'static str, at: usize) {
+        if self.words.len() < MOST_WORDS && self.words.iter().all(|known| known.text != text) {
+            self.words.push(Word { text: text.to_owned(), meaning, at });
+        }
+    }
+
+    fn about_stored_word(&self, function: &str, history: &History) -> Option<(usize, OpenQuestion)> {
+        let Word { text, meaning, at } = self.words.iter().find(|word| is_written(&word.text, history))?;
+        let finding = format!("the result `{text:.40}` of {function} was taken as `{meaning}`, but it is also a value");
+        let question = OpenQuestion::of_result(finding, function, meaning, &["previous", "value"]);
+        Some((*at, question.at_stake(Stake::Open, Stake::Open)))
+    }
+
+    fn about_empty_result(&self, function: &str) -> Option<(usize, OpenQuestion)> {
+        let line = self.first_empty?;
+        let finding = format!("a {function} with an empty result was taken as applied, but others answer OK");
+        let question = OpenQuestion::of_result(finding, function, IGNORED, &[OK_OR_NIL]);
+        self.has_ok.then(|| (line, question.at_stake(Stake::Tried, Stake::Tried)))
+    }
+
+    fn about_set(&self, function: &str) -> Option<(usize, OpenQuestion)> {
+        let line = self.first_changed.xor(self.first_unchanged)?;
+        let finding = format!("the result of {function} was taken to say whether the set changed, but it never varies");
+        Some((line, OpenQuestion::of_result(finding, function, "applied", &[IGNORED])))
+    }
+}
+
+fn is_written(text: &str, history: &History) -> bool {
+    history.id_of(&Value::text(text)).is_some_and(|id| history.operations().any(|one| one.argument_id() == id))
+}
