@@ -221,7 +221,8 @@ pub use self::ModelMismatch as DoesNotFit;
 
 /// The name of a model as users know it: `fifo-queue` for `Keyed<FifoQueue>`.
 fn name_of<M>() -> String {
-    let name = std::any::type_name::<M>().rsplit("::").next().unwrap_or_default().trim_end_matches('>');
+    let name = std::any::type_name::<M>().rsplit("::").next().unwrap_or_default();
+    let name = name.split(['<', '>']).next().unwrap_or(name);
     let mut words = String::new();
     for char in name.chars() {
         if char.is_ascii_uppercase() && !words.is_empty() {

@@ -78,6 +78,11 @@ impl Renaming {
         self.within(function, "result").filter(|new| *new != STATUS)
     }
 
+    /// True if the user has said that the results of a function are its outcomes: `put:result=status`.
+    pub(super) fn has_status_in_result(&self, function: &str) -> bool {
+        self.within(function, "result") == Some(STATUS)
+    }
+
     fn joined(&self, first: &str, sign: char, second: &str) -> Option<&str> {
         if self.is_empty() { None } else { self.new_name(&format!("{first}{sign}{second}")) }
     }

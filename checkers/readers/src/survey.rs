@@ -128,7 +128,7 @@ fn shortened(text: &str) -> &str {
 
 #[inline(always)]
 fn is_set(content: &str) -> bool {
-    !matches!(content, "" | "0" | "0.0" | "false" | "False" | "FALSE" | "[]" | "{}")
+    !matches!(content, "" | "0" | "0.0" | "00000" | "false" | "False" | "FALSE" | "[]" | "{}")
 }
 
 impl Survey {

@@ -15,7 +15,7 @@ use crate::survey::Functions;
 #[derive(Default)]
 struct Returns {
     is_blind: bool,
-    has_succeeded: bool,
+    successes: u64,
     has_value: bool,
     /// The first operation that returned more than its argument or an acknowledgement, apart from truth values.
     first_result: Option<u64>,
@@ -41,7 +41,7 @@ impl Results {
             }
 
             let result = operation.result_id();
-            returns.has_succeeded = true;
+            returns.successes += 1;
             returns.has_value |= result != ValueId::NIL;
             if returns.is_blind && result != operation.argument_id() && returns.first_result.is_none() {
                 match (history.item(result), StoreFunction::named(function)) {
@@ -62,7 +62,7 @@ impl Results {
     }
 
     pub fn functions(&self) -> Functions {
-        let succeeded = self.0.iter().filter(|(_, returns)| returns.has_succeeded);
+        let succeeded = self.0.iter().filter(|(_, returns)| returns.successes > 0);
         let has_answer = |(name, returns): (&String, &Returns)| {
             !returns.is_blind
                 || returns.first_result.is_some()
@@ -72,6 +72,7 @@ impl Results {
             all: self.0.keys().cloned().collect(),
             succeeded: succeeded.map(|(name, _)| name.clone()).collect(),
             have_answers: self.0.iter().any(has_answer),
+            successes: self.0.values().map(|returns| returns.successes).sum(),
         }
     }
 

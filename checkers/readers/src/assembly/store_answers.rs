@@ -28,10 +28,6 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
     let ambiguous: FxHashSet<&Value> = history.operations().map(written).filter(is_ambiguous).collect();
     let is_answered_write = |one: &Operation<'_>| one.outcome() == Outcome::Ok && !has_result(one.function());
 
-    // Where conditions are recorded, a write without one cannot have been refused.
-    let conditional: BTreeSet<&str> = history.operations().filter(is_conditional).map(|one| one.function()).collect();
-    let may_be_refused = |one: &Operation<'_>| !conditional.contains(one.function()) || is_conditional(one);
-
     let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     let mut refusals_show_value = false;
     let mut existences: BTreeMap<&str, BTreeSet<Option<bool>>> = BTreeMap::new();
@@ -51,6 +47,10 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
         .iter()
         .map(|(function, results)| (*function, meaning(function, results, history, renaming, survey)))
         .collect();
+
+    let silent_puts: BTreeSet<&str> =
+        results.iter().filter(|(name, results)| are_plain_puts_silent(name, results)).map(|(name, _)| *name).collect();
+    let may_be_refused = |one: &Operation<'_>| is_conditional(one) || !silent_puts.contains(one.function());
     existences.retain(|function, stated| success_shows_existence(function, stated, renaming, survey));
 
     history.rewritten(|operation| {
@@ -72,6 +72,13 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
         };
         (operation.key().cloned(), [with_conditions_named(operation), result])
     })
+}
+
+/// True if only puts with a condition answer OK. The empty result of the others is then no refusal.
+fn are_plain_puts_silent(name: &str, results: &[Returned<'_>]) -> bool {
+    StoreFunction::named(name) == Some(StoreFunction::Put)
+        && results.iter().any(|one| one.is_conditional)
+        && results.iter().all(|one| one.is_conditional || one.is_echo || !says_ok(one.value))
 }
 
 /// If some deletes answer "not found" and the others only succeed, those others have found their key.
@@ -337,7 +344,8 @@ fn meaning<'a>(
         question.for_invalid = Stake::Open;
     }
     // Taking a plain put as refused would hide its loss.
-    if assumed == OK_OR_NIL && function == Put && all(&|one| !one.is_conditional) {
+    let has_plain_without_ok = results.iter().any(|one| !one.is_conditional && !says_ok(one.value));
+    if assumed == OK_OR_NIL && function == Put && has_plain_without_ok && !are_plain_puts_silent(name, results) {
         question.for_valid = Stake::Tried;
     }
     survey.ask(0, question);

@@ -20,6 +20,8 @@ pub(crate) struct Functions {
     pub succeeded: BTreeSet<String>,
     /// False if no function returns anything.
     pub have_answers: bool,
+    /// The number of operations that succeeded.
+    pub successes: u64,
 }
 
 /// A pattern with a lower probability than this is not taken for chance.
@@ -57,10 +59,14 @@ impl Survey {
                     .or_else(|| field.as_time())
                     .or_else(|| field.as_key()),
             };
-            questions.extend(question.map(|question| (field.at, question)));
+            questions.extend(field.or_as_answer(question).map(|question| (field.at, question)));
         }
         questions.into_iter().for_each(|(at, question)| self.ask(at, question));
     }
+}
+
+fn is_write(function: &str) -> bool {
+    StoreFunction::named(function).is_some_and(|function| !function.is_read())
 }
 
 impl Sample {
@@ -105,9 +111,20 @@ impl UnusedField {
         self.question(sign, &others).at_stake(Stake::Open, for_invalid)
     }
 
+    /// Adds the meaning `result` to the question about a field that may hold the answers of reads.
+    fn or_as_answer(&self, question: Option<OpenQuestion>) -> Option<OpenQuestion> {
+        if !self.may_answer_reads() || self.standing == Standing::OfJepsen || is_descriptive(&self.name) {
+            return question;
+        }
+
+        let mut question = question.unwrap_or_else(|| self.question("the reads have no other answer", &[]));
+        question.others.insert(0, "result");
+        Some(question)
+    }
+
     /// True if it occurs in reads, and those seem to have no answer.
     fn may_answer_reads(&self) -> bool {
-        let mut reads = self.samples.iter().filter(|one| one.is_of_get()).peekable();
+        let mut reads = self.samples.iter().filter(|one| one.is_of_get() && one.event_type == EventType::Ok).peekable();
         reads.peek().is_some() && reads.all(|one| one.value.is_empty())
     }
 
@@ -123,12 +140,27 @@ impl UnusedField {
         self.contents.iter().all(|content| truth_of(content).is_some())
     }
 
-    /// True if the first of each pair decides the second, in all completions, and some first occurs twice.
-    fn decides<'a, A: Ord, B: PartialEq + Copy>(&'a self, pair: impl Fn(&'a Sample) -> Option<(A, B)>) -> bool {
-        let mut pairs = self.samples.iter().filter(|sample| !sample.is_invocation()).filter_map(&pair);
-        let count = pairs.clone().count();
+    /// Compares each completion with the earliest one whose pair has the same first part. Returns the share that also has
+    /// the same second part, or 0 without any comparison.
+    fn agreement<'a, A: Ord, B: PartialEq + Copy>(&'a self, pair: impl Fn(&'a Sample) -> Option<(A, B)>) -> f64 {
         let mut known = BTreeMap::new();
-        pairs.all(|(first, second)| *known.entry(first).or_insert(second) == second) && known.len() < count
+        let mut compared = 0;
+        let mut agreed = 0;
+
+        for (first, second) in self.samples.iter().filter(|sample| !sample.is_invocation()).filter_map(pair) {
+            if let Some(earliest) = known.get(&first) {
+                compared += 1;
+                agreed += u32::from(*earliest == second);
+            } else {
+                known.insert(first, second);
+            }
+        }
+        f64::from(agreed) / f64::from(compared.max(1))
+    }
+
+    /// True if the first part of each pair decides the second, and some first part occurs twice.
+    fn decides<'a, A: Ord, B: PartialEq + Copy>(&'a self, pair: impl Fn(&'a Sample) -> Option<(A, B)>) -> bool {
+        self.agreement(pair) >= 1.0
     }
 
     /// True if a part of the records decides the content. One sample cannot show that for a content that came late.
@@ -141,12 +173,15 @@ impl UnusedField {
         self.decides(|one| Some((&one.key, &one.content))) || self.decides(|one| Some((&one.process, &one.content)))
     }
 
-    /// True if each value of a key has a content of its own, as it has an etag.
+    /// True if the values of a key have contents of their own, as they have etags. An exception may be a violation.
     fn follows_values(&self) -> bool {
-        self.decides(|one| is_set(&one.value).then_some(((&one.key, &one.value), &one.content)))
-            && self.decides(|one| is_set(&one.value).then_some(((&one.key, &one.content), &one.value)))
-            && !self.decides(|one| is_set(&one.value).then_some((&one.key, &one.content)))
-            && !self.is_derived()
+        let by_value = self.agreement(|one| is_set(&one.value).then_some(((&one.key, &one.value), &one.content)));
+        let by_content = self.agreement(|one| is_set(&one.value).then_some(((&one.key, &one.content), &one.value)));
+        let by_key = self.agreement(|one| is_set(&one.value).then_some((&one.key, &one.content)));
+
+        // Where values rarely change, any field that rarely changes agrees with them.
+        let least = if by_key < MOSTLY { MOSTLY } else { 1.0 };
+        by_value >= least && by_content >= least && by_key < 1.0 && !self.is_derived()
     }
 
     /// True if each function has a few contents of its own, as it has codes.
@@ -216,11 +251,19 @@ impl UnusedField {
 
     /// True for a truth value that only writes set. However rare, it may be their condition or their refusal.
     fn is_flag_of_writes(&self) -> bool {
-        let is_write = |kind: &Kind| StoreFunction::named(&kind.function).is_some_and(|function| !function.is_read());
         self.has_truths()
             && !self.has_numbers()
             && !is_descriptive(&self.name)
-            && self.kinds.iter().filter(|kind| kind.set > 0).all(is_write)
+            && self.kinds.iter().filter(|kind| kind.set > 0).all(|kind| is_write(&kind.function))
+    }
+
+    /// In a history without reads, a condition occurs with all functions, but not with all operations.
+    fn is_of_some_writes(&self, functions: &Functions) -> bool {
+        let filled = |event_type| -> u64 {
+            self.kinds.iter().filter(|kind| kind.event_type == event_type).map(|kind| kind.filled).sum()
+        };
+        functions.all.iter().all(|name| is_write(name))
+            && (1..functions.successes).contains(&filled(EventType::Invoke).max(filled(EventType::Ok)))
     }
 
     /// True if it numbers the operations from 0.
@@ -300,6 +343,7 @@ impl UnusedField {
             Standing::InReply if self.varies() && is_data => "it is a part of the answer",
             Standing::OfJepsen => return None,
             _ if self.follows_values() => "it changes with the value of its key, as a version does",
+            _ if self.is_of_some_writes(functions) => "only some writes have it",
             _ if self.has_codes_by_function(functions) => "each function has contents of its own in it",
             _ => return None,
         };

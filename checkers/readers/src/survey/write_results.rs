@@ -9,11 +9,11 @@
 
 use rustc_hash::FxHashMap;
 use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
-use shakedown_history::{History, Value};
+use shakedown_history::{History, Item, Value};
 
 use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, STATUS, Stake};
 use crate::renaming::{Renaming, Target};
-use crate::words::says_ok;
+use crate::words::{Answer, says_ok};
 
 /// The number of words to keep for each function.
 const MOST_WORDS: usize = 64;
@@ -58,15 +58,23 @@ impl WriteResults {
         });
     }
 
-    /// Adds a result that was taken as the outcome of its write.
-    pub fn add_outcome(&mut self, function: &str, word: &str, at: usize) {
-        if !word.eq_ignore_ascii_case("ok") {
+    /// Adds a result that was taken as the outcome of its write. `is_echo` is true if it equals the argument.
+    pub fn add_outcome(&mut self, function: &str, word: &str, is_echo: bool, at: usize) {
+        let is_mere_success = word.eq_ignore_ascii_case("ok") || is_echo && Answer::named(word) == Some(Answer::Ok);
+        if !is_mere_success {
             self.update(function, |seen| seen.add_word(word, STATUS, at));
         }
     }
 
-    /// Reads Python's `True` and a spreadsheet's `TRUE` in the result of a function that answers yes or no.
+    /// Reads Python's `True` and a spreadsheet's `TRUE` in the result of a function that answers yes or no. The 1 of
+    /// an `add` may be a sum, so it counts only if the user says so.
     pub fn read_truth(&mut self, function: &str, result: Value, at: usize, renaming: &Renaming) -> Value {
+        if let ("add" | "remove", Value::Int(count @ (0 | 1))) = (function, &result)
+            && renaming.of_result(function) == Some("applied")
+        {
+            return Value::Bool(*count == 1);
+        }
+
         let Value::Text(word) = &result else { return result };
         let truth = match &**word {
             "True" | "TRUE" => Value::Bool(true),
@@ -114,7 +122,7 @@ impl WriteResults {
             if renaming.within(function, "result").is_none() {
                 questions.extend(seen.about_stored_word(function, history));
             }
-            // The model `store` asks its own.
+            // For the model `store`, `store_answers` decides these meanings.
             if renaming.of_result(function).is_none() && renaming.target == Target::Plain {
                 questions.extend(seen.about_empty_result(function));
                 questions.extend(seen.about_set(function));
@@ -153,6 +161,13 @@ impl Seen {
     }
 }
 
+/// True if the text is an argument, the new value of a cas, or stands beside conditions.
 fn is_written(text: &str, history: &History) -> bool {
-    history.id_of(&Value::text(text)).is_some_and(|id| history.operations().any(|one| one.argument_id() == id))
+    let is_text = |item: Item<'_>| matches!(item, Item::Text(other) if other == text);
+    history.operations().map(|one| history.item(one.argument_id())).any(|argument| match argument {
+        Item::Map(_) if let Value::Map(parts) = argument.to_value() => {
+            parts.iter().any(|(_, part)| matches!(part, Value::Text(other) if **other == *text))
+        }
+        _ => is_text(argument.as_pair().map_or(argument, |(_, new)| new)),
+    })
 }

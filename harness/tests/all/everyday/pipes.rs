@@ -1,4 +1,4 @@
-//! Standard input gives the verdict of the same file.
+//! Short standard input is judged again where a file would be, with another model or meaning.
 
 use std::fs::{self, File};
 use std::process::Output;

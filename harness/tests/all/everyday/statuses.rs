@@ -127,6 +127,12 @@ fn an_answer_with_two_meanings_is_a_question() {
         "put value=a >; get > result=a; get > error=not-found:session-timeout",
         "put value=a > ok=true; get > result=a ok=true; delete > ok=true; delete > ok=true; delete > ok=false",
         "put value=a >; get > msg=a",
+        "put value=a nx=true > says=OK; get > says=a; put value=b nx=true > says=null",
+        "put value=1 > sqlstate=00000; put value=2 > sqlstate=40001; get > result=2 sqlstate=00000",
+        "put value=True if_absent=true >; put value=x >; delete > result=True",
+        "put value=failed > result=ok; put value=b > result=failed; get > result=failed",
+        "put key=k value=a > etag=e1; put key=k value=b guard=e1 > etag=e2; put key=k value=c guard=e1 > etag=e3",
+        "put value=a if_absent=true > result=OK; put value=b > result=OK; put value=c > result=null; get > result=c",
         "put value=a > msg=stored; get > msg=a",
         "put value=a > ok=true msg=done; put value=b > ok=false msg=timeout; get > result=b ok=true msg=done",
         "put value=a > result=true; put value=b > result=null; get > result=b",
@@ -166,7 +172,7 @@ fn a_result_that_is_also_stored_may_be_the_previous_value() {
     let jobs = "put value=done > result=null; put value=new > result=done; put value=old > result=done";
     assert_eq!(in_layouts(jobs, &["--rename", "done=ok"]), ["refused"; 4]);
     assert_eq!(in_layouts(jobs, &["--rename", "done=ok,put:result=previous"]), ["invalid"; 4]);
-    assert_eq!(in_layouts(jobs, &["--rename", "put:result=status"]), ["valid"; 4]);
+    assert_eq!(in_layouts(&jobs.replace("null", "done"), &["--rename", "put:result=status"]), ["valid"; 4]);
 
     let flags = "put value=True >; put value=False >; delete > result=True";
     assert_eq!(in_layouts(flags, &[]), ["refused"; 4]);
@@ -189,4 +195,29 @@ fn an_outcome_is_found_among_many_words() {
     let history = |word| format!("{usual} put key=k value=2 > why={word}; get key=k > result=2 why=qa");
     assert_eq!(in_layouts(&history("rejected"), &[])[1..], ["refused"; 3]);
     assert_eq!(in_layouts(&history("qqq"), &[])[1..], ["valid"; 3]);
+}
+
+#[test]
+fn a_stale_tag_does_not_hide_that_tags_follow_values() {
+    let pair = |nth, read| format!("put key=k value=v{nth} > tag=t{nth}; get key=k > result=v{nth} tag=t{read};");
+    let history: String = (1..9).map(|nth| pair(nth, nth)).chain([pair(9, 8)]).collect();
+    assert_eq!(in_layouts(&history, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(&history, &["--rename", "tag=etag"]), ["invalid"; 4]);
+}
+
+#[test]
+fn numbers_in_a_result_can_be_declared_as_statuses_or_truth_values() {
+    let codes = "put value=a > result=200; put value=b > result=403; get > result=b";
+    assert_eq!(in_layouts(codes, &["--rename", "put:result=status"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(&codes.replace("403", "200"), &["--rename", "put:result=status"]), ["valid"; 4]);
+
+    let counts = |second| format!("add value=7 > result=1; add value=7 > result={second}; read > result=[7]");
+    assert_eq!(in_layouts(&counts(1), &["--rename", "add:result=applied"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(&counts(0), &["--rename", "add:result=applied"]), ["valid"; 4]);
+}
+
+#[test]
+fn the_body_of_a_404_is_no_value() {
+    let history = "get > status=404 result=NoSuchKey; put value=a > status=200; get > status=200 result=a";
+    assert_eq!(in_layouts(history, &[]), ["valid"; 4]);
 }

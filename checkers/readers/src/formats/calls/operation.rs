@@ -17,7 +17,7 @@ use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
 use crate::records::outcome::is_error;
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Context, Standing, Survey, Texts};
-use crate::words::{Answer, plain, says_ok};
+use crate::words::{Answer, mentions_absence, plain, says_ok};
 
 pub(super) struct Operation {
     pub key: Option<Value>,
@@ -260,7 +260,8 @@ impl Reading<'_> {
             && (self.renaming.outcome(word).is_some() || is_word() && Answer::named(word).is_some())
         {
             if is_write {
-                self.survey.results.add_outcome(&self.function.name, word, self.record.line as usize);
+                let is_echo = self.peek(Role::Of(Column::Value)).is_some_and(|part| part.value == self.parts[at].value);
+                self.survey.results.add_outcome(&self.function.name, word, is_echo, self.record.line as usize);
             }
             self.parts[at].role = Role::Of(Column::Type);
         }
@@ -300,7 +301,9 @@ impl Reading<'_> {
         {
             let is_truth = matches!(&*self.function.name, "acquire" | "lock" | "contains" | "exists");
             result = Some(if is_truth { Value::Bool(false) } else { Value::Nil });
-        } else if answer == Answer::NotFound && !self.record.has_input {
+        } else if answer == Answer::NotFound
+            && (!self.record.has_input || result.iter().any(|body| mentions_absence(&text_of(body))))
+        {
             // The body of an error.
             result = Some(Value::Nil);
         }
@@ -329,14 +332,17 @@ impl Reading<'_> {
         let stated = self.peek(Role::Of(Column::Result)).map(|part| part.value.clone()).unwrap_or_default();
         let mut answer = self.answer();
         let argument = self.written(listed);
-        if answer == Answer::Ok && self.is(StoreFunction::Put) && stated != argument {
+        if answer == Answer::Ok && self.is(StoreFunction::Put) && (stated != argument || says_ok(&stated)) {
             self.survey.results.add_of_put(&self.function.name, &stated, self.record.line as usize);
         }
 
         let is_cas = self.is(StoreFunction::Cas);
+        let is_of_set = matches!(&*self.function.name, "add" | "remove") && argument != Value::Nil && !self.is_store();
 
-        let applied =
-            self.take_if(Role::Detail(APPLIED), |applied| *applied == Value::Nil || truth_in(applied).is_some());
+        // For a set, `applied` may also say whether it changed, so the survey asks.
+        let applied = self.take_if(Role::Detail(APPLIED), |applied| {
+            *applied == Value::Nil || truth_in(applied).is_some() && !is_of_set
+        });
         if applied.as_ref().and_then(truth_in) == Some(false) && answer == Answer::Ok {
             answer = if is_cas || self.is_store() { Answer::NotApplied } else { Answer::Failed };
         }
@@ -348,7 +354,6 @@ impl Reading<'_> {
         let may_be_data = self.function.of_store.is_some_and(returns_data);
         let returned = Role::Of(Column::Result);
         let is_answered = answer.event_type() == EventType::Ok;
-        let is_of_set = matches!(&*self.function.name, "add" | "remove") && argument != Value::Nil;
         let has_truth =
             is_cas || self.is(StoreFunction::Delete) || matches!(&*self.function.name, "add" | "release" | "unlock");
         let result = match self.take_if(returned, |result| {

@@ -178,6 +178,9 @@ impl Parser {
                 Some(new) if field.path != "result" || new == "ignored" => {
                     Role::of(new, field.place).within(*of_store, new, field.place)
                 }
+                _ if field.role == Role::Of(Column::Result) && self.renaming.has_status_in_result(name) => {
+                    Role::Of(Column::Type)
+                }
                 _ if field.role == Role::Steps && name == "txn" => Role::Of(Column::Value),
                 _ => field.role.within(*of_store, &field.name, field.place),
             });

@@ -11,11 +11,11 @@ use crate::formats::event_field::Field::{self, Of};
 use crate::formats::event_rest::Rest;
 use crate::formats::event_type;
 use crate::problem::Problem;
-use crate::question::{NO_ANSWER, OpenQuestion, STATUS, Stake};
+use crate::question::{NO_ANSWER, OpenQuestion, Stake};
 use crate::records::{self, Cell, Fields, Found, Named, Tally};
 use crate::renaming::Target;
 use crate::survey::Survey;
-use crate::words::{Answer, is_no_answer, truth_of};
+use crate::words::{Answer, is_no_answer, says_ok, truth_of};
 
 /// The type of an event, and how its operation ended.
 pub(super) struct Ended<'a> {
@@ -115,21 +115,20 @@ impl Batch {
         self.value(argument).map(Some)
     }
 
-    /// True if the user has said that the result of a write is an outcome: `STORED=ok`, or `put:result=status`.
+    /// True if the result of a write is its outcome: by `STORED=ok` or `put:result=status`, or as a known word in an
+    /// event whose type gives no outcome.
     fn is_outcome(&self, result: &Found<'_, Field>, ended: &Ended<'_>) -> bool {
         let word = &*result.text;
-        let is_translated = self.renaming.outcome(word).is_some();
-        let is_declared = match self.renaming.within(ended.function, RESULT.name()) {
-            Some(new) => new == STATUS && (is_translated || Answer::named(word).is_some()),
-            None => is_translated,
-        };
+        if self.renaming.within(ended.function, RESULT.name()).is_some() {
+            return self.renaming.has_status_in_result(ended.function) && !word.is_empty();
+        }
 
-        is_declared
-            && word.starts_with(char::is_alphabetic)
-            && truth_of(word).is_none()
+        word.starts_with(char::is_alphabetic)
             && !word.eq_ignore_ascii_case("ok")
             && !has_result(ended.function)
             && StoreFunction::named(ended.function) != Some(StoreFunction::Swap)
+            && (self.renaming.outcome(word).is_some() || ended.is_end && Answer::named(word).is_some())
+            && truth_of(word).is_none()
     }
 
     /// Passes the result of a successful put to the survey.
@@ -137,11 +136,12 @@ impl Batch {
         if ended.event_type() == EventType::Ok
             && let Some(found) = best(fields, Column::Result)
             && StoreFunction::named(ended.function) == Some(StoreFunction::Put)
-            && best(fields, Column::Value)
-                .is_none_or(|argument| argument.text.is_empty() || argument.text != found.text)
         {
             let result = self.value(found)?;
-            self.survey.results.add_of_put(ended.function, &result, ended.at);
+            let is_echo = fields.get(Of(Column::Value)).is_some_and(|argument| argument.text == found.text);
+            if !is_echo || says_ok(&result) {
+                self.survey.results.add_of_put(ended.function, &result, ended.at);
+            }
         }
         Ok(())
     }
@@ -158,7 +158,8 @@ impl Batch {
         let has_value = value.is_some();
         let outcome = best(fields, Column::Result).filter(|found| self.is_outcome(found, ended));
         if let Some(found) = outcome {
-            self.survey.results.add_outcome(function, &found.text, at);
+            let is_echo = best(fields, Column::Value).is_some_and(|argument| argument.text == found.text);
+            self.survey.results.add_outcome(function, &found.text, is_echo, at);
         }
 
         let has_status = outcome.is_some() || fields.has(Field::Status) || fields.has(Of(Column::Success));
@@ -185,7 +186,7 @@ impl Batch {
                 ending.note(found.name(), has_value, at, &self.renaming, &mut self.survey.statuses);
             }
 
-            let is_renamed = self.renaming.outcome(&found.text).is_some();
+            let is_renamed = self.renaming.outcome(&found.text).is_some() || found.field == Of(Column::Result);
             match (ending.answer(&self.renaming), stated) {
                 (Some((Answer::Ok, _)) | None, EventType::Fail) => {}
                 (Some((Answer::Unknown, _)), _) if !is_end && !is_renamed => {}
