@@ -221,3 +221,9 @@ fn the_body_of_a_404_is_no_value() {
     let history = "get > status=404 result=NoSuchKey; put value=a > status=200; get > status=200 result=a";
     assert_eq!(in_layouts(history, &[]), ["valid"; 4]);
 }
+
+#[test]
+fn a_count_in_a_line_of_totals_is_no_function() {
+    let table = |last| format!("client,op,key,value,start,end\n0,put,x,a,1,2\n0,get,x,a,3,4\n{last}\n");
+    assert_eq!(verdicts(&[], &[&table("Total,2,,,,"), &table("0,2,x,b,5,6")]), ["valid", "refused"]);
+}

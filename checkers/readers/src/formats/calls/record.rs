@@ -53,6 +53,8 @@ pub(super) struct Function {
     pub name: String,
     pub of_store: Option<StoreFunction>,
     roles: FxHashMap<usize, Role>,
+    /// Waits for a whole record: a line of totals may also have a number in the place of a function.
+    question: Option<OpenQuestion>,
 }
 
 #[derive(Default)]
@@ -78,13 +80,17 @@ impl Parser {
                 self.catalogue.open_request(leaves, &self.renaming);
                 (self.function_named(name, name.to_owned()), Some(Box::new(whole)))
             }
-            None => (self.open(leaves, line)?, None),
+            None => (self.open(leaves)?, None),
         };
 
         if has_input && whole.as_ref().is_none_or(|whole| whole.1 == Value::Nil) {
             leaves.retain(|leaf| leaf.role != Role::Of(Column::End) || leaf.cell.text() != NO_RETURN);
         }
         let span = span.map_or_else(|| self.span(leaves), Ok)?;
+        if let Some(question) = self.functions[function].question.take() {
+            self.survey.ask(line as usize, question);
+        }
+
         self.check_status(leaves, function, span)?;
         let client =
             self.take(leaves, Role::Of(Column::Process)).map(|leaf| leaf.cell.text().trim_start_matches(':').into());
@@ -165,10 +171,10 @@ impl Parser {
     }
 
     /// Opens the request and the reply, and gives each leaf its role. Returns the function.
-    fn open(&mut self, leaves: &mut Vec<Leaf<'_>>, line: u32) -> Result<usize, Problem> {
+    fn open(&mut self, leaves: &mut Vec<Leaf<'_>>) -> Result<usize, Problem> {
         let has_request = self.catalogue.open_request(leaves, &self.renaming);
-        let function = self.function(leaves, line)?;
-        let Function { name, of_store, roles } = &mut self.functions[function];
+        let function = self.function(leaves)?;
+        let Function { name, of_store, roles, .. } = &mut self.functions[function];
         self.catalogue.open_reply(leaves, name, has_request, &self.renaming);
 
         for leaf in leaves {
@@ -188,7 +194,7 @@ impl Parser {
         Ok(function)
     }
 
-    fn function(&mut self, leaves: &mut Vec<Leaf<'_>>, line: u32) -> Result<usize, Problem> {
+    fn function(&mut self, leaves: &mut Vec<Leaf<'_>>) -> Result<usize, Problem> {
         let role = match self.filled(leaves, Role::Of(Column::Function)) {
             Some(leaf) if !leaf.cell.is_nested() => leaf.role,
             _ if leaves.iter().any(|leaf| leaf.role == Role::Steps && leaf.cell.text().starts_with('[')) => {
@@ -207,21 +213,29 @@ impl Parser {
             return Ok(*known);
         }
 
-        let mut name = self.renaming.function(word).map_or_else(|| word.to_ascii_lowercase(), str::to_owned);
-        if name.parse::<i64>().is_ok() || name.parse::<bool>().is_ok() {
-            // Callers of `read` get no questions, and rely on the numbers of Porcupine's examples.
-            let usual = tools::usual_function(&name);
-            let finding = format!("`{}` is {name}, which names no function", self.catalogue.fields[leaf.field].path);
-            let question = OpenQuestion::new(finding, &name, usual.unwrap_or("FUNCTION"), &[]);
-            self.survey.ask(line as usize, question.at_stake(Stake::Open, Stake::Open));
-            name = usual.map_or(name, str::to_owned);
+        let name = self.renaming.function(word).map_or_else(|| word.to_ascii_lowercase(), str::to_owned);
+        if name.parse::<i64>().is_err() && name.parse::<bool>().is_err() {
+            return Ok(self.function_named(word, name));
         }
-        Ok(self.function_named(word, name))
+
+        // Callers of `read` get no questions, and rely on the numbers of Porcupine's examples.
+        let usual = tools::usual_function(&name);
+        let finding = format!("`{}` is {name}, which names no function", self.catalogue.fields[leaf.field].path);
+        let question = OpenQuestion::new(finding, &name, usual.unwrap_or("FUNCTION"), &[]);
+
+        let function = self.function_named(word, usual.map_or(name, str::to_owned));
+        self.functions[function].question = Some(question.at_stake(Stake::Open, Stake::Open));
+        Ok(function)
     }
 
     fn function_named(&mut self, word: &str, name: String) -> usize {
         *self.by_word.entry(word.into()).or_insert_with(|| {
-            self.functions.push(Function { of_store: StoreFunction::named(&name), name, roles: FxHashMap::default() });
+            self.functions.push(Function {
+                of_store: StoreFunction::named(&name),
+                name,
+                roles: FxHashMap::default(),
+                question: None,
+            });
             self.functions.len() - 1
         })
     }

@@ -15,7 +15,7 @@ use crate::question::{NO_ANSWER, OpenQuestion, Stake};
 use crate::records::{self, Cell, Fields, Found, Named, Tally};
 use crate::renaming::Target;
 use crate::survey::Survey;
-use crate::words::{Answer, is_no_answer, says_ok, truth_of};
+use crate::words::{Answer, is_no_answer, truth_of};
 
 /// The type of an event, and how its operation ended.
 pub(super) struct Ended<'a> {
@@ -139,7 +139,7 @@ impl Batch {
         {
             let result = self.value(found)?;
             let is_echo = fields.get(Of(Column::Value)).is_some_and(|argument| argument.text == found.text);
-            if !is_echo || says_ok(&result) {
+            if !is_echo || found.text == "OK" {
                 self.survey.results.add_of_put(ended.function, &result, ended.at);
             }
         }
