@@ -82,8 +82,8 @@ pub(crate) struct Survey {
     pub questions: Vec<OpenQuestion>,
     pub statuses: Statuses,
     pub results: WriteResults,
-    /// The fields of which earlier pieces of the text have given enough samples.
-    sampled: Vec<String>,
+    /// The fields of which earlier pieces of the text have given enough samples, with their contents.
+    sampled: Vec<(String, Contents)>,
 }
 
 #[derive(Clone, Debug)]
@@ -211,21 +211,22 @@ impl Survey {
         }
 
         let sampled = self.fields.iter().filter(|field| field.samples.len() >= MOST_SAMPLES);
-        next.sampled = sampled.map(|field| field.name.clone()).collect();
+        next.sampled = sampled.map(|field| (field.name.clone(), field.contents.clone())).collect();
     }
 
     /// Finds or adds a field, and returns its position.
     fn field(&mut self, name: &str, standing: Standing, at: usize) -> usize {
         let place = self.names().position(|known| is_same(known, name)).unwrap_or(self.fields.len().min(MOST_FIELDS));
         if place == self.fields.len() {
+            let sampled = self.sampled.iter().find(|(sampled, _)| sampled == name);
             self.fields.push(UnusedField {
                 name: name.to_owned(),
                 at,
                 standing,
                 kinds: Vec::new(),
-                contents: Contents::default(),
+                contents: sampled.map(|(_, contents)| contents.clone()).unwrap_or_default(),
                 samples: Vec::new(),
-                wanted: if self.sampled.iter().any(|sampled| sampled == name) { 0 } else { MOST_SAMPLES },
+                wanted: if sampled.is_some() { 0 } else { MOST_SAMPLES },
                 may_be_outcome: false,
                 may_be_time: false,
             });

@@ -84,10 +84,17 @@ pub(crate) fn says_ok(result: &Value) -> bool {
     }
 }
 
-/// Compares two short texts. A loop is faster than a call of `memcmp`.
+/// Compares two short texts. Two overlapping words, or a loop, are faster than a call of `memcmp`.
 #[inline(always)]
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
-    one.len() == other.len() && one.bytes().zip(other.bytes()).all(|(one, other)| one == other)
+    let [one, other] = [one.as_bytes(), other.as_bytes()];
+    match one.len() {
+        length if length != other.len() => false,
+        0..4 => one.iter().zip(other).all(|(one, other)| one == other),
+        4..=8 => one.last_chunk::<4>() == other.last_chunk() && one.first_chunk::<4>() == other.first_chunk(),
+        9..=16 => one.last_chunk::<8>() == other.last_chunk() && one.first_chunk::<8>() == other.first_chunk(),
+        _ => one == other,
+    }
 }
 
 /// A name or a word in lower case, without separators.
@@ -136,4 +143,20 @@ pub(crate) fn names_cost(path: &str) -> bool {
     let name = plain(path.rsplit('.').next().unwrap_or(path));
     let mut around = COSTS.split(' ').filter_map(|cost| name.split_once(cost));
     around.any(|(before, after)| BEFORE.contains(&before) && AFTER.contains(&after))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_that_differ_in_any_byte_are_not_the_same() {
+        for length in 0..20 {
+            let text = "a".repeat(length);
+            assert!(is_same(&text, &text) && !is_same(&text, &"a".repeat(length + 1)));
+            for at in 0..length {
+                assert!(!is_same(&text, &format!("{}b{}", &text[..at], &text[at + 1..])), "{at} of {length}");
+            }
+        }
+    }
 }

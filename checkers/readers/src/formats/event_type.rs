@@ -4,11 +4,12 @@ use shakedown_history::EventType;
 
 /// Looks up a type as other tools than Jepsen write it: `:ok`, `OK`, `return`.
 pub(crate) fn spelled(name: &str) -> Option<EventType> {
-    EventType::from_name(name).or_else(|| match &*name.trim().trim_start_matches(':').to_ascii_lowercase() {
+    let exact = |name: &str| match name {
         "call" | "invocation" => Some(EventType::Invoke),
         "return" => Some(EventType::Ok),
         name => EventType::from_name(name),
-    })
+    };
+    exact(name).or_else(|| exact(&name.trim().trim_start_matches(':').to_ascii_lowercase()))
 }
 
 /// Looks up a phase of a request: its start, or its end.

@@ -33,7 +33,12 @@ impl Pipe {
     /// If it cannot be opened.
     pub fn open(path: &Path, options: &ReadOptions) -> Result<Pipe, ReadError> {
         let source = open(path, options.deadline)?;
-        Ok(Pipe { name: path.display().to_string(), source, copy: Some(Vec::new()), has_ended: false })
+        Ok(Pipe {
+            name: path.display().to_string(),
+            source,
+            copy: Some(Vec::with_capacity(LONGEST_COPY)),
+            has_ended: false,
+        })
     }
 
     /// Reads the history.

@@ -35,7 +35,7 @@ impl<'a> Cell<'a> {
         match self {
             Cell::Json("null") => "".into(),
             Cell::Json(json) => match json.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
-                Some(text) if text.contains('\\') => {
+                Some(text) if text.bytes().any(|byte| byte == b'\\') => {
                     serde_json::from_str::<String>(json).map_or(text.into(), Cow::from)
                 }
                 text => text.unwrap_or(json).into(),

@@ -10,7 +10,7 @@ use super::moment::duration_of;
 use super::record::{Named, Record};
 use super::tally::{Suspected, Tally};
 use crate::problem::Problem;
-use crate::words::{is_descriptive, plain};
+use crate::words::{is_descriptive, is_same, plain};
 
 /// The meanings that a model gives to fields.
 pub(crate) trait Field: Copy + PartialEq + 'static {
@@ -73,11 +73,15 @@ struct Entry<F> {
 }
 
 /// Remembers the meaning of each name.
-pub(crate) struct Lexicon<F>(FxHashMap<Box<str>, Entry<F>>);
+pub(crate) struct Lexicon<F> {
+    by_name: FxHashMap<Box<str>, Entry<F>>,
+    /// The last name at each position of a record. Most records repeat the names of the previous one.
+    by_position: Vec<(String, Entry<F>)>,
+}
 
 impl<F> Default for Lexicon<F> {
     fn default() -> Self {
-        Lexicon(FxHashMap::default())
+        Lexicon { by_name: FxHashMap::default(), by_position: Vec::new() }
     }
 }
 
@@ -86,7 +90,7 @@ const REMEMBERED: usize = 1_000;
 
 impl<F: Field> Lexicon<F> {
     fn entry(&mut self, name: &str) -> Entry<F> {
-        if let Some(entry) = self.0.get(name) {
+        if let Some(entry) = self.by_name.get(name) {
             return *entry;
         }
         let plain = plain(name);
@@ -99,8 +103,26 @@ impl<F: Field> Lexicon<F> {
         let by_content = bits(&|suspicion| !is_harmless && suspicion.by_content.is_some());
         let entry =
             Entry { meaning: F::named(name), by_name: bits(&|suspicion| has_any(suspicion.by_name.0)), by_content };
-        if self.0.len() < REMEMBERED {
-            self.0.insert(name.into(), entry);
+        if self.by_name.len() < REMEMBERED {
+            self.by_name.insert(name.into(), entry);
+        }
+        entry
+    }
+
+    fn entry_at(&mut self, position: usize, name: &str) -> Entry<F> {
+        if let Some((last, entry)) = self.by_position.get(position)
+            && is_same(last, name)
+        {
+            return *entry;
+        }
+
+        let entry = self.entry(name);
+        match self.by_position.get_mut(position) {
+            Some((last, known)) => {
+                name.clone_into(last);
+                *known = entry;
+            }
+            None => self.by_position.push((name.to_owned(), entry)),
         }
         entry
     }
@@ -109,8 +131,8 @@ impl<F: Field> Lexicon<F> {
         let known = Vec::with_capacity(record.fields.len());
         let mut fields =
             Fields { known, unknown: Vec::new(), inner: Vec::new(), places: [0; 32], repeated: 0, at: record.at };
-        for named in &record.fields {
-            let Entry { meaning, by_name, by_content } = self.entry(&named.name);
+        for (position, named) in record.fields.iter().enumerate() {
+            let Entry { meaning, by_name, by_content } = self.entry_at(position, &named.name);
             if let Some(Meaning { field, rank, unit }) = meaning {
                 let rank = if named.old.is_some() { 0 } else { rank + 1 };
                 fields.known.push(Found { field, rank, unit, text: named.cell.text(), named, by_content });

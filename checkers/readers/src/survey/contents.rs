@@ -1,33 +1,22 @@
 //! The first distinct contents of a field. Ids and sizes make room for words, because a rare word may be an outcome.
 //! Other words make room for those that are known as outcomes.
 
-use std::hash::BuildHasher;
-
-use rustc_hash::FxBuildHasher;
-
 use crate::words::{Answer, is_same};
 
 pub(super) const MOST_CONTENTS: usize = 16;
-const RECENT: usize = 32;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contents {
     words: Vec<String>,
     others: Vec<String>,
-    /// The hashes of recent contents. Levels and host names repeat, and so need no search.
-    recent: [u64; RECENT],
 }
 
 impl Contents {
     /// Returns true if the content is new, and was kept.
     #[inline(always)]
     pub fn insert(&mut self, content: &str, may_be_outcome: bool) -> bool {
-        let hash = FxBuildHasher.hash_one((content, may_be_outcome));
-        if std::mem::replace(&mut self.recent[hash as usize % RECENT], hash) == hash {
-            return false;
-        }
-
-        let is_word = !content.bytes().any(|byte| byte.is_ascii_digit());
+        // Names such as `node-3` have their digits at the end.
+        let is_word = !content.bytes().rev().any(|byte| byte.is_ascii_digit());
         let taken = if is_word { self.words.len() } else { self.len() };
         let list = if is_word { &mut self.words } else { &mut self.others };
         if taken == MOST_CONTENTS {
