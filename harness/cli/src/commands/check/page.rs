@@ -27,7 +27,7 @@ pub(super) fn write(result: &FileResult, out: &Path) -> Result<PathBuf, CliError
     result.question.iter().try_for_each(super::own_model::confirm)?;
 
     // File names often repeat in different folders, so the name includes the folder.
-    let place = result.file.trim_start_matches(['.', '/', '-']);
+    let place = if result.file == "-" { "standard-input" } else { result.file.trim_start_matches(['.', '/', '-']) };
     let file = format!("{}.html", place.replace(['/', '\\'], "-"));
     Ok(directory::write_beside(out, &file, &page)?)
 }
