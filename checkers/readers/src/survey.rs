@@ -2,9 +2,9 @@
 //! meaning.
 
 mod contents;
+mod doubtful_results;
 mod signs;
 mod statuses;
-mod write_results;
 
 use shakedown_history::{EventType, Value};
 
@@ -12,7 +12,7 @@ use crate::question::{IGNORED, OpenQuestion};
 use crate::renaming::Renaming;
 use crate::words::is_same;
 use contents::Contents;
-use write_results::WriteResults;
+use doubtful_results::DoubtfulResults;
 
 pub(crate) use signs::Functions;
 pub(crate) use statuses::{Flagged, Statuses};
@@ -81,7 +81,7 @@ pub(crate) struct Survey {
     fields: Vec<UnusedField>,
     pub questions: Vec<OpenQuestion>,
     pub statuses: Statuses,
-    pub results: WriteResults,
+    pub results: DoubtfulResults,
     /// The fields of which earlier pieces of the text have given enough samples, with their contents.
     sampled: Vec<(String, Contents)>,
 }
@@ -192,7 +192,7 @@ impl Survey {
         self.fields.clear();
         self.questions.clear();
         self.statuses = Statuses::default();
-        self.results = WriteResults::default();
+        self.results = DoubtfulResults::default();
     }
 
     /// Takes over what the survey of the next piece of text has found, and leaves it the names that need no more

@@ -48,9 +48,12 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
         .map(|(function, results)| (*function, meaning(function, results, history, renaming, survey)))
         .collect();
 
-    let silent_puts: BTreeSet<&str> =
-        results.iter().filter(|(name, results)| are_plain_puts_silent(name, results)).map(|(name, _)| *name).collect();
-    let may_be_refused = |one: &Operation<'_>| is_conditional(one) || !silent_puts.contains(one.function());
+    let silent_writes: BTreeSet<&str> = results
+        .iter()
+        .filter(|(name, results)| are_plain_writes_silent(name, results))
+        .map(|(name, _)| *name)
+        .collect();
+    let may_be_refused = |one: &Operation<'_>| is_conditional(one) || !silent_writes.contains(one.function());
     existences.retain(|function, stated| success_shows_existence(function, stated, renaming, survey));
 
     history.rewritten(|operation| {
@@ -74,9 +77,13 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
     })
 }
 
-/// True if only puts with a condition answer OK. The empty result of the others is then no refusal.
-fn are_plain_puts_silent(name: &str, results: &[Returned<'_>]) -> bool {
-    StoreFunction::named(name) == Some(StoreFunction::Put)
+fn is_always_conditional(function: &str) -> bool {
+    matches!(StoreFunction::named(function), Some(StoreFunction::Cas | StoreFunction::PutIfAbsent))
+}
+
+/// True if only writes with a condition answer OK. The empty result of the others is then no refusal.
+fn are_plain_writes_silent(name: &str, results: &[Returned<'_>]) -> bool {
+    !is_always_conditional(name)
         && results.iter().any(|one| one.is_conditional)
         && results.iter().all(|one| one.is_conditional || one.is_echo || !says_ok(one.value))
 }
@@ -305,7 +312,7 @@ fn meaning<'a>(
     renaming: &'a Renaming,
     survey: &mut Survey,
 ) -> Option<&'a str> {
-    use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, Put, PutIfAbsent, Swap};
+    use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, PutIfAbsent, Swap};
     if let Some(new) = renaming.of_result(name) {
         return (new != IGNORED).then(|| Detail::named(new).map_or(new, |detail| detail.name()));
     }
@@ -343,10 +350,15 @@ fn meaning<'a>(
         question.finding += ", but its words may be outcomes, to be renamed to ok or fail";
         question.for_invalid = Stake::Open;
     }
-    // Taking a plain put as refused would hide its loss.
-    let has_plain_without_ok = results.iter().any(|one| !one.is_conditional && !says_ok(one.value));
-    if assumed == OK_OR_NIL && function == Put && has_plain_without_ok && !are_plain_puts_silent(name, results) {
+
+    // Taking a plain write as refused would hide its loss.
+    let has_plain_without_ok = !is_always_conditional(name) && !all(&|one| one.is_conditional || says_ok(one.value));
+    if assumed == OK_OR_NIL && has_plain_without_ok && !are_plain_writes_silent(name, results) {
         question.for_valid = Stake::Tried;
+        // Nil may refuse only the conditional ones, which no other name can try.
+        if results.iter().any(|one| one.is_conditional) {
+            question.for_invalid = Stake::Open;
+        }
     }
     survey.ask(0, question);
     Some(assumed)

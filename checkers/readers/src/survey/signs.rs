@@ -117,7 +117,8 @@ impl UnusedField {
             return question;
         }
 
-        let mut question = question.unwrap_or_else(|| self.question("the reads have no other answer", &[]));
+        let mut question =
+            question.or_else(|| self.varies().then(|| self.question("the reads have no other answer", &[])))?;
         question.others.insert(0, "result");
         Some(question)
     }
@@ -179,9 +180,16 @@ impl UnusedField {
         let by_content = self.agreement(|one| is_set(&one.value).then_some(((&one.key, &one.content), &one.value)));
         let by_key = self.agreement(|one| is_set(&one.value).then_some((&one.key, &one.content)));
 
-        // Where values rarely change, any field that rarely changes agrees with them.
-        let least = if by_key < MOSTLY { MOSTLY } else { 1.0 };
+        // A field that rarely changes agrees with most values by chance.
+        let least = if by_key < MOSTLY && !self.changes_slowly() { MOSTLY } else { 1.0 };
         by_value >= least && by_content >= least && by_key < 1.0 && !self.is_derived()
+    }
+
+    /// True if most completions have the content of the previous one, as with a time in seconds.
+    fn changes_slowly(&self) -> bool {
+        let completions: Vec<_> = self.samples.iter().filter(|sample| !sample.is_invocation()).collect();
+        let unchanged = completions.windows(2).filter(|pair| pair[0].content == pair[1].content).count();
+        unchanged as f64 >= MOSTLY * completions.len() as f64
     }
 
     /// True if each function has a few contents of its own, as it has codes.
@@ -257,12 +265,15 @@ impl UnusedField {
             && self.kinds.iter().filter(|kind| kind.set > 0).all(|kind| is_write(&kind.function))
     }
 
-    /// In a history without reads, a condition occurs with all functions, but not with all operations.
+    /// In a history of only puts and deletes, a condition occurs with all functions, but not with all operations.
     fn is_of_some_writes(&self, functions: &Functions) -> bool {
         let filled = |event_type| -> u64 {
             self.kinds.iter().filter(|kind| kind.event_type == event_type).map(|kind| kind.filled).sum()
         };
-        functions.all.iter().all(|name| is_write(name))
+        functions
+            .all
+            .iter()
+            .all(|name| matches!(StoreFunction::named(name), Some(StoreFunction::Put | StoreFunction::Delete)))
             && (1..functions.successes).contains(&filled(EventType::Invoke).max(filled(EventType::Ok)))
     }
 

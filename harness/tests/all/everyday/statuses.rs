@@ -127,6 +127,7 @@ fn an_answer_with_two_meanings_is_a_question() {
         "put value=a >; get > result=a; get > error=not-found:session-timeout",
         "put value=a > ok=true; get > result=a ok=true; delete > ok=true; delete > ok=true; delete > ok=false",
         "put value=a >; get > msg=a",
+        "put value=a > result=OK; put value=b if_absent=true > result=null; put value=c > result=null; get > result=c",
         "put value=a nx=true > says=OK; get > says=a; put value=b nx=true > says=null",
         "put value=1 > sqlstate=00000; put value=2 > sqlstate=40001; get > result=2 sqlstate=00000",
         "put value=True if_absent=true >; put value=x >; delete > result=True",
@@ -226,4 +227,18 @@ fn the_body_of_a_404_is_no_value() {
 fn a_count_in_a_line_of_totals_is_no_function() {
     let table = |last| format!("client,op,key,value,start,end\n0,put,x,a,1,2\n0,get,x,a,3,4\n{last}\n");
     assert_eq!(verdicts(&[], &[&table("Total,2,,,,"), &table("0,2,x,b,5,6")]), ["valid", "refused"]);
+}
+
+#[test]
+fn beside_conditional_deletes_a_plain_one_needs_no_result() {
+    let deletes = "put value=a >; delete if_value=a > result=OK; put value=b >; delete > result=null";
+    assert_eq!(in_layouts(&format!("{deletes}; get > result=null"), &[]), ["valid"; 4]);
+    assert_eq!(in_layouts(&format!("{deletes}; get > result=b"), &[]), ["invalid"; 4]);
+}
+
+#[test]
+fn a_read_in_a_table_may_return_the_word_for_an_outcome() {
+    let history = "put value=done >; get > result=done";
+    assert_eq!(in_layouts(history, &[]), ["valid", "valid", "refused", "valid"]);
+    assert_eq!(in_layouts(history, &["--rename", "get:result=value"]), ["valid"; 4]);
 }

@@ -262,6 +262,8 @@ impl Reading<'_> {
             if is_write {
                 let is_echo = self.peek(Role::Of(Column::Value)).is_some_and(|part| part.value == self.parts[at].value);
                 self.survey.results.add_outcome(&self.function.name, word, is_echo, self.record.line as usize);
+            } else if value.is_some_and(|part| part.value == Value::Nil) {
+                self.survey.results.add_outcome_of_read(&self.function.name, word, self.record.line as usize);
             }
             self.parts[at].role = Role::Of(Column::Type);
         }
@@ -339,10 +341,12 @@ impl Reading<'_> {
         let is_cas = self.is(StoreFunction::Cas);
         let is_of_set = matches!(&*self.function.name, "add" | "remove") && argument != Value::Nil && !self.is_store();
 
-        // For a set, `applied` may also say whether it changed, so the survey asks.
-        let applied = self.take_if(Role::Detail(APPLIED), |applied| {
-            *applied == Value::Nil || truth_in(applied).is_some() && !is_of_set
-        });
+        if is_of_set {
+            self.find_answer_of_set();
+        }
+
+        let applied =
+            self.take_if(Role::Detail(APPLIED), |applied| *applied == Value::Nil || truth_in(applied).is_some());
         if applied.as_ref().and_then(truth_in) == Some(false) && answer == Answer::Ok {
             answer = if is_cas || self.is_store() { Answer::NotApplied } else { Answer::Failed };
         }
@@ -380,6 +384,17 @@ impl Reading<'_> {
         self.parts.iter_mut().filter(|part| part.role == returned).for_each(|part| part.role = Role::Detail(RESULT));
         self.take_details(answer);
         (if self.function.name == "send" { without_offsets(argument) } else { argument }, result, answer)
+    }
+
+    /// After `add:reply=applied`, that field says whether the set changed, as the result does after `add:result=applied`.
+    fn find_answer_of_set(&mut self) {
+        if let Some(at) = self.position(Role::Detail(APPLIED))
+            && self.renaming.within(&self.function.name, &self.field(&self.parts[at]).path).is_some()
+            && let Some(truth) = truth_in(&self.parts[at].value)
+        {
+            self.parts[at].role = Role::Of(Column::Result);
+            self.parts[at].value = Value::Bool(truth);
+        }
     }
 
     fn write_to_store(&mut self, function: StoreFunction, value: Value, mut answer: Answer) -> (Value, Value, Answer) {

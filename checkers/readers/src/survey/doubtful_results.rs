@@ -1,4 +1,4 @@
-//! Results of writes whose meaning depends on the other records. Events and records of whole operations share these rules.
+//! Results whose meaning depends on the other records. Events and records of whole operations share these rules.
 //!
 //! ```text
 //!   put     result=null     nothing, but among puts that answer OK a refusal, as in Redis
@@ -20,7 +20,7 @@ const MOST_WORDS: usize = 64;
 
 /// The results by the name of their function.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct WriteResults(FxHashMap<String, Seen>);
+pub(crate) struct DoubtfulResults(FxHashMap<String, Seen>);
 
 /// The results of one function. Each number is the offset of a record, or in an account its line.
 #[derive(Clone, Debug, Default)]
@@ -40,7 +40,7 @@ struct Word {
     at: usize,
 }
 
-impl WriteResults {
+impl DoubtfulResults {
     /// Adds the result of a successful put.
     pub fn add_of_put(&mut self, function: &str, result: &Value, at: usize) {
         if says_ok(result) {
@@ -64,6 +64,11 @@ impl WriteResults {
         if !is_mere_success {
             self.update(function, |seen| seen.add_word(word, STATUS, at));
         }
+    }
+
+    /// Adds a result that was taken as the outcome of a read without another value.
+    pub fn add_outcome_of_read(&mut self, function: &str, word: &str, at: usize) {
+        self.update(function, |seen| seen.add_word(word, STATUS, at));
     }
 
     /// Reads Python's `True` and a spreadsheet's `TRUE` in the result of a function that answers yes or no. The 1 of
@@ -102,7 +107,7 @@ impl WriteResults {
         }
     }
 
-    pub(super) fn merge(&mut self, next: WriteResults, line: &dyn Fn(usize) -> usize) {
+    pub(super) fn merge(&mut self, next: DoubtfulResults, line: &dyn Fn(usize) -> usize) {
         for (function, more) in next.0 {
             let seen = self.0.entry(function).or_default();
             seen.has_ok |= more.has_ok;
@@ -143,7 +148,7 @@ impl Seen {
     fn about_stored_word(&self, function: &str, history: &History) -> Option<(usize, OpenQuestion)> {
         let Word { text, meaning, at } = self.words.iter().find(|word| is_written(&word.text, history))?;
         let finding = format!("the result `{text:.40}` of {function} was taken as `{meaning}`, but it is also a value");
-        let question = OpenQuestion::of_result(finding, function, meaning, &["previous", "value"]);
+        let question = OpenQuestion::of_result(finding, function, meaning, &["value", "previous"]);
         Some((*at, question.at_stake(Stake::Open, Stake::Open)))
     }
 
