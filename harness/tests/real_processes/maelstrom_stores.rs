@@ -4,6 +4,7 @@
 use std::process::Command;
 
 use crate::maelstrom::nodes;
+use crate::project::{on_one_line, without_overload};
 
 /// The workloads whose claims forbid the loss of a write.
 const STORING: [&str; 8] =
@@ -44,17 +45,13 @@ impl Case {
         let arguments = format!("{usual} {flags} --bin journaled.py {workload} {behaviour}");
 
         let project = nodes().edit("journaled.py", "/usr/bin/env python3", python);
-        let mut ended = project.command(&arguments).output().unwrap();
-        if String::from_utf8_lossy(&ended.stdout).contains("overloaded") {
-            ended = project.command(&arguments).output().unwrap();
-        }
-        let text = String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap();
-        let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let ended = without_overload(&mut project.command(&arguments));
+        let line = on_one_line(&ended);
 
         // On an overloaded machine, a loss is found too, but leaves the test undecided.
         let is_withdrawn = self.status == 1 && line.contains("may only have needed more time");
         let is_expected = ended.status.code() == Some(self.status) && line.contains(self.output);
-        assert!(is_expected || is_withdrawn, "{arguments}: {}\n{text}", ended.status);
+        assert!(is_expected || is_withdrawn, "{arguments}: {}\n{line}", ended.status);
         line
     }
 }

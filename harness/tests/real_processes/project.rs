@@ -3,7 +3,8 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Output};
+use std::sync::RwLock;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -11,6 +12,10 @@ use tempfile::TempDir;
 
 /// A short run of the system that `shakedown new` writes.
 pub const RUN: &str = "run --system store/store.toml --seed 0 --time 2s --clients 3";
+
+/// Runs share the machine, unless one has found it overloaded.
+static MACHINE: RwLock<()> = RwLock::new(());
+const ATTEMPTS_ALONE: usize = 3;
 
 pub struct Project {
     directory: TempDir,
@@ -78,17 +83,16 @@ impl Project {
     /// Checks the exit status and a part of the output. Returns the output on one line.
     #[track_caller]
     pub fn expect(&self, arguments: &str, status: i32, part: &str) -> String {
-        let output = self.command(arguments).output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(output.status.code() == Some(status) && line.contains(part), "{arguments}: {}\n{text}", output.status);
+        let output = without_overload(&mut self.command(arguments));
+        let line = on_one_line(&output);
+        assert!(output.status.code() == Some(status) && line.contains(part), "{arguments}: {}\n{line}", output.status);
         line
     }
 
     /// Checks that the final reads break a claim. An overloaded machine names the claim, but leaves the run undecided.
     #[track_caller]
     pub fn expect_loss(&self, arguments: &str, claim: &str) {
-        let output = self.command(arguments).output().unwrap();
+        let output = without_overload(&mut self.command(arguments));
         assert!(crate::broken_stores::breaks(&self.record(), claim), "{arguments}: {output:?}");
     }
 
@@ -108,6 +112,29 @@ impl Project {
             fs::read_dir("/proc").unwrap().flatten().flat_map(|entry| fs::read_link(entry.path().join("cwd")));
         directories.filter(|directory| directory.starts_with(self.directory.path())).count()
     }
+}
+
+/// Runs a command. If an overloaded machine leaves it without a verdict, repeats it while the other tests wait.
+pub fn without_overload(command: &mut Command) -> Output {
+    let shared = MACHINE.read().unwrap();
+    let mut output = command.output().unwrap();
+    drop(shared);
+
+    for _ in 0..ATTEMPTS_ALONE {
+        let has_verdict = matches!(output.status.code(), Some(0 | 1));
+        if has_verdict || !on_one_line(&output).contains("the machine was overloaded") {
+            break;
+        }
+
+        let _alone = MACHINE.write().unwrap();
+        output = command.output().unwrap();
+    }
+    output
+}
+
+pub fn on_one_line(output: &Output) -> String {
+    let text = String::from_utf8([&output.stdout[..], &output.stderr].concat()).unwrap();
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 pub fn eventually(holds: impl Fn() -> bool) -> bool {
