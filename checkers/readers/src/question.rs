@@ -47,6 +47,11 @@ pub(crate) const STATUS: &str = "status";
 /// Follows the name of a function in the subject for its results.
 const OF_RESULT: &str = ":result";
 
+/// The old name by which a renaming means the results of a function.
+pub(crate) fn result_subject(function: &str) -> String {
+    format!("{function}{OF_RESULT}")
+}
+
 impl OpenQuestion {
     /// A question about the strictest meaning: a pass stands, and a violation is tried with the others.
     pub(crate) fn new(finding: String, subject: &str, assumed: &'static str, others: &[&'static str]) -> OpenQuestion {
@@ -67,7 +72,7 @@ impl OpenQuestion {
         assumed: &'static str,
         others: &[&'static str],
     ) -> OpenQuestion {
-        OpenQuestion::new(finding, &format!("{function}{OF_RESULT}"), assumed, others)
+        OpenQuestion::new(finding, &result_subject(function), assumed, others)
     }
 
     /// True if the subject is what a function returns.

@@ -8,7 +8,7 @@ mod statuses;
 
 use shakedown_history::{EventType, Value};
 
-use crate::question::{IGNORED, OpenQuestion};
+use crate::question::{IGNORED, OpenQuestion, result_subject};
 use crate::renaming::Renaming;
 use crate::words::is_same;
 use contents::Contents;
@@ -128,7 +128,11 @@ fn shortened(text: &str) -> &str {
 
 #[inline(always)]
 fn is_set(content: &str) -> bool {
-    !matches!(content, "" | "0" | "0.0" | "00000" | "false" | "False" | "FALSE" | "[]" | "{}")
+    match content.as_bytes() {
+        // Codes such as SQLSTATE pad their zero.
+        [b'0', rest @ ..] => rest.strip_prefix(b".").unwrap_or(rest).iter().any(|digit| *digit != b'0'),
+        _ => !matches!(content, "" | "false" | "False" | "FALSE" | "[]" | "{}"),
+    }
 }
 
 impl Survey {
@@ -166,7 +170,7 @@ impl Survey {
     /// The answer of a set to `add` or `remove`, unless the user has said that it means nothing.
     pub fn answer_of_set(&mut self, function: &str, truth: bool, at: usize, renaming: &Renaming) -> Option<Value> {
         if renaming.of_result(function) == Some(IGNORED) {
-            self.dismiss(&format!("{function}:result"), at);
+            self.dismiss(&result_subject(function), at);
             return None;
         }
         self.results.add_of_set(function, truth, at);

@@ -102,6 +102,16 @@ pub(crate) fn plain(name: &str) -> String {
     name.chars().filter(|char| char.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
+/// The name that the model `store` has for one of its counters. The argument must be [`plain`].
+pub(crate) fn counter_of_store(name: &str) -> Option<&'static str> {
+    match name {
+        "version" => Some("version"),
+        "modrevision" => Some("mod_revision"),
+        "revision" | "rev" => Some("revision"),
+        _ => None,
+    }
+}
+
 /// True for an error that is known to be a timeout or a broken connection.
 pub(crate) fn is_no_answer(error: &str) -> bool {
     const SIGNS: &str = "timeout timedout etimedout deadlineexceeded deadlinehaselapsed connectionreset connectionrefused \
@@ -113,6 +123,12 @@ pub(crate) fn is_no_answer(error: &str) -> bool {
 /// True for an error that may be about a missing key. `ENOTFOUND` is about a host.
 pub(crate) fn mentions_absence(error: &str) -> bool {
     has_word_beginning(error, "notfound nosuchkey notexist") && !error.contains("ENOTFOUND")
+}
+
+/// True for a sentence with a word such as `rejected`.
+pub(crate) fn mentions_failure(sentence: &str) -> bool {
+    let mut words = sentence.split(|char: char| !char.is_alphabetic()).filter(|word| truth_of(word).is_none());
+    words.any(|word| Answer::named(word) == Some(Answer::Failed))
 }
 
 /// True if the text goes on with one of these beginnings at the start of a word. Separators and case do not matter.

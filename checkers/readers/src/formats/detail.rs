@@ -4,7 +4,7 @@ use shakedown_history::Value;
 use shakedown_history::internal::StoreFunction;
 
 use crate::survey::Standing;
-use crate::words::{Answer, plain, truth_of};
+use crate::words::{Answer, counter_of_store, plain, truth_of};
 
 /// Holds the name that the model has for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,10 +60,7 @@ impl Detail {
             "existed" | "exists" | "found" => EXISTED,
             "applied" | "swapped" => APPLIED,
             "etag" => Detail::Answer("etag"),
-            "version" => Detail::Answer("version"),
-            "modrevision" => Detail::Answer("mod_revision"),
-            "revision" | "rev" => Detail::Answer("revision"),
-            _ => return None,
+            _ => Detail::Answer(counter_of_store(name)?),
         })
     }
 

@@ -41,8 +41,13 @@ struct Word {
 }
 
 impl DoubtfulResults {
-    /// Adds the result of a successful put.
-    pub fn add_of_put(&mut self, function: &str, result: &Value, at: usize) {
+    /// Adds the result of a successful put. `is_echo` is true if it equals the argument.
+    pub fn add_of_put(&mut self, function: &str, result: &Value, is_echo: bool, at: usize) {
+        // Redis answers OK even if that is the value.
+        if is_echo && !matches!(result, Value::Text(word) if **word == *"OK") {
+            return;
+        }
+
         if says_ok(result) {
             self.update(function, |seen| seen.has_ok = true);
         } else if is_zero(result) && is_acknowledgement(result) {

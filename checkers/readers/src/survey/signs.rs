@@ -1,7 +1,7 @@
 //! Tells fields that may carry meaning from trace ids, levels and host names, by where they occur and what they hold.
 //!
-//! A name never raises a doubt. It only decides cases that have no structure to go by: a host that answers with an old
-//! value looks exactly like a second bucket, and a count of retries like an exit code.
+//! A name raises a doubt only if the model `store` or a function has it. Other names decide cases that have no structure
+//! to go by: a host with an old value looks exactly like a second bucket, and a count of retries like an exit code.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use shakedown_history::internal::StoreFunction;
 use super::contents::MOST_CONTENTS;
 use super::{Kind, MOST_FIELDS, MOST_SAMPLES, Sample, Standing, Survey, UnusedField, is_set};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
-use crate::words::{Answer, is_descriptive, is_no_answer, names_cost, plain, truth_of};
+use crate::words::{Answer, counter_of_store, is_descriptive, is_no_answer, mentions_failure, names_cost, plain, truth_of};
 
 /// The functions of a history.
 #[derive(Debug, Default)]
@@ -55,11 +55,15 @@ impl Survey {
                 None if field.standing == Standing::OfJepsen => None,
                 None => field
                     .as_outcome()
+                    .or_else(|| field.as_message())
+                    .or_else(|| field.as_effect())
                     .or_else(|| field.as_error())
                     .or_else(|| field.as_time())
+                    .or_else(|| field.as_tag())
                     .or_else(|| field.as_key()),
             };
-            questions.extend(field.or_as_answer(question).map(|question| (field.at, question)));
+            let question = field.or_as_counter(field.or_as_answer(question));
+            questions.extend(question.map(|question| (field.at, question)));
         }
         questions.into_iter().for_each(|(at, question)| self.ask(at, question));
     }
@@ -123,6 +127,22 @@ impl UnusedField {
         Some(question)
     }
 
+    /// Does the same for a counter of the store inside an unknown object, such as etcd's `header.revision`.
+    fn or_as_counter(&self, question: Option<OpenQuestion>) -> Option<OpenQuestion> {
+        let Some(name) = self.nested_counter() else { return question };
+        let mut question = question
+            .filter(|question| question.for_valid == Stake::Open)
+            .unwrap_or_else(|| self.question("it may count the writes", &[]).at_stake(Stake::Open, Stake::None));
+        question.others.insert(0, name);
+        Some(question)
+    }
+
+    fn nested_counter(&self) -> Option<&'static str> {
+        let (outer, inner) = self.name.rsplit_once('.')?;
+        let is_of_answer = matches!(self.standing, Standing::Beside | Standing::InReply) && !is_descriptive(outer);
+        if is_of_answer && self.varies() && self.is_counter() { counter_of_store(&plain(inner)) } else { None }
+    }
+
     /// True if it occurs in reads, and those seem to have no answer.
     fn may_answer_reads(&self) -> bool {
         let mut reads = self.samples.iter().filter(|one| one.is_of_get() && one.event_type == EventType::Ok).peekable();
@@ -135,6 +155,10 @@ impl UnusedField {
 
     fn has_numbers(&self) -> bool {
         self.contents.iter().all(|content| content.parse::<f64>().is_ok())
+    }
+
+    fn is_counter(&self) -> bool {
+        self.contents.iter().all(|content| content.parse::<u64>().is_ok())
     }
 
     fn has_truths(&self) -> bool {
@@ -185,6 +209,20 @@ impl UnusedField {
         by_value >= least && by_content >= least && by_key < 1.0 && !self.is_derived()
     }
 
+    /// True if each write of a key has a new content, and each read of a value repeats one of these. Unlike
+    /// [`Self::follows_values`], this also holds if every read has the wrong one.
+    fn tags_writes(&self) -> bool {
+        let successes = || self.samples.iter().filter(|one| one.event_type == EventType::Ok && is_set(&one.value));
+        let mut tags = BTreeSet::new();
+        let are_new =
+            successes().filter(|one| is_write(&one.function)).all(|one| tags.insert((&one.key, &one.content)));
+        let keys = BTreeSet::from_iter(tags.iter().map(|(key, _)| key));
+
+        let reads = || successes().filter(|one| one.is_of_get());
+        let repeated = reads().filter(|one| tags.contains(&(&one.key, &one.content))).count();
+        are_new && tags.len() > keys.len() && repeated as f64 > MOSTLY * reads().count() as f64
+    }
+
     /// True if most completions have the content of the previous one, as with a time in seconds.
     fn changes_slowly(&self) -> bool {
         let completions: Vec<_> = self.samples.iter().filter(|sample| !sample.is_invocation()).collect();
@@ -204,7 +242,7 @@ impl UnusedField {
     }
 
     fn matters_to_store(&self, functions: &Functions) -> bool {
-        let is_counter = self.contents.iter().all(|content| content.parse::<u64>().is_ok());
+        let is_counter = self.is_counter();
         // A logger writes its own version at the top of a record.
         let is_of_answer =
             self.name.contains('.') || matches!(self.standing, Standing::MaybeOfStore { name: "revision", .. });
@@ -281,7 +319,7 @@ impl UnusedField {
     fn is_serial(&self) -> bool {
         let completions = || self.samples.iter().filter(|sample| !sample.is_invocation());
         self.standing <= Standing::Beside
-            && completions().count() > 3
+            && completions().count() > 2
             && (0_u32..).zip(completions()).all(|(nth, sample)| sample.content.parse() == Ok(nth))
     }
 
@@ -389,6 +427,35 @@ impl UnusedField {
         (self.may_be_outcome && fits || has_negation).then(|| question.at_stake(Stake::Open, for_invalid))
     }
 
+    /// Where nothing states the outcome, a sentence that no successful read has may do so.
+    fn as_message(&self) -> Option<OpenQuestion> {
+        if !self.may_be_outcome || !self.varies() {
+            return None;
+        }
+
+        let successes = || self.samples.iter().filter(|one| one.event_type == EventType::Ok);
+        let is_of_answer = |text: &str| successes().any(|one| one.is_of_get() && is_set(&one.value) && one.content == text);
+        let messages = || successes().map(|one| &*one.content).filter(|text| text.contains(' ') && !is_of_answer(text));
+
+        let failure = messages().find(|text| mentions_failure(text));
+        let message = failure.or_else(|| messages().find(|text| is_no_answer(text)))?;
+        // A history that is valid with a success is also valid with a timeout in its place.
+        let for_valid = if failure.is_some() { Stake::Open } else { Stake::None };
+        let question = self.question(&format!("its `{message}` may be an outcome"), &["error"]);
+        Some(question.at_stake(for_valid, Stake::Open))
+    }
+
+    /// A flag that is named after a function of the history, as `deleted` is, may be wrong even if it never changes.
+    fn as_effect(&self) -> Option<OpenQuestion> {
+        let name = plain(&self.name);
+        let mut writes = self.kinds.iter().filter(|kind| kind.filled > 0 && is_write(&kind.function));
+        let Kind { function, .. } = writes.find(|kind| name.contains(&format!("{}ed", kind.function.trim_end_matches('e'))))?;
+
+        let meaning = if StoreFunction::named(function) == Some(StoreFunction::Delete) { "existed" } else { "applied" };
+        let sign = format!("it may be the result of {function} (then: {function}:{}={meaning})", self.name);
+        self.has_truths().then(|| self.question(&sign, &[]).at_stake(Stake::Open, Stake::None))
+    }
+
     /// A text that every record has may still show that a failure was only a timeout.
     fn as_error(&self) -> Option<OpenQuestion> {
         let is_of_answer =
@@ -411,6 +478,14 @@ impl UnusedField {
         let fits = self.may_be_time && grows && 2 * distinct > self.samples.len() + 1 && !is_descriptive(&self.name);
         let name = if self.samples.iter().any(|sample| sample.is_invocation()) { "time" } else { "end" };
         fits.then(|| self.question("it looks like a time", &[name]).at_stake(Stake::Tried, Stake::Noted))
+    }
+
+    fn as_tag(&self) -> Option<OpenQuestion> {
+        let fits =
+            self.tags_writes() && !is_descriptive(&self.name) && !self.contents.are_words() && !self.is_derived();
+        let question =
+            self.question("reads repeat it from the writes of their key, as with an etag", &["etag", KEY_PART]);
+        fits.then(|| question.at_stake(Stake::Open, Stake::Tried))
     }
 
     fn as_key(&self) -> Option<OpenQuestion> {

@@ -242,3 +242,38 @@ fn a_read_in_a_table_may_return_the_word_for_an_outcome() {
     assert_eq!(in_layouts(history, &[]), ["valid", "valid", "refused", "valid"]);
     assert_eq!(in_layouts(history, &["--rename", "get:result=value"]), ["valid"; 4]);
 }
+
+#[test]
+fn the_words_of_memcached_can_be_named_as_outcomes() {
+    let history = |second| format!("put value=a > result=STORED; put-if-absent value=b > result={second}");
+    let names = ["--rename", "STORED=ok,NOT_STORED=not-applied"];
+    assert_eq!(in_layouts(&history("NOT_STORED"), &names), ["valid"; 4]);
+    assert_eq!(in_layouts(&history("STORED"), &names), ["invalid"; 4]);
+}
+
+#[test]
+fn a_revision_in_an_unknown_object_rules_out_a_pass() {
+    let history = r#"put value=a > header={"revision":7}; put value=b > header={"revision":5};
+        get > result=b header={"revision":9}"#;
+    // A table has no objects.
+    let in_json = |history: &str, options| {
+        let [_, flat, _, events] = layouts(&operations(history, &mut str::to_owned));
+        verdicts(options, &[&flat, &events])
+    };
+
+    assert_eq!(in_json(history, &[]), ["refused"; 2]);
+    assert_eq!(in_json(history, &["--rename", "header.revision=revision"]), ["invalid"; 2]);
+    assert_eq!(
+        in_json(&history.replace('5', "8").replace('9', "8"), &["--rename", "header.revision=revision"]),
+        ["valid"; 2]
+    );
+    assert_eq!(in_json(&history.replace("header", "service"), &[]), ["valid"; 2]);
+}
+
+#[test]
+fn a_read_with_the_tag_of_an_older_write_rules_out_a_pass() {
+    let history = "put value=a > mark=x1; put value=b > mark=x2; get > result=b mark=x1";
+    assert_eq!(in_layouts(history, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(history, &["--rename", "mark=etag"]), ["invalid"; 4]);
+    assert_eq!(in_layouts(&history.replace("mark", "host"), &[]), ["valid"; 4]);
+}

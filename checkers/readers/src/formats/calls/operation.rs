@@ -334,8 +334,8 @@ impl Reading<'_> {
         let stated = self.peek(Role::Of(Column::Result)).map(|part| part.value.clone()).unwrap_or_default();
         let mut answer = self.answer();
         let argument = self.written(listed);
-        if answer == Answer::Ok && self.is(StoreFunction::Put) && (stated != argument || stated == Value::text("OK")) {
-            self.survey.results.add_of_put(&self.function.name, &stated, self.record.line as usize);
+        if answer == Answer::Ok && self.is(StoreFunction::Put) {
+            self.survey.results.add_of_put(&self.function.name, &stated, stated == argument, self.record.line as usize);
         }
 
         let is_cas = self.is(StoreFunction::Cas);

@@ -139,9 +139,7 @@ impl Batch {
         {
             let result = self.value(found)?;
             let is_echo = fields.get(Of(Column::Value)).is_some_and(|argument| argument.text == found.text);
-            if !is_echo || found.text == "OK" {
-                self.survey.results.add_of_put(ended.function, &result, ended.at);
-            }
+            self.survey.results.add_of_put(ended.function, &result, is_echo, ended.at);
         }
         Ok(())
     }
