@@ -44,7 +44,7 @@ impl Whole<'_> {
     pub fn malformed(&self, text: &[u8], at: usize, problem: impl fmt::Display) -> ReadError {
         let before = &text[..at.min(text.len())];
         let column = before.iter().rev().take_while(|byte| **byte != b'\n').count() + 1;
-        let line = memchr::memchr_iter(b'\n', before).count() + 1;
+        let line = bytecount::count(before, b'\n') + 1;
         self.origin.malformed(Place { line, column }, problem)
     }
 

@@ -2,7 +2,6 @@
 
 use std::time::Instant;
 
-use memchr::memchr_iter;
 use shakedown_history::{Limit, Place, ReadError};
 
 use crate::account::Account;
@@ -38,7 +37,7 @@ pub(crate) fn read_all(
             let mut tally = Tally::default();
             let progress = scanner.scan(&text, start.0, model, &mut tally).read(state, more);
             account.add(tally, origin, &|at| place_after(start, text.as_bytes(), at))?;
-            let lines = memchr_iter(b'\n', &text.as_bytes()[..progress.consumed]).count();
+            let lines = bytecount::count(&text.as_bytes()[..progress.consumed], b'\n');
             start = (start.0 + lines, place_after(start, text.as_bytes(), progress.consumed).column - 1);
             text.drain(..progress.consumed);
             (state, tried) = (progress.state, text.len());

@@ -66,14 +66,12 @@ pub(crate) struct Texts {
 }
 
 /// The place at which a survey counts one field, for the records of one function and type.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) enum Slot {
+    #[default]
     Dismissed,
     /// The positions of an [`UnusedField`] and of a [`Kind`] in it. Beyond [`MOST_KINDS`], that kind does not exist.
-    Counted {
-        field: u16,
-        kind: u8,
-    },
+    Counted { field: u16, kind: u8 },
 }
 
 #[derive(Clone, Debug, Default)]

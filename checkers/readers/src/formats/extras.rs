@@ -3,7 +3,6 @@
 //! The meaning of a name depends on the function and the type of its event. The full parser decides it once for each
 //! of these in a batch. In later events, both parsers pass the contents straight to the survey.
 
-use rustc_hash::FxHashMap;
 use shakedown_history::EventType;
 
 use super::detail::is_empty_or_false;
@@ -12,17 +11,25 @@ use crate::survey::Slot;
 use crate::words::is_same;
 
 /// The number of names to remember.
-pub const MOST_EXTRAS: usize = 16;
+const MOST_EXTRAS: usize = Positions::BITS as usize;
+
+/// A set of names, with one bit for the position of each.
+pub type Positions = u16;
 
 #[derive(Default)]
 pub struct Extras {
     names: Vec<Box<str>>,
-    slots: FxHashMap<(Name, EventType), Slots>,
+    /// By function and type.
+    slots: Vec<[Slots; 4]>,
 }
 
 /// The unused fields of one function and type, by the position of their names.
 #[derive(Default)]
-pub struct Slots([Option<Extra>; MOST_EXTRAS]);
+pub struct Slots {
+    slots: [Slot; MOST_EXTRAS],
+    known: Positions,
+    details: Positions,
+}
 
 #[derive(Clone, Copy)]
 pub struct Extra {
@@ -42,24 +49,39 @@ impl Extras {
 
     #[inline]
     pub fn slots(&self, function: Name, event_type: EventType) -> Option<&Slots> {
-        self.slots.get(&(function, event_type))
+        Some(&self.slots.get(function.0 as usize)?[event_type as usize])
     }
 
     pub fn learn(&mut self, function: Name, event_type: EventType, name: &str, extra: Extra) {
         if self.position(name).is_none() && self.names.len() < MOST_EXTRAS {
             self.names.push(name.into());
         }
-        if let Some(position) = self.position(name) {
-            self.slots.entry((function, event_type)).or_default().0[position] = Some(extra);
-        }
+        let Some(position) = self.position(name) else { return };
+
+        let function = function.0 as usize;
+        self.slots.resize_with(self.slots.len().max(function + 1), Default::default);
+        let slots = &mut self.slots[function][event_type as usize];
+        slots.slots[position] = extra.slot;
+        slots.known |= 1 << position;
+        slots.details |= Positions::from(extra.is_detail) << position;
     }
 }
 
 impl Slots {
     /// Returns `None` if the full parser must decide about this content.
-    #[inline]
     pub fn get(&self, position: usize, content: &str) -> Option<Slot> {
-        let Extra { slot, is_detail } = self.0[position]?;
-        if is_detail && is_empty_or_false(content) { None } else { Some(slot) }
+        let is_known = self.known & 1 << position != 0;
+        let may_be_dropped = self.details & 1 << position != 0 && is_empty_or_false(content);
+        (is_known && !may_be_dropped).then(|| self.at(position))
+    }
+
+    /// True if these fields are unused, whatever their contents.
+    pub fn always_have(&self, positions: Positions) -> bool {
+        positions & self.known & !self.details == positions
+    }
+
+    /// The slot of a field that is known to be unused.
+    pub fn at(&self, position: usize) -> Slot {
+        self.slots[position]
     }
 }

@@ -186,7 +186,7 @@ fn fields<'a, G: Grammar, const EXTRAS: bool>(
         node,
     };
     if EXTRAS {
-        unused.survey(&cursor.text[at as usize..cursor.at()], &event, batch)?;
+        unused.survey(cursor.text, cursor.at(), &event, batch)?;
     }
     Some((event, cursor))
 }

@@ -6,8 +6,9 @@
 
 use std::time::Instant;
 
-use memchr::{memchr_iter, memrchr};
+use memchr::memrchr;
 use shakedown_history::{Limit, Place, ReadError};
+use simdutf8::compat::from_utf8;
 
 use super::look::{Look, Next, SoFar};
 use crate::assembly::Assembly;
@@ -185,7 +186,7 @@ impl<S: Copy> Reading<S> {
         batch: &mut Batch,
     ) -> Reading<S> {
         batch.clear();
-        let substituted = (N::MIXES_ENCODINGS && std::str::from_utf8(bytes).is_err()).then(|| {
+        let substituted = (N::MIXES_ENCODINGS && from_utf8(bytes).is_err()).then(|| {
             let chunk = |chunk: std::str::Utf8Chunk<'_>| {
                 [chunk.valid().as_bytes(), &vec![SUBSTITUTE; chunk.invalid().len()]].concat()
             };
@@ -200,7 +201,7 @@ impl<S: Copy> Reading<S> {
             (None, None) => {}
         }
         let read = &bytes[..progress.consumed];
-        let lines = memchr_iter(b'\n', read).count();
+        let lines = bytecount::count(read, b'\n');
         Reading { progress, lines, column: memrchr(b'\n', read).map_or(read.len(), |newline| read.len() - newline - 1) }
     }
 }
@@ -208,12 +209,12 @@ impl<S: Copy> Reading<S> {
 /// The valid UTF-8 text at the start of `bytes`, and the error at the byte after it. If `more` text follows, the last
 /// character may be incomplete.
 fn valid_text(bytes: &[u8], more: bool) -> (&str, Option<Problem>) {
-    let error = match std::str::from_utf8(bytes) {
+    let error = match from_utf8(bytes) {
         Ok(text) => return (text, None),
         Err(error) => error,
     };
     let (valid, rest) = bytes.split_at(error.valid_up_to());
-    let text = std::str::from_utf8(valid).unwrap_or_default();
+    let text = from_utf8(valid).unwrap_or_default();
     if error.error_len().is_none() && more {
         return (text, None);
     }

@@ -1,7 +1,5 @@
 //! Passes the records of a text to a model, piece by piece, and counts each line.
 
-use memchr::memchr_iter;
-
 use super::first_object::FirstObject;
 use super::pattern::Pattern;
 use super::presets::Preset;
@@ -207,7 +205,7 @@ impl Scan<'_> {
 
     /// Moves on to the record at this offset.
     pub(super) fn go_to(&mut self, at: usize) {
-        self.line += memchr_iter(b'\n', &self.text.as_bytes()[self.at..at]).count();
+        self.line += bytecount::count(&self.text.as_bytes()[self.at..at], b'\n');
         self.at = at;
     }
 

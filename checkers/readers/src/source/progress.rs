@@ -1,6 +1,6 @@
 //! How far a parser has come in a piece of text.
 
-use memchr::{memchr_iter, memrchr};
+use memchr::memrchr;
 use shakedown_history::Place;
 
 use crate::problem::Problem;
@@ -44,6 +44,6 @@ pub(crate) fn place_after((lines, column): (usize, usize), text: &[u8], at: usiz
     let before = &text[..at.min(text.len())];
     match memrchr(b'\n', before) {
         None => Place { line: lines + 1, column: column + at + 1 },
-        Some(newline) => Place { line: lines + 1 + memchr_iter(b'\n', before).count(), column: at - newline },
+        Some(newline) => Place { line: lines + 1 + bytecount::count(before, b'\n'), column: at - newline },
     }
 }

@@ -15,8 +15,12 @@ impl Contents {
     /// Returns true if the content is new, and was kept.
     #[inline(always)]
     pub fn insert(&mut self, content: &str, may_be_outcome: bool) -> bool {
-        // Names such as `node-3` have their digits at the end.
-        let is_word = !content.bytes().rev().any(|byte| byte.is_ascii_digit());
+        // Most levels and messages repeat the first one.
+        if self.words.first().is_some_and(|first| is_same(first, content)) {
+            return false;
+        }
+
+        let is_word = !has_digit(content);
         let taken = if is_word { self.words.len() } else { self.len() };
         let list = if is_word { &mut self.words } else { &mut self.others };
         if taken == MOST_CONTENTS {
@@ -53,4 +57,13 @@ impl Contents {
     pub fn are_words(&self) -> bool {
         self.others.is_empty()
     }
+}
+
+/// Names such as `node-3` have their digits at the end. In ids their place is random, so that a test of each byte would
+/// mispredict its branch.
+#[inline(always)]
+fn has_digit(content: &str) -> bool {
+    let (first, groups) = content.as_bytes().as_rchunks::<4>();
+    let in_group = |group: &[u8; 4]| group.iter().fold(false, |found, byte| found | byte.is_ascii_digit());
+    groups.iter().rev().any(in_group) || first.iter().any(u8::is_ascii_digit)
 }

@@ -11,7 +11,9 @@ use shakedown_history::internal::StoreFunction;
 use super::contents::MOST_CONTENTS;
 use super::{Kind, MOST_FIELDS, MOST_SAMPLES, Sample, Standing, Survey, UnusedField, is_set};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
-use crate::words::{Answer, counter_of_store, is_descriptive, is_no_answer, mentions_failure, names_cost, plain, truth_of};
+use crate::words::{
+    Answer, counter_of_store, is_descriptive, is_no_answer, mentions_failure, names_cost, plain, truth_of,
+};
 
 /// The functions of a history.
 #[derive(Debug, Default)]
@@ -434,7 +436,8 @@ impl UnusedField {
         }
 
         let successes = || self.samples.iter().filter(|one| one.event_type == EventType::Ok);
-        let is_of_answer = |text: &str| successes().any(|one| one.is_of_get() && is_set(&one.value) && one.content == text);
+        let is_of_answer =
+            |text: &str| successes().any(|one| one.is_of_get() && is_set(&one.value) && one.content == text);
         let messages = || successes().map(|one| &*one.content).filter(|text| text.contains(' ') && !is_of_answer(text));
 
         let failure = messages().find(|text| mentions_failure(text));
@@ -449,7 +452,8 @@ impl UnusedField {
     fn as_effect(&self) -> Option<OpenQuestion> {
         let name = plain(&self.name);
         let mut writes = self.kinds.iter().filter(|kind| kind.filled > 0 && is_write(&kind.function));
-        let Kind { function, .. } = writes.find(|kind| name.contains(&format!("{}ed", kind.function.trim_end_matches('e'))))?;
+        let Kind { function, .. } =
+            writes.find(|kind| name.contains(&format!("{}ed", kind.function.trim_end_matches('e'))))?;
 
         let meaning = if StoreFunction::named(function) == Some(StoreFunction::Delete) { "existed" } else { "applied" };
         let sign = format!("it may be the result of {function} (then: {function}:{}={meaning})", self.name);
