@@ -9,7 +9,7 @@
 //! and for functions, events and outcomes. Values are never changed.
 
 use crate::question::STATUS;
-use crate::words::Answer;
+use crate::words::{Answer, truth_of};
 
 /// The notation into which operations are translated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -92,6 +92,19 @@ impl Renaming {
         self.pairs()
             .rfind(|(old, new)| old.eq_ignore_ascii_case(word) && Answer::named(new).is_some())
             .map(|(_, new)| new)
+    }
+
+    /// The same for the result of a write. `false=fail` alone is about a flag, and not about the result of a cas.
+    pub(super) fn outcome_of_result(&self, word: &str) -> Option<Answer> {
+        let new = self.outcome(word)?;
+        let is_truth = word.eq_ignore_ascii_case("true") || word.eq_ignore_ascii_case("false");
+        let applies = if is_truth { self.outcome("true").is_some() } else { truth_of(word).is_none() };
+        if applies && word.starts_with(char::is_alphabetic) { Answer::named(new) } else { None }
+    }
+
+    /// True if a field inside this object has a new name.
+    pub(super) fn reaches_into(&self, path: &str) -> bool {
+        self.pairs().any(|(old, _)| old.strip_prefix(path).is_some_and(|rest| rest.starts_with('.')))
     }
 
     #[inline]

@@ -128,7 +128,7 @@ fn shortened(text: &str) -> &str {
 fn is_set(content: &str) -> bool {
     match content.as_bytes() {
         // Codes such as SQLSTATE pad their zero.
-        [b'0', rest @ ..] => rest.strip_prefix(b".").unwrap_or(rest).iter().any(|digit| *digit != b'0'),
+        [b'0', rest @ ..] => rest != b".0" && rest.iter().any(|digit| *digit != b'0'),
         _ => !matches!(content, "" | "false" | "False" | "FALSE" | "[]" | "{}"),
     }
 }

@@ -125,10 +125,12 @@ pub(crate) fn mentions_absence(error: &str) -> bool {
     has_word_beginning(error, "notfound nosuchkey notexist") && !error.contains("ENOTFOUND")
 }
 
-/// True for a sentence with a word such as `rejected`.
+/// True for a sentence with a word such as `rejected`. Nouns such as `conflict` also occur in statements.
 pub(crate) fn mentions_failure(sentence: &str) -> bool {
-    let mut words = sentence.split(|char: char| !char.is_alphabetic()).filter(|word| truth_of(word).is_none());
-    words.any(|word| Answer::named(word) == Some(Answer::Failed))
+    let mut words = sentence.as_bytes().split(|byte| !byte.is_ascii_alphabetic());
+    let is_failure =
+        |word: &[u8]| ["failed", "rejected", "aborted"].iter().any(|known| word.eq_ignore_ascii_case(known.as_bytes()));
+    sentence.contains(' ') && words.any(is_failure)
 }
 
 /// True if the text goes on with one of these beginnings at the start of a word. Separators and case do not matter.

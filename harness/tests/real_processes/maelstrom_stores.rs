@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use crate::maelstrom::nodes;
-use crate::project::{on_one_line, without_overload};
+use crate::project::{WITHDRAWN, on_one_line, until_failure_is_named, without_overload};
 
 /// The workloads whose claims forbid the loss of a write.
 const STORING: [&str; 8] =
@@ -45,11 +45,12 @@ impl Case {
         let arguments = format!("{usual} {flags} --bin journaled.py {workload} {behaviour}");
 
         let project = nodes().edit("journaled.py", "/usr/bin/env python3", python);
-        let ended = without_overload(&mut project.command(&arguments));
+        let run = if self.status == 1 { until_failure_is_named } else { without_overload };
+        let ended = run(&mut project.command(&arguments));
         let line = on_one_line(&ended);
 
         // On an overloaded machine, a loss is found too, but leaves the test undecided.
-        let is_withdrawn = self.status == 1 && line.contains("may only have needed more time");
+        let is_withdrawn = self.status == 1 && line.contains(WITHDRAWN);
         let is_expected = ended.status.code() == Some(self.status) && line.contains(self.output);
         assert!(is_expected || is_withdrawn, "{arguments}: {}\n{line}", ended.status);
         line

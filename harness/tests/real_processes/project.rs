@@ -13,6 +13,9 @@ use tempfile::TempDir;
 /// A short run of the system that `shakedown new` writes.
 pub const RUN: &str = "run --system store/store.toml --seed 0 --time 2s --clients 3";
 
+/// The words for a failure that an overload may explain.
+pub const WITHDRAWN: &str = "may only have needed more time";
+
 /// Runs share the machine, unless one has found it overloaded.
 static MACHINE: RwLock<()> = RwLock::new(());
 const ATTEMPTS_ALONE: usize = 3;
@@ -92,7 +95,7 @@ impl Project {
     /// Checks that the final reads break a claim. An overloaded machine names the claim, but leaves the run undecided.
     #[track_caller]
     pub fn expect_loss(&self, arguments: &str, claim: &str) {
-        let output = without_overload(&mut self.command(arguments));
+        let output = until_failure_is_named(&mut self.command(arguments));
         assert!(crate::broken_stores::breaks(&self.record(), claim), "{arguments}: {output:?}");
     }
 
@@ -116,13 +119,22 @@ impl Project {
 
 /// Runs a command. If an overloaded machine leaves it without a verdict, repeats it while the other tests wait.
 pub fn without_overload(command: &mut Command) -> Output {
+    repeated_alone(command, |_| false)
+}
+
+/// Like [`without_overload`], for a run that must fail. It is enough that it names the broken claim.
+pub fn until_failure_is_named(command: &mut Command) -> Output {
+    repeated_alone(command, |output| on_one_line(output).contains(WITHDRAWN))
+}
+
+fn repeated_alone(command: &mut Command, is_enough: fn(&Output) -> bool) -> Output {
     let shared = MACHINE.read().unwrap();
     let mut output = command.output().unwrap();
     drop(shared);
 
     for _ in 0..ATTEMPTS_ALONE {
         let has_verdict = matches!(output.status.code(), Some(0 | 1));
-        if has_verdict || !on_one_line(&output).contains("the machine was overloaded") {
+        if has_verdict || is_enough(&output) || !on_one_line(&output).contains("the machine was overloaded") {
             break;
         }
 

@@ -3,6 +3,7 @@
 use shakedown_history::Value;
 use shakedown_history::internal::StoreFunction;
 
+use crate::renaming::Renaming;
 use crate::survey::Standing;
 use crate::words::{Answer, counter_of_store, plain, truth_of};
 
@@ -69,6 +70,10 @@ impl Detail {
         name
     }
 
+    fn is_flag(self) -> bool {
+        matches!(self.name(), "if_absent" | "if_present" | "existed" | "applied")
+    }
+
     /// What a request names of a key is a condition.
     pub fn in_request(self) -> Option<Detail> {
         match self {
@@ -113,15 +118,22 @@ impl Details {
             // HTTP asks with a star whether a resource exists.
             ("if_absent", Value::Text(star)) if **star == *"*" => (detail, Value::Bool(true)),
             ("if_etag", Value::Text(star)) if **star == *"*" => (Detail::Condition("if_present"), Value::Bool(true)),
-            ("if_absent" | "if_present" | "existed" | "applied", _) => {
-                (detail, truth_in(&value).map_or(value, Value::Bool))
-            }
+            _ if detail.is_flag() => (detail, truth_in(&value).map_or(value, Value::Bool)),
             _ => (detail, value),
         };
 
         let is_new = self.0.iter().all(|(known, _)| *known != detail);
         self.0.extend(is_new.then_some((detail, value)));
         is_new
+    }
+
+    /// Like [`Details::add`], but a flag may be a word that the user has renamed: `NX=true`.
+    pub fn add_renamed(&mut self, detail: Detail, value: Value, renaming: &Renaming) -> bool {
+        let truth = match &value {
+            Value::Text(word) if detail.is_flag() => renaming.new_name(word).and_then(truth_of),
+            _ => None,
+        };
+        self.add(detail, truth.map_or(value, Value::Bool))
     }
 
     /// Adds what the outcome of a write says.

@@ -15,6 +15,7 @@ use crate::question::IGNORED;
 use crate::records::{Cell, Field as _, Named};
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Context, Standing, Survey};
+use crate::words::Answer;
 
 /// The number of objects around a field. Deeper ones count as one field.
 const DEPTH: usize = 4;
@@ -93,6 +94,18 @@ impl<'r> Rest<'r> {
             };
 
             let text = spare.cell.text();
+            // After `delete:tag=result`, a word may say whether the write was applied.
+            if detail == RESULT
+                && new.is_some()
+                && renaming.target == Target::Store
+                && event_type == EventType::Ok
+                && let Some(answer @ (Answer::Ok | Answer::NotApplied | Answer::NotFound)) =
+                    renaming.outcome_of_result(&text)
+            {
+                details.add_outcome(answer, function);
+                continue;
+            }
+
             let is_unset = is_empty_or_false(&text);
             let says_nothing = match detail {
                 _ if !detail.suits(function) => is_unset,
@@ -103,7 +116,11 @@ impl<'r> Rest<'r> {
                 _ => text.is_empty(),
             };
             let fits = detail.suits(function) && (event_type == EventType::Ok || !matches!(detail, Detail::Answer(_)));
-            if says_nothing || fits && renaming.target == Target::Store && details.add(detail, spare.cell.value()?) {
+            if says_nothing
+                || fits
+                    && renaming.target == Target::Store
+                    && details.add_renamed(detail, spare.cell.value()?, renaming)
+            {
                 continue;
             }
 

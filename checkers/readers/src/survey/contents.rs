@@ -1,7 +1,7 @@
 //! The first distinct contents of a field. Ids and sizes make room for words, because a rare word may be an outcome.
 //! Other words make room for those that are known as outcomes.
 
-use crate::words::{Answer, is_same};
+use crate::words::{Answer, is_same, mentions_failure};
 
 pub(super) const MOST_CONTENTS: usize = 16;
 
@@ -9,10 +9,11 @@ pub(super) const MOST_CONTENTS: usize = 16;
 pub(super) struct Contents {
     words: Vec<String>,
     others: Vec<String>,
+    has_late_failure: bool,
 }
 
 impl Contents {
-    /// Returns true if the content is new, and was kept.
+    /// Returns true if the content is new, and deserves a sample.
     #[inline(always)]
     pub fn insert(&mut self, content: &str, may_be_outcome: bool) -> bool {
         // Most levels and messages repeat the first one.
@@ -24,7 +25,7 @@ impl Contents {
         let taken = if is_word { self.words.len() } else { self.len() };
         let list = if is_word { &mut self.words } else { &mut self.others };
         if taken == MOST_CONTENTS {
-            return is_word && may_be_outcome && self.insert_outcome(content);
+            return may_be_outcome && (is_word && self.insert_outcome(content) || self.is_first_failure(content));
         }
         if list.iter().any(|known| is_same(known, content)) {
             return false;
@@ -43,6 +44,13 @@ impl Contents {
         let Some(other) = self.words.iter_mut().find(|known| Answer::named(known).is_none()) else { return false };
         word.clone_into(other);
         true
+    }
+
+    /// Messages with numbers in them soon fill the list.
+    fn is_first_failure(&mut self, content: &str) -> bool {
+        let is_first = !self.has_late_failure && mentions_failure(content);
+        self.has_late_failure |= is_first;
+        is_first
     }
 
     pub fn len(&self) -> usize {

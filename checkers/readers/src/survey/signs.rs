@@ -132,17 +132,25 @@ impl UnusedField {
     /// Does the same for a counter of the store inside an unknown object, such as etcd's `header.revision`.
     fn or_as_counter(&self, question: Option<OpenQuestion>) -> Option<OpenQuestion> {
         let Some(name) = self.nested_counter() else { return question };
-        let mut question = question
-            .filter(|question| question.for_valid == Stake::Open)
-            .unwrap_or_else(|| self.question("it may count the writes", &[]).at_stake(Stake::Open, Stake::None));
+        let counter = self.question("it may count the writes", &[name]).at_stake(Stake::Open, Stake::None);
+        let Some(mut question) = question else { return Some(counter) };
+
         question.others.insert(0, name);
+        if question.for_valid < Stake::Open {
+            question.finding = counter.finding;
+            question.for_valid = Stake::Open;
+        }
         Some(question)
     }
 
     fn nested_counter(&self) -> Option<&'static str> {
         let (outer, inner) = self.name.rsplit_once('.')?;
+        let name = counter_of_store(&plain(inner))?;
         let is_of_answer = matches!(self.standing, Standing::Beside | Standing::InReply) && !is_descriptive(outer);
-        if is_of_answer && self.varies() && self.is_counter() { counter_of_store(&plain(inner)) } else { None }
+
+        // A program has two versions during an upgrade.
+        let counts = self.contents.len() > 2 && !self.is_derived() || plain(&self.name).ends_with("headerrevision");
+        (is_of_answer && self.is_counter() && counts).then_some(name)
     }
 
     /// True if it occurs in reads, and those seem to have no answer.
@@ -211,18 +219,30 @@ impl UnusedField {
         by_value >= least && by_content >= least && by_key < 1.0 && !self.is_derived()
     }
 
-    /// True if each write of a key has a new content, and each read of a value repeats one of these. Unlike
+    /// True if most writes have a new content, and most reads of a value repeat an earlier one. Unlike
     /// [`Self::follows_values`], this also holds if every read has the wrong one.
     fn tags_writes(&self) -> bool {
-        let successes = || self.samples.iter().filter(|one| one.event_type == EventType::Ok && is_set(&one.value));
         let mut tags = BTreeSet::new();
-        let are_new =
-            successes().filter(|one| is_write(&one.function)).all(|one| tags.insert((&one.key, &one.content)));
-        let keys = BTreeSet::from_iter(tags.iter().map(|(key, _)| key));
+        let mut writes = 0;
+        let mut reads = 0;
+        let mut repeated = 0;
 
-        let reads = || successes().filter(|one| one.is_of_get());
-        let repeated = reads().filter(|one| tags.contains(&(&one.key, &one.content))).count();
-        are_new && tags.len() > keys.len() && repeated as f64 > MOSTLY * reads().count() as f64
+        for one in self.samples.iter().filter(|one| one.event_type == EventType::Ok && is_set(&one.value)) {
+            let tag = (&one.key, &one.content);
+            if one.is_of_get() {
+                reads += 1;
+                repeated += u32::from(tags.contains(&tag));
+            } else if is_write(&one.function) {
+                writes += 1;
+                tags.insert(tag);
+            }
+        }
+
+        let keys = BTreeSet::from_iter(tags.iter().map(|(key, _)| key));
+        let contents = BTreeSet::from_iter(tags.iter().map(|(_, content)| content));
+        tags.len() > keys.len()
+            && contents.len() as f64 > MOSTLY * f64::from(writes)
+            && f64::from(repeated) > MOSTLY * f64::from(reads)
     }
 
     /// True if most completions have the content of the previous one, as with a time in seconds.
@@ -425,8 +445,23 @@ impl UnusedField {
 
         let fits = has_words || is_few && (has_codes || self.has_truths()) && !is_label;
         let question = self.question("it looks like an outcome", &["status", "success", "error"]);
-        let for_invalid = if has_negation { Stake::Open } else { Stake::Tried };
-        (self.may_be_outcome && fits || has_negation).then(|| question.at_stake(Stake::Open, for_invalid))
+        let is_clear = has_negation || fits && !is_label && self.contradicts_successes();
+        let for_invalid = if is_clear { Stake::Open } else { Stake::Tried };
+        (self.may_be_outcome && fits || is_clear).then(|| question.at_stake(Stake::Open, for_invalid))
+    }
+
+    /// True if a success has a code or a word for that, but a write that is recorded as one has that of a failure.
+    fn contradicts_successes(&self) -> bool {
+        let saying = |answer| {
+            self.samples.iter().filter(move |one| {
+                one.event_type == EventType::Ok
+                    && truth_of(&one.content).is_none()
+                    && Answer::named(&one.content) == Some(answer)
+            })
+        };
+        !self.may_be_outcome
+            && saying(Answer::Ok).next().is_some()
+            && saying(Answer::Failed).any(|one| is_write(&one.function))
     }
 
     /// Where nothing states the outcome, a sentence that no successful read has may do so.
@@ -436,27 +471,34 @@ impl UnusedField {
         }
 
         let successes = || self.samples.iter().filter(|one| one.event_type == EventType::Ok);
-        let is_of_answer =
-            |text: &str| successes().any(|one| one.is_of_get() && is_set(&one.value) && one.content == text);
-        let messages = || successes().map(|one| &*one.content).filter(|text| text.contains(' ') && !is_of_answer(text));
+        let first_with = |sign: fn(&str) -> bool| {
+            let mut marked = successes().filter(|one| one.content.contains(' ') && sign(&one.content));
+            let is_of_answer = marked.clone().any(|one| one.is_of_get() && is_set(&one.value));
+            if is_of_answer { None } else { marked.next() }
+        };
 
-        let failure = messages().find(|text| mentions_failure(text));
-        let message = failure.or_else(|| messages().find(|text| is_no_answer(text)))?;
-        // A history that is valid with a success is also valid with a timeout in its place.
-        let for_valid = if failure.is_some() { Stake::Open } else { Stake::None };
-        let question = self.question(&format!("its `{message}` may be an outcome"), &["error"]);
-        Some(question.at_stake(for_valid, Stake::Open))
+        let (sample, for_valid) = match first_with(mentions_failure) {
+            Some(failure) => (failure, Stake::Open),
+            // A history that is valid with a success is also valid with a timeout in its place.
+            None => (first_with(is_no_answer)?, Stake::None),
+        };
+        let sign = format!(
+            "its `{}` may be an outcome (then name each text by six or more of its letters: {}=error,PART=fail,PART=ok)",
+            sample.content, self.name
+        );
+        Some(self.question(&sign, &[]).at_stake(for_valid, Stake::Open))
     }
 
     /// A flag that is named after a function of the history, as `deleted` is, may be wrong even if it never changes.
     fn as_effect(&self) -> Option<OpenQuestion> {
-        let name = plain(&self.name);
+        let path = &self.name;
+        let name = plain(path.rsplit('.').next()?);
         let mut writes = self.kinds.iter().filter(|kind| kind.filled > 0 && is_write(&kind.function));
         let Kind { function, .. } =
-            writes.find(|kind| name.contains(&format!("{}ed", kind.function.trim_end_matches('e'))))?;
+            writes.find(|kind| name.starts_with(&format!("{}ed", kind.function.trim_end_matches('e'))))?;
 
         let meaning = if StoreFunction::named(function) == Some(StoreFunction::Delete) { "existed" } else { "applied" };
-        let sign = format!("it may be the result of {function} (then: {function}:{}={meaning})", self.name);
+        let sign = format!("it may be the result of {function} (then: {function}:{path}={meaning},{path}={IGNORED})");
         self.has_truths().then(|| self.question(&sign, &[]).at_stake(Stake::Open, Stake::None))
     }
 

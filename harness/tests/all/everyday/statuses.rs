@@ -9,6 +9,12 @@ fn in_layouts(history: &str, options: &[&str]) -> Vec<String> {
     verdicts(options, &files.each_ref().map(String::as_str))
 }
 
+/// The verdicts on flat records and on events, for what a table cannot hold.
+fn in_json(history: &str, options: &[&str]) -> Vec<String> {
+    let [_, flat, _, events] = layouts(&operations(history, &mut str::to_owned));
+    verdicts(options, &[&flat, &events])
+}
+
 #[test]
 fn the_ok_of_a_lookup_may_show_a_lost_key() {
     let lost = "put value=a > ok=true; get > result=a ok=true; get > result=null ok=false";
@@ -255,19 +261,13 @@ fn the_words_of_memcached_can_be_named_as_outcomes() {
 fn a_revision_in_an_unknown_object_rules_out_a_pass() {
     let history = r#"put value=a > header={"revision":7}; put value=b > header={"revision":5};
         get > result=b header={"revision":9}"#;
-    // A table has no objects.
-    let in_json = |history: &str, options| {
-        let [_, flat, _, events] = layouts(&operations(history, &mut str::to_owned));
-        verdicts(options, &[&flat, &events])
-    };
-
     assert_eq!(in_json(history, &[]), ["refused"; 2]);
     assert_eq!(in_json(history, &["--rename", "header.revision=revision"]), ["invalid"; 2]);
     assert_eq!(
         in_json(&history.replace('5', "8").replace('9', "8"), &["--rename", "header.revision=revision"]),
         ["valid"; 2]
     );
-    assert_eq!(in_json(&history.replace("header", "service"), &[]), ["valid"; 2]);
+    assert_eq!(in_json(&history.replace("header", "service").replace(" >", " key=x >"), &[]), ["valid"; 2]);
 }
 
 #[test]
@@ -276,4 +276,74 @@ fn a_read_with_the_tag_of_an_older_write_rules_out_a_pass() {
     assert_eq!(in_layouts(history, &[]), ["refused"; 4]);
     assert_eq!(in_layouts(history, &["--rename", "mark=etag"]), ["invalid"; 4]);
     assert_eq!(in_layouts(&history.replace("mark", "host"), &[]), ["valid"; 4]);
+}
+
+#[test]
+fn a_flag_that_is_named_after_its_function_rules_out_a_pass() {
+    let history = "put value=a > deleted=0; get > result=a deleted=0; delete > deleted=0";
+    assert_eq!(in_layouts(history, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(history, &["--rename", "delete:deleted=existed,deleted=ignored"])[1..], ["invalid"; 3]);
+}
+
+#[test]
+fn a_sentence_may_be_the_only_outcome() {
+    let table = |message, read| {
+        let rows = format!("0,put,x,a,1,2,request served\n0,put,x,b,3,4,{message}\n0,get,x,{read},5,6,request served");
+        format!("client,op,key,value,start,end,msg\n{rows}\n")
+    };
+    let judged = |message, options| verdicts(options, &[&table(message, "a"), &table(message, "b")]);
+
+    assert_eq!(judged("write was slow", &[]), ["invalid", "valid"]);
+    assert_eq!(judged("INSERT ON CONFLICT", &[]), ["invalid", "valid"]);
+    assert_eq!(judged("write timed out", &[]), ["refused", "valid"]);
+    assert_eq!(judged("write was rejected", &[]), ["refused"; 2]);
+    assert_eq!(judged("write was rejected", &["--rename", "msg=error,rejected=fail,served=ok"]), ["valid", "invalid"]);
+}
+
+#[test]
+fn a_late_failure_is_found_among_messages_with_numbers() {
+    let rows: String = (1..300).map(|at| format!("0,put,x,a,{at}0,{at}1,served in {at} ms\n")).collect();
+    let last = "0,put,x,b,3000,3001,rejected after 3 ms\n0,get,x,b,3002,3003,served in 1 ms";
+    assert_eq!(verdicts(&[], &[&format!("client,op,key,value,start,end,msg\n{rows}{last}\n")]), ["refused"]);
+}
+
+#[test]
+fn an_ignored_object_keeps_its_renamed_field() {
+    let history = r#"put value=a > kv=null; put value=b > kv={"value":"c","status":"fail"}; get > result=b"#;
+    let names = ["--rename", "kv.value=previous,kv=ignored"];
+    assert_eq!(in_json(history, &names), ["invalid"; 2]);
+    assert_eq!(in_json(&history.replace('c', "a"), &names), ["valid"; 2]);
+}
+
+#[test]
+fn words_and_truth_values_take_the_meanings_that_the_user_gives() {
+    let history = |second| format!("put value=a mode=NX > loaded=false; put value=b mode=NX > loaded={second}");
+    let names =
+        ["--rename", "mode=if_absent,NX=true,put:loaded=result,put:Output.loaded=result,true=not-applied,false=ok"];
+    assert_eq!(in_layouts(&history(true), &names), ["valid"; 4]);
+    assert_eq!(in_layouts(&history(false), &names), ["invalid"; 4]);
+}
+
+#[test]
+fn a_code_may_contradict_the_type_ok() {
+    let judged = |history, options| {
+        let [.., events] = layouts(&operations(history, &mut str::to_owned));
+        verdicts(options, &[&events.replace("return", "ok")])
+    };
+
+    let leak = "put value=a > http=200; put value=b > http=400; get > result=b http=200; get > result=b http=200";
+    assert_eq!(judged(leak, &[]), ["refused"]);
+    assert_eq!(judged(leak, &["--rename", "http=status,400=fail"]), ["invalid"]);
+
+    let unmodified = "put value=a > status=200; get > result=a status=200; get > result=null status=304";
+    assert_eq!(judged(unmodified, &[]), ["refused"]);
+    assert_eq!(judged(unmodified, &["--rename", "304=fail"]), ["valid"]);
+}
+
+#[test]
+fn go_reads_a_missing_key_as_empty_text_under_any_names() {
+    let history = r#"read > result=""; set value=a >; read > result=a"#;
+    assert_eq!(in_json(history, &[]), ["valid"; 2]);
+    assert_eq!(in_json(&format!(r#"{history}; read > result="""#), &[]), ["invalid"; 2]);
+    assert_eq!(in_json(&format!("read > result=null; {history}"), &[]), ["invalid"; 2]);
 }

@@ -140,7 +140,9 @@ impl Catalogue {
             let opened = may_open.then(|| leaf.cell.fields()).flatten().and_then(|inner| {
                 let selected = place_of(field, &inner);
                 has_opened |= selected.is_some();
-                let is_plain = matches!(field.role, Role::None | Role::Times) && !inner.is_empty();
+                let is_partly_ignored = field.role == Role::Ignored && renaming.reaches_into(&field.path);
+                let is_plain =
+                    (matches!(field.role, Role::None | Role::Times) || is_partly_ignored) && !inner.is_empty();
                 Some((selected.or(is_plain.then_some(field.place))?, inner))
             });
 
@@ -168,8 +170,11 @@ impl Catalogue {
         };
         let name = new.unwrap_or(&named.name).to_owned();
 
-        let is_foreign = new.is_none() && around.is_some_and(|around| around.role == Role::None);
-        let role = if is_foreign { Role::None } else { Role::of(&name, place) };
+        let role = match around.map(|around| around.role) {
+            Some(Role::None) if new.is_none() => Role::None,
+            Some(Role::Ignored) if renaming.new_name(&path).is_none() => Role::Ignored,
+            _ => Role::of(&name, place),
+        };
         let rank = match (place, role) {
             _ if new.is_some() => 0,
             (Place::Request, Role::Of(Column::Key | Column::Value)) => 1,

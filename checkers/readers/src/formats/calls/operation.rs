@@ -242,19 +242,27 @@ impl Reading<'_> {
     /// In `{"value":1,"result":"ok"}`, the result is the outcome, because another field has the value.
     fn find_outcome_in_result(&mut self) {
         let Some(at) = self.position(Role::Of(Column::Result)) else { return };
-        let Value::Text(word) = &self.parts[at].value else { return };
         if self.is(StoreFunction::Swap) || self.renaming.of_result(&self.function.name).is_some() {
             return;
         }
+
+        let is_write = !has_result(&self.function.name);
+        let word = match &self.parts[at].value {
+            Value::Text(word) => word,
+            truth @ Value::Bool(_) if is_write && self.renaming.outcome_of_result(&text_of(truth)).is_some() => {
+                self.parts[at].role = Role::Of(Column::Type);
+                return;
+            }
+            _ => return,
+        };
         // Redis answers OK, or nothing if a condition did not hold.
-        if self.is_store() && !has_result(&self.function.name) && says_ok(&self.parts[at].value) {
+        if self.is_store() && is_write && says_ok(&self.parts[at].value) {
             return;
         }
 
         let value = self.peek(Role::Of(Column::Value)).filter(|_| !self.record.has_input);
         let has_value =
             value.is_some_and(|part| part.value != Value::Nil || self.peek(Role::Of(Column::Type)).is_none());
-        let is_write = !has_result(&self.function.name);
         let is_word = || word.starts_with(char::is_alphabetic) || word.contains(' ');
         if (has_value || is_write)
             && (self.renaming.outcome(word).is_some() || is_word() && Answer::named(word).is_some())
@@ -459,7 +467,7 @@ impl Reading<'_> {
                 IF_VALUE => is_empty && self.padding.is_shared(part.field),
                 _ => is_empty,
             };
-            !(says_nothing || is_store && self.details.add(detail, part.value.clone()))
+            !(says_nothing || is_store && self.details.add_renamed(detail, part.value.clone(), self.renaming))
         });
     }
 

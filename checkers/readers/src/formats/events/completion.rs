@@ -54,6 +54,14 @@ fn doubt_outcome(found: &Found<'_, Field>, at: usize, survey: &mut Survey) {
     survey.ask(at, OpenQuestion::new(finding, found.name(), "ignored", &[]).at_stake(for_valid, for_invalid));
 }
 
+/// Asks about a status such as 304 or 503 in an event of the type ok. A word such as `info` may be the level of a logger.
+fn doubt_code(status: &str, at: usize, survey: &mut Survey) {
+    if status.starts_with(|first: char| first.is_ascii_digit()) && Answer::named(status) == Some(Answer::Unknown) {
+        let finding = format!("the status {status:.40} was taken as a success, because its event has the type ok");
+        survey.ask(at, OpenQuestion::new(finding, status, "ok", &["info"]));
+    }
+}
+
 impl Batch {
     /// The argument of an invocation or of a write, and otherwise the result. The other of the two joins the rest.
     pub(super) fn value_of_event<'r>(
@@ -127,8 +135,8 @@ impl Batch {
             && !word.eq_ignore_ascii_case("ok")
             && !has_result(ended.function)
             && StoreFunction::named(ended.function) != Some(StoreFunction::Swap)
-            && (self.renaming.outcome(word).is_some() || ended.is_end && Answer::named(word).is_some())
-            && truth_of(word).is_none()
+            && (self.renaming.outcome_of_result(word).is_some()
+                || ended.is_end && Answer::named(word).is_some() && truth_of(word).is_none())
     }
 
     /// Passes the result of a successful put to the survey.
@@ -187,21 +195,29 @@ impl Batch {
             let is_renamed = self.renaming.outcome(&found.text).is_some() || found.field == Of(Column::Result);
             match (ending.answer(&self.renaming), stated) {
                 (Some((Answer::Ok, _)) | None, EventType::Fail) => {}
-                (Some((Answer::Unknown, _)), _) if !is_end && !is_renamed => {}
+                (Some((Answer::Unknown, _)), _) if !is_end && !is_renamed => {
+                    if stated == EventType::Ok {
+                        doubt_code(&found.text, at, &mut self.survey);
+                    }
+                }
                 (None, _) if event_type::is_end(&found.text) => {}
                 (None, _) if is_end => return Err(found.wrong(EXPECTED)),
                 (None, _) => doubt_outcome(found, at, &mut self.survey),
-                (Some((Answer::Failed, _)), EventType::Ok) if !is_end && has_result(function) => match value {
-                    _ if ending.is_truth && is_lookup(function) && value.is_none_or(is_zero) => {
-                        worst = ending.answer_of_lookup(&self.renaming)
+                (Some((Answer::Failed, _)), EventType::Ok)
+                    if !is_end && has_result(function) && (ending.is_truth || !is_renamed) =>
+                {
+                    match value {
+                        _ if ending.is_truth && is_lookup(function) && value.is_none_or(is_zero) => {
+                            worst = ending.answer_of_lookup(&self.renaming)
+                        }
+                        None | Some(Value::Nil) if !is_lookup(function) => doubt_outcome(found, at, &mut self.survey),
+                        _ => self.survey.dismiss(found.name(), at),
                     }
-                    None | Some(Value::Nil) if !is_lookup(function) => doubt_outcome(found, at, &mut self.survey),
-                    _ => self.survey.dismiss(found.name(), at),
-                },
+                }
                 (Some((Answer::Failed, _)), EventType::Ok) if !is_end && !is_renamed => {
                     return Err(found
                         .wrong("no failure in an event of the type ok")
-                        .or_rename([(found.name(), "ignored")]));
+                        .or_rename([(&*found.text, "fail")]));
                 }
                 (ending, _) => worst = worst.into_iter().chain(ending).max_by_key(|(answer, _)| *answer),
             }

@@ -2,8 +2,8 @@
 //! counters.
 
 use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
-use shakedown_checkers::history::{Account, OpenQuestion, StoreFunction};
-use shakedown_checkers::model::ModelKind;
+use shakedown_checkers::history::{Account, OpenQuestion, Outcome, StoreFunction};
+use shakedown_checkers::model::{ModelKind, ModelName};
 use shakedown_checkers::{Consistency, History, Level, Value};
 
 use super::names;
@@ -14,6 +14,7 @@ pub(super) fn is_needed(
     account: &Account,
     asked: Option<SubjectSpec>,
     consistency: Option<Consistency>,
+    has_initial: bool,
 ) -> bool {
     use StoreFunction::{Append, Cas, Decrement, Delete, Get, Increment, Put};
     let linearizable = Consistency::Level(Level::Linearizable);
@@ -25,7 +26,13 @@ pub(super) fn is_needed(
     let are_strings = has_only(&[Get, Put, Append]);
     let are_plain = are_strings || has_only(&[Get, Put, Cas, Delete]) || has_only(&[Get, Increment, Decrement]);
     let has_more = beyond.has_fields || beyond.has_parts || !beyond.results.is_empty();
-    let fits_no_other = asked.is_none() && (!are_plain || !are_strings && reads_empty_text(history));
+    let is_of_string_kv = beyond.functions.iter().all(|name| ModelName::StringKv.spec().supports(&name.to_lowercase()));
+    let needs_empty_text = || {
+        !is_of_string_kv
+            && reads_empty_text(history)
+            && (!are_strings || !has_initial && has_only_text_for_nil(history))
+    };
+    let fits_no_other = asked.is_none() && (!are_plain || needs_empty_text());
     if !(has_more || fits_no_other) || consistency.is_some_and(|asked| asked != linearizable) {
         return false;
     }
@@ -47,6 +54,15 @@ fn reads_empty_text(history: &History) -> bool {
     let Some(empty) = history.id_of(&Value::text("")) else { return false };
     history.operations().any(|one| one.result_id() == empty && one.argument_id() != empty)
         && !history.operations().any(|one| matches!(one.argument(), Value::Int(_)))
+}
+
+/// True if nobody writes empty text, and no read returns nil.
+fn has_only_text_for_nil(history: &History) -> bool {
+    let empty = Value::text("");
+    history.operations().all(|one| match StoreFunction::named(one.function()) {
+        Some(StoreFunction::Get) => one.outcome() != Outcome::Ok || *one.result() != Value::Nil,
+        _ => *one.argument() != empty,
+    })
 }
 
 /// The results of writes that a check of objects has not used.
