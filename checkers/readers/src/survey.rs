@@ -3,8 +3,10 @@
 
 mod contents;
 mod doubtful_results;
+mod meanings;
 mod signs;
 mod statuses;
+mod structure;
 
 use shakedown_history::{EventType, Value};
 

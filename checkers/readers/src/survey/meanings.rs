@@ -1,0 +1,180 @@
+//! The meanings that an unused field may have, such as an outcome, a time or a part of the key. Each gives a question.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shakedown_history::EventType;
+use shakedown_history::internal::StoreFunction;
+
+use super::contents::MOST_CONTENTS;
+use super::structure::is_write;
+use super::{Kind, Sample, Standing, UnusedField, is_set};
+use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
+use crate::words::{Answer, counter_of_store, is_descriptive, is_no_answer, mentions_failure, plain, truth_of};
+
+impl UnusedField {
+    pub(super) fn question(&self, sign: &str, others: &[&'static str]) -> OpenQuestion {
+        OpenQuestion::new(format!("the field `{}` was ignored, but {sign}", self.name), &self.name, IGNORED, others)
+    }
+
+    /// Adds the meaning `result` to the question about a field that may hold the answers of reads.
+    pub(super) fn or_as_answer(&self, question: Option<OpenQuestion>) -> Option<OpenQuestion> {
+        if !self.may_answer_reads() || self.standing == Standing::OfJepsen || is_descriptive(&self.name) {
+            return question;
+        }
+
+        let mut question =
+            question.or_else(|| self.varies().then(|| self.question("the reads have no other answer", &[])))?;
+        question.others.insert(0, "result");
+        Some(question)
+    }
+
+    /// Does the same for a counter of the store inside an unknown object, such as etcd's `header.revision`.
+    pub(super) fn or_as_counter(&self, question: Option<OpenQuestion>) -> Option<OpenQuestion> {
+        let Some(name) = self.nested_counter() else { return question };
+        let counter = self.question("it may count the writes", &[name]).at_stake(Stake::Open, Stake::None);
+        let Some(mut question) = question else { return Some(counter) };
+
+        question.others.insert(0, name);
+        if question.for_valid < Stake::Open {
+            question.finding = counter.finding;
+            question.for_valid = Stake::Open;
+        }
+        Some(question)
+    }
+
+    fn nested_counter(&self) -> Option<&'static str> {
+        let (outer, inner) = self.name.rsplit_once('.')?;
+        let name = counter_of_store(&plain(inner))?;
+        let is_of_answer = matches!(self.standing, Standing::Beside | Standing::InReply) && !is_descriptive(outer);
+
+        // A program has two versions during an upgrade.
+        let counts = self.contents.len() > 2 && !self.is_derived() || plain(&self.name).ends_with("headerrevision");
+        (is_of_answer && self.is_counter() && counts).then_some(name)
+    }
+
+    pub(super) fn as_outcome(&self) -> Option<OpenQuestion> {
+        let contents = || self.contents.iter();
+        let words = || contents().filter(|word| truth_of(word).is_none() && word.starts_with(char::is_alphabetic));
+        let says = |answer| words().any(|word| Answer::named(word) == Some(answer));
+        let is_code = |content: &str| content.len() == 3 && Answer::named(content).is_some();
+        let zeros: u64 = self.kinds.iter().map(|kind| kind.filled - kind.set).sum();
+        let all: u64 = self.kinds.iter().map(|kind| kind.filled).sum();
+
+        // Reads that returned a value count as successes. If one of them says `miss`, that word is about a cache.
+        let successes =
+            || self.samples.iter().filter(|one| one.is_of_get() && is_set(&one.value)).map(|one| &*one.content);
+        let is_of_cache = |word: &str| plain(word) == "miss" && successes().any(|success| success == word);
+        let has_absence = words().any(|word| Answer::named(word) == Some(Answer::NotFound) && !is_of_cache(word));
+        let has_negation =
+            words().any(|word| words().any(|other| plain(word).strip_prefix("not") == Some(&plain(other))));
+        let has_words = has_negation || says(Answer::Failed) || has_absence || says(Answer::Ok) && self.varies();
+        let has_codes = contents().all(is_code) && contents().any(|code| code.starts_with("20")) || 2 * zeros >= all;
+        let is_few = (2..MOST_CONTENTS).contains(&self.contents.len());
+
+        let varies_among_successes = BTreeSet::from_iter(successes()).len() > 1;
+        let is_label = varies_among_successes || is_descriptive(&self.name) || self.depends_on(|one| &one.key);
+
+        let fits = has_words || is_few && (has_codes || self.has_truths()) && !is_label;
+        let question = self.question("it looks like an outcome", &["status", "success", "error"]);
+        let is_clear = has_negation || fits && !is_label && self.contradicts_successes();
+        let for_invalid = if is_clear { Stake::Open } else { Stake::Tried };
+        (self.may_be_outcome && fits || is_clear).then(|| question.at_stake(Stake::Open, for_invalid))
+    }
+
+    /// True if a success has a code or a word for that, but a write that is recorded as one has that of a failure.
+    fn contradicts_successes(&self) -> bool {
+        let saying = |answer| {
+            self.samples.iter().filter(move |one| {
+                one.event_type == EventType::Ok
+                    && truth_of(&one.content).is_none()
+                    && Answer::named(&one.content) == Some(answer)
+            })
+        };
+        !self.may_be_outcome
+            && saying(Answer::Ok).next().is_some()
+            && saying(Answer::Failed).any(|one| is_write(&one.function))
+    }
+
+    /// Where nothing states the outcome, a sentence that no successful read has may do so.
+    pub(super) fn as_message(&self) -> Option<OpenQuestion> {
+        if !self.may_be_outcome || !self.varies() {
+            return None;
+        }
+
+        let successes = || self.samples.iter().filter(|one| one.event_type == EventType::Ok);
+        let first_with = |sign: fn(&str) -> bool| {
+            let mut marked = successes().filter(|one| one.content.contains(' ') && sign(&one.content));
+            let is_of_answer = marked.clone().any(|one| one.is_of_get() && is_set(&one.value));
+            if is_of_answer { None } else { marked.next() }
+        };
+
+        let (sample, for_valid) = match first_with(mentions_failure) {
+            Some(failure) => (failure, Stake::Open),
+            // A history that is valid with a success is also valid with a timeout in its place.
+            None => (first_with(is_no_answer)?, Stake::None),
+        };
+        let sign = format!(
+            "its `{}` may be an outcome (then name each text by six or more of its letters: {}=error,PART=fail,PART=ok)",
+            sample.content, self.name
+        );
+        Some(self.question(&sign, &[]).at_stake(for_valid, Stake::Open))
+    }
+
+    /// A flag that is named after a function of the history, as `deleted` is, may be wrong even if it never changes.
+    pub(super) fn as_effect(&self) -> Option<OpenQuestion> {
+        let path = &self.name;
+        let name = plain(path.rsplit('.').next()?);
+        let mut writes = self.kinds.iter().filter(|kind| kind.filled > 0 && is_write(&kind.function));
+        let Kind { function, .. } =
+            writes.find(|kind| name.starts_with(&format!("{}ed", kind.function.trim_end_matches('e'))))?;
+
+        let meaning = if StoreFunction::named(function) == Some(StoreFunction::Delete) { "existed" } else { "applied" };
+        let sign = format!("it may be the result of {function} (then: {function}:{path}={meaning},{path}={IGNORED})");
+        self.has_truths().then(|| self.question(&sign, &[]).at_stake(Stake::Open, Stake::None))
+    }
+
+    /// A text that every record has may still show that a failure was only a timeout.
+    pub(super) fn as_error(&self) -> Option<OpenQuestion> {
+        let is_of_answer =
+            |text: &str| self.samples.iter().any(|one| one.event_type == EventType::Ok && one.content == text);
+        let mut failures = self.samples.iter().filter(|one| one.event_type == EventType::Fail);
+        let fits = failures.any(|one| !is_of_answer(&one.content) && is_no_answer(&one.content));
+        fits.then(|| self.question("it says that a failed operation got no answer", &["error"]))
+    }
+
+    /// The times of one process never decrease.
+    pub(super) fn as_time(&self) -> Option<OpenQuestion> {
+        let mut last: BTreeMap<&str, (Option<f64>, &str)> = BTreeMap::new();
+        let grows = self.samples.iter().all(|Sample { content, process, .. }| {
+            let time = (content.parse().ok(), &**content);
+            let is_date = content.starts_with(|first: char| first.is_ascii_digit()) && content.matches(':').count() > 1;
+            (time.0.is_some() || is_date) && last.insert(process, time).is_none_or(|before| before <= time)
+        });
+
+        let distinct = BTreeSet::from_iter(self.samples.iter().map(|sample| &sample.content)).len();
+        let fits = self.may_be_time && grows && 2 * distinct > self.samples.len() + 1 && !is_descriptive(&self.name);
+        let name = if self.samples.iter().any(|sample| sample.is_invocation()) { "time" } else { "end" };
+        fits.then(|| self.question("it looks like a time", &[name]).at_stake(Stake::Tried, Stake::Noted))
+    }
+
+    pub(super) fn as_tag(&self) -> Option<OpenQuestion> {
+        let fits =
+            self.tags_writes() && !is_descriptive(&self.name) && !self.contents.are_words() && !self.is_derived();
+        let question =
+            self.question("reads repeat it from the writes of their key, as with an etag", &["etag", KEY_PART]);
+        fits.then(|| question.at_stake(Stake::Open, Stake::Tried))
+    }
+
+    pub(super) fn as_key(&self) -> Option<OpenQuestion> {
+        let has_keys = self.samples.iter().any(|sample| !sample.key.is_empty());
+        let has_truths = self.contents.iter().all(|content| content == "true" || content == "false");
+        let is_label = is_descriptive(&self.name) || has_truths;
+        let for_valid = if has_keys || is_label { Stake::None } else { Stake::Tried };
+        let for_invalid = if is_label { Stake::Noted } else { Stake::Tried };
+
+        // Two operations form no groups.
+        let fits = self.forms_groups() || self.varies() && self.samples.len() <= 4 && !is_label;
+        let question = self.question("it may tell objects apart", &[if has_keys { KEY_PART } else { "key" }]);
+        fits.then(|| question.at_stake(for_valid, for_invalid))
+    }
+}
