@@ -94,17 +94,19 @@ impl Renaming {
             .map(|(_, new)| new)
     }
 
-    /// The same for the result of a write. `false=fail` alone is about a flag, and not about the result of a cas.
+    /// The same for the result of a write. `true=ok,false=fail` is about a flag, and not about the result of a cas.
     pub(super) fn outcome_of_result(&self, word: &str) -> Option<Answer> {
         let new = self.outcome(word)?;
         let is_truth = word.eq_ignore_ascii_case("true") || word.eq_ignore_ascii_case("false");
-        let applies = if is_truth { self.outcome("true").is_some() } else { truth_of(word).is_none() };
-        if applies && word.starts_with(char::is_alphabetic) { Answer::named(new) } else { None }
+        let is_true_refusal = self.outcome("true").and_then(Answer::named) == Some(Answer::NotApplied);
+        let applies = if is_truth { is_true_refusal } else { truth_of(word).is_none() };
+        if applies && word.contains(char::is_alphabetic) { Answer::named(new) } else { None }
     }
 
-    /// True if a field inside this object has a new name.
+    /// True if a field inside this object has a new name, in some function or in all.
     pub(super) fn reaches_into(&self, path: &str) -> bool {
-        self.pairs().any(|(old, _)| old.strip_prefix(path).is_some_and(|rest| rest.starts_with('.')))
+        let mut paths = self.pairs().flat_map(|(old, _)| [old, old.split_once(':').map_or(old, |(_, path)| path)]);
+        paths.any(|old| old.strip_prefix(path).is_some_and(|rest| rest.starts_with('.')))
     }
 
     #[inline]

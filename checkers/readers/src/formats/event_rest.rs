@@ -76,8 +76,34 @@ impl<'r> Rest<'r> {
         }
     }
 
+    /// Replaces each object by its fields if one of them is renamed for this function: `delete:reply.count=existed`.
+    fn open_renamed(&mut self, function: &str, renaming: &Renaming) {
+        let inner_of = |spare: &Spare<'r>| {
+            let is_wanted = spare.cell.is_nested() && renaming.reaches_into(&format!("{function}:{}", spare.path));
+            if is_wanted { spare.cell.fields() } else { None }
+        };
+
+        while !renaming.is_empty()
+            && let Some((at, inner)) = self.0.iter().enumerate().find_map(|(at, spare)| Some((at, inner_of(spare)?)))
+        {
+            let outer = self.0.remove(at);
+            for Named { name, cell, .. } in inner {
+                let path = format!("{}.{name}", outer.path);
+                if renaming.new_name(&path).is_none() {
+                    self.0.push(Spare {
+                        name: "".into(),
+                        standing: outer.standing,
+                        ..Spare::of(&Named::new(path, cell))
+                    });
+                }
+            }
+        }
+    }
+
     /// Takes the details that say nothing here, and for a store the others too.
     pub fn details(&mut self, name: &str, event_type: EventType, renaming: &Renaming) -> Result<Details, Problem> {
+        self.open_renamed(name, renaming);
+
         let mut details = Details::default();
         for mut spare in std::mem::take(&mut self.0) {
             let new = renaming.within(name, &spare.path).filter(|new| spare.path != "result" || *new == IGNORED);

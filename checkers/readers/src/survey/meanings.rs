@@ -48,7 +48,8 @@ impl UnusedField {
         let is_of_answer = matches!(self.standing, Standing::Beside | Standing::InReply) && !is_descriptive(outer);
 
         // A program has two versions during an upgrade.
-        let counts = self.contents.len() > 2 && !self.is_derived() || plain(&self.name).ends_with("headerrevision");
+        let counts =
+            self.contents.len() > 2 && self.differs_among_writes() || plain(&self.name).ends_with("headerrevision");
         (is_of_answer && self.is_counter() && counts).then_some(name)
     }
 

@@ -121,6 +121,13 @@ impl UnusedField {
             && f64::from(repeated) > MOSTLY * f64::from(reads)
     }
 
+    /// True if most successful writes have a content that no other write of their key has.
+    pub(super) fn differs_among_writes(&self) -> bool {
+        let writes = || self.samples.iter().filter(|one| one.event_type == EventType::Ok && is_write(&one.function));
+        let distinct = BTreeSet::from_iter(writes().map(|one| (&one.key, &one.content)));
+        distinct.len() as f64 >= MOSTLY * writes().count() as f64 && !self.is_derived()
+    }
+
     /// True if most completions have the content of the previous one, as with a time in seconds.
     fn changes_slowly(&self) -> bool {
         let completions: Vec<_> = self.samples.iter().filter(|sample| !sample.is_invocation()).collect();

@@ -263,10 +263,7 @@ fn a_revision_in_an_unknown_object_rules_out_a_pass() {
         get > result=b header={"revision":9}"#;
     assert_eq!(in_json(history, &[]), ["refused"; 2]);
     assert_eq!(in_json(history, &["--rename", "header.revision=revision"]), ["invalid"; 2]);
-    assert_eq!(
-        in_json(&history.replace('5', "8").replace('9', "8"), &["--rename", "header.revision=revision"]),
-        ["valid"; 2]
-    );
+    assert_eq!(in_json(&history.replace(['5', '9'], "8"), &["--rename", "header.revision=revision"]), ["valid"; 2]);
     assert_eq!(in_json(&history.replace("header", "service").replace(" >", " key=x >"), &[]), ["valid"; 2]);
 }
 
@@ -312,6 +309,7 @@ fn an_ignored_object_keeps_its_renamed_field() {
     let history = r#"put value=a > kv=null; put value=b > kv={"value":"c","status":"fail"}; get > result=b"#;
     let names = ["--rename", "kv.value=previous,kv=ignored"];
     assert_eq!(in_json(history, &names), ["invalid"; 2]);
+    assert_eq!(in_json(history, &["--rename", "put:kv.value=previous,kv=ignored"]), ["invalid"; 2]);
     assert_eq!(in_json(&history.replace('c', "a"), &names), ["valid"; 2]);
 }
 
@@ -346,4 +344,10 @@ fn go_reads_a_missing_key_as_empty_text_under_any_names() {
     assert_eq!(in_json(history, &[]), ["valid"; 2]);
     assert_eq!(in_json(&format!(r#"{history}; read > result="""#), &[]), ["invalid"; 2]);
     assert_eq!(in_json(&format!("read > result=null; {history}"), &[]), ["invalid"; 2]);
+}
+
+#[test]
+fn the_names_for_a_flag_leave_the_result_of_a_cas_alone() {
+    let history = "put value=1 > ok=true; cas value=[1,2] > ok=true result=false; get > ok=true result=1";
+    assert_eq!(in_json(history, &["--rename", "true=ok,false=fail"]), ["invalid"; 2]);
 }

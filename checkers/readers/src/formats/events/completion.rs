@@ -131,12 +131,13 @@ impl Batch {
             return self.renaming.has_status_in_result(ended.function) && !word.is_empty();
         }
 
-        word.starts_with(char::is_alphabetic)
+        let is_known =
+            || word.starts_with(char::is_alphabetic) && Answer::named(word).is_some() && truth_of(word).is_none();
+        word.contains(char::is_alphabetic)
             && !word.eq_ignore_ascii_case("ok")
             && !has_result(ended.function)
             && StoreFunction::named(ended.function) != Some(StoreFunction::Swap)
-            && (self.renaming.outcome_of_result(word).is_some()
-                || ended.is_end && Answer::named(word).is_some() && truth_of(word).is_none())
+            && (self.renaming.outcome_of_result(word).is_some() || ended.is_end && is_known())
     }
 
     /// Passes the result of a successful put to the survey.

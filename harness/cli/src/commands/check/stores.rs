@@ -4,7 +4,7 @@
 use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
 use shakedown_checkers::history::{Account, OpenQuestion, Outcome, StoreFunction};
 use shakedown_checkers::model::{ModelKind, ModelName};
-use shakedown_checkers::{Consistency, History, Level, Value};
+use shakedown_checkers::{Consistency, History, Level, Operation, Value};
 
 use super::names;
 
@@ -56,12 +56,17 @@ fn reads_empty_text(history: &History) -> bool {
         && !history.operations().any(|one| matches!(one.argument(), Value::Int(_)))
 }
 
-/// True if nobody writes empty text, and no read returns nil.
+/// True if nobody writes empty text, no read returns nil, and the first read of empty text may precede all writes.
 fn has_only_text_for_nil(history: &History) -> bool {
     let empty = Value::text("");
+    let Some(first) = history.operations().find(|one| *one.result() == empty) else { return false };
+    let precedes = |one: Operation<'_>| {
+        one.key_id() == first.key_id() && one.outcome() == Outcome::Ok && one.completed() < first.invoked()
+    };
+
     history.operations().all(|one| match StoreFunction::named(one.function()) {
         Some(StoreFunction::Get) => one.outcome() != Outcome::Ok || *one.result() != Value::Nil,
-        _ => *one.argument() != empty,
+        _ => *one.argument() != empty && !precedes(one),
     })
 }
 
