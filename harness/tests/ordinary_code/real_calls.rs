@@ -116,7 +116,9 @@ fn call_with_file(rng: &mut Rng, open: &mut Vec<File>) -> String {
 
 #[test]
 fn files_behave_as_real_ones() {
-    compare(300, |mut rng, root| async move {
+    // CI repeats this test under valgrind, where each seed takes a second.
+    let seeds = if std::env::var_os("UNDER_VALGRIND").is_some() { 30 } else { 300 };
+    compare(seeds, |mut rng, root| async move {
         let mut open = Vec::new();
         let call = |_| match open.is_empty() || rng.bool() {
             true => call_with_path(&mut rng, &root, &mut open),
