@@ -1,9 +1,8 @@
 //! Checks each partition of a history under an [`External`] model.
 
-use std::time::Instant;
+mod guess;
 
 use crate::History;
-use crate::history::Outcome;
 use crate::model::{External, ModelMismatch};
 use crate::verdict::{Budget, Verdict};
 
@@ -19,7 +18,7 @@ pub(crate) fn check_external(history: &History, model: &External, budget: Budget
 
     let classes = &model.answers().classes(history.operations());
     let objects = Object::by_key(history);
-    guess_steps(history, &objects, model, classes, &budget);
+    guess::ask_ahead(history, &objects, model, classes, &budget);
 
     // There is one program.
     let budget = Budget { threads: Some(1), ..budget };
@@ -28,37 +27,6 @@ pub(crate) fn check_external(history: &History, model: &External, budget: Budget
         let verdict = check_objects(history, objects.clone(), &Remote { model, classes, has_choices }, &budget);
         if model.answers().has_choices == has_choices {
             return Ok(verdict);
-        }
-    }
-}
-
-/// Asks for the steps in the order of the completions, for all partitions at once. The search needs most of them, and
-/// would wait for each.
-fn guess_steps(history: &History, objects: &[Object], model: &External, classes: &[Class], budget: &Budget) {
-    const WORTH_IT: usize = 8;
-    let mut walks: Vec<(State, Vec<_>)> = Vec::new();
-    for object in objects {
-        let operations = object.operations.iter().map(|id| history.operation(*id));
-        let answered = operations.filter(|one| one.outcome() == Outcome::Ok);
-        let mut left: Vec<_> = answered.map(|one| (one.completed(), classes[one.id().row()])).collect();
-        left.sort_unstable();
-        left.reverse();
-        walks.push((0, left));
-    }
-
-    let mut answers = model.answers();
-    loop {
-        walks.retain(|(_, left)| !left.is_empty());
-        let is_late = budget.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        let is_large = budget.bytes.is_some_and(|limit| answers.bytes as u64 > limit / 2);
-        if is_late || is_large || walks.len() < WORTH_IT || answers.has_choices {
-            return;
-        }
-
-        let steps: Vec<_> = walks.iter_mut().filter_map(|(state, left)| Some((*state, left.pop()?.1))).collect();
-        answers.prepare(&steps);
-        for ((state, _), (_, class)) in walks.iter_mut().zip(steps) {
-            *state = answers.step(*state, class).unwrap_or(*state);
         }
     }
 }

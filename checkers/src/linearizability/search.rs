@@ -45,6 +45,7 @@
 //! * **No idle unknowns.** An operation of unknown outcome is not directly followed by one that leads to the same state
 //!   without it. Such an order stays legal if the first one never takes effect.
 
+mod batches;
 mod branching;
 mod counting;
 
@@ -229,6 +230,9 @@ impl<'a, S: Slots, A: Automaton + ?Sized> Search<'a, S, A> {
             if member.overwrites() {
                 absorbed.insert_all(&self.cursor.writes);
             }
+            if self.automaton.prefers_batches() {
+                self.prepare_walk(&taken, state);
+            }
             if changed {
                 self.observe(&mut taken, state);
             }
@@ -309,19 +313,8 @@ impl<'a, S: Slots, A: Automaton + ?Sized> Search<'a, S, A> {
         }
     }
 
-    /// Announces the steps of all open operations.
-    fn prepare_open(&mut self, taken: &S, state: State) {
-        let open = self.cursor.observers.without(taken).chain(self.cursor.movers.without(taken));
-        let steps: Vec<_> = open.map(|slot| (state, self.cursor.member(slot).1.class)).collect();
-        self.automaton.prepare(&steps);
-    }
-
     /// Lets every open observer that is legal now take effect.
     fn observe(&mut self, taken: &mut S, state: State) {
-        if self.automaton.prefers_batches() {
-            self.prepare_open(taken, state);
-        }
-
         let mut legal = S::empty(self.timeline.slots);
         for slot in self.cursor.observers.without(taken) {
             if self.automaton.step(state, self.cursor.member(slot).1.class).is_some() {

@@ -168,6 +168,9 @@ impl Answers {
             unknown.extend(steps.filter(|step| !self.steps.contains_key(step)));
         }
 
+        unknown.sort_unstable();
+        unknown.dedup();
+
         if self.error.is_none() && !unknown.is_empty() {
             self.error = self.ask(&unknown).err();
         }

@@ -6,8 +6,8 @@ use super::super::timeline::Member;
 use super::{Choice, EXPIRES, Frame, Search};
 use crate::history::{EventPosition, NEVER};
 
-/// Number of events that are read ahead to find the next needed value.
-const AHEAD: usize = 64;
+/// Number of events that are read ahead.
+pub(super) const AHEAD: usize = 64;
 
 impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
     /// Pushes the calls that could take effect now, the most promising last.
@@ -76,24 +76,6 @@ impl<S: Slots, A: Automaton + ?Sized> Search<'_, S, A> {
         let expires = may_expire.then_some(Choice { member: EXPIRES, next: state });
         self.push_closing(takes_effect, expires, &taken);
         self.frames.push(Frame { event: self.cursor.event as u32, taken, absorbed, state, choices, chosen: EXPIRES });
-    }
-
-    /// Announces the steps of the open operations. If the closing one is not legal yet, also announces it after each
-    /// other, and returns true.
-    fn prepare_branch(&mut self, taken: &S, state: State, closing: u32) -> bool {
-        self.prepare_open(taken, state);
-
-        let class = self.timeline.members[closing as usize].class;
-        if self.automaton.step(state, class).is_some() {
-            return false;
-        }
-
-        let others =
-            self.cursor.movers.without(taken).map(|slot| self.cursor.member(slot)).filter(|(at, _)| *at != closing);
-        let steps: Vec<_> =
-            others.filter_map(|(_, other)| Some((self.automaton.step(state, other.class)?, class))).collect();
-        self.automaton.prepare(&steps);
-        true
     }
 
     /// The state before the last choice, if that was an operation of unknown outcome which nothing has observed since.
