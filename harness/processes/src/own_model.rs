@@ -87,11 +87,10 @@ impl OwnModel {
     fn ask<A: DeserializeOwned>(&mut self, questions: &[String]) -> Result<Vec<A>, String> {
         let mut answers = Vec::with_capacity(questions.len());
         let asked = self.dialogue.ask(questions, std::mem::replace(&mut self.patience, PATIENCE), &mut |line| {
-            let wrong = |error: &dyn std::fmt::Display| {
-                format!("answered `{:.200}` ({error}; log to standard error)", String::from_utf8_lossy(line))
-            };
+            let wrong =
+                |error: &dyn std::fmt::Display| format!("answered `{:.200}` ({error})", String::from_utf8_lossy(line));
             if !line.trim_ascii_start().starts_with(b"{") {
-                return Err(wrong(&"expected an object"));
+                return Err(wrong(&"expected an object; log to standard error"));
             }
             serde_json::from_slice(line).map(|answer| answers.push(answer)).map_err(|error| wrong(&error))
         });

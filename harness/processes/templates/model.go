@@ -12,7 +12,7 @@ import (
 	"reflect"
 )
 
-// State travels as JSON, so the fields of a struct must be exported.
+// State travels as JSON, so the fields of a struct must be exported, and binary data must be a []byte.
 type State = int
 
 type Input struct {
@@ -102,28 +102,30 @@ func (input flushingInput) Read(buffer []byte) (int, error) {
 	return os.Stdin.Read(buffer)
 }
 
-// requireExported refuses fields that JSON would drop, because the verdict would be wrong without them.
-func requireExported(kind reflect.Type, seen map[reflect.Type]bool) {
+// requirePortable refuses types that JSON would change, because the verdict would be wrong.
+func requirePortable(kind reflect.Type, seen map[reflect.Type]bool) {
 	if _, encodesItself := reflect.New(kind).Interface().(json.Marshaler); encodesItself || seen[kind] {
 		return
 	}
 	seen[kind] = true
 
 	switch kind.Kind() {
+	case reflect.Interface:
+		panic(fmt.Sprintf("replace %v by a concrete type: JSON would turn its numbers and structs into others", kind))
 	case reflect.Array, reflect.Map, reflect.Pointer, reflect.Slice:
-		requireExported(kind.Elem(), seen)
+		requirePortable(kind.Elem(), seen)
 	case reflect.Struct:
 		for _, field := range reflect.VisibleFields(kind) {
 			if !field.IsExported() && !field.Anonymous {
 				panic(fmt.Sprintf("export the field %s of %v", field.Name, kind))
 			}
-			requireExported(field.Type, seen)
+			requirePortable(field.Type, seen)
 		}
 	}
 }
 
 func main() {
-	requireExported(reflect.TypeOf(question{}), map[reflect.Type]bool{})
+	requirePortable(reflect.TypeOf(question{}), map[reflect.Type]bool{})
 
 	answers := bufio.NewWriterSize(os.Stdout, 1<<16)
 	// After a panic, the first question without an answer is the one that caused it.

@@ -54,7 +54,21 @@ function answer({ ask, state, input, output }) {
   return { text: describe(state) };
 }
 
+/**
+ * Refuses the values that JSON would change, because the verdict would be wrong.
+ * @param {string} name
+ * @param {unknown} value
+ * @returns {unknown}
+ */
+function portable(name, value) {
+  if (value instanceof Set || value instanceof Map) throw new Error(`"${name}" must be an array or a plain object`);
+  if (Number.isInteger(value) && !Number.isSafeInteger(value)) throw new Error(`"${name}" is too large: record it as text`);
+  return value;
+}
+
 // `import()` works in both CommonJS and ES packages.
 import("node:readline").then(({ createInterface }) => {
-  createInterface({ input: process.stdin }).on("line", (line) => console.log(JSON.stringify(answer(JSON.parse(line)))));
+  createInterface({ input: process.stdin }).on("line", (line) => {
+    console.log(JSON.stringify(answer(JSON.parse(line, portable)), portable));
+  });
 });
