@@ -247,7 +247,7 @@ impl PrefixSearch<'_> {
     /// The anomalies of a history, or an error if it could not be decided.
     fn anomalies_of(&self, history: &History, budget: &Budget) -> Result<Vec<Anomaly>, ()> {
         let verdict = match self.question.subject {
-            SubjectSpec::Objects(model) if self.are_linearizable() => {
+            SubjectSpec::Objects(model) if self.are_linearizable() && self.question.external.is_none() => {
                 refused::linearizable(history, model, self.question.initial.as_ref(), budget).map_err(|_| ())?
             }
             _ => self.question.answer(history, budget).map_err(|_| ())?.verdict,

@@ -143,7 +143,9 @@ fn did(operation: Operation<'_>) -> String {
     if let Some(key) = operation.key() {
         words += &format!(" on key {key}");
     }
-    if argument == Value::Nil || ![&argument, &Value::Nil].contains(&&result) {
+    // Under the user's own model, only a flat record is both the input and the output.
+    let is_echo = result == argument && (function != "call" || matches!(result, Value::Map(_)));
+    if argument == Value::Nil || result != Value::Nil && !is_echo {
         words += &format!(" and got {:.200}", result.to_string());
     }
     format!("{words} {}", operation.ended())
