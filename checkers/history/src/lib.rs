@@ -193,7 +193,7 @@ impl History {
 
     /// The operations in invocation order.
     #[inline]
-    pub fn operations(&self) -> impl ExactSizeIterator<Item = Operation<'_>> {
+    pub fn operations(&self) -> impl ExactSizeIterator<Item = Operation<'_>> + Clone {
         (0..self.len() as u32).map(|row| self.operation(OperationId(row)))
     }
 

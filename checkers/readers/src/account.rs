@@ -6,7 +6,7 @@ use shakedown_history::{EventPosition, Place, ReadError};
 
 use crate::origin::Origin;
 use crate::problem::quoted;
-use crate::question::{OpenQuestion, Stake};
+use crate::question::{OpenQuestion, Stake, Unjudged};
 use crate::records::{Ignored, Tally};
 use crate::survey::Survey;
 
@@ -62,6 +62,8 @@ pub struct BeyondPlain {
     pub assumptions: Vec<OpenQuestion>,
     /// A question for each write with results. The flag is true if those are all truth values.
     pub results: Vec<(OpenQuestion, bool)>,
+    /// The arguments and results that no model of registers, queues or locks would use.
+    pub unjudged: Vec<Unjudged>,
 }
 
 /// A field that may have another meaning, with which the verdict could change.

@@ -28,6 +28,7 @@ mod joined;
 mod reorder;
 mod results;
 mod store_answers;
+mod unjudged;
 mod zeros;
 
 use rustc_hash::FxHashSet;
@@ -42,7 +43,7 @@ use super::formats::calls::Converted;
 use super::formats::events::DAY;
 use super::formats::names::{Name, Names};
 use super::origin::{Origin, Whole};
-use super::renaming::Renaming;
+use super::renaming::{Renaming, Target};
 use crate::records::moment;
 use clients::Clients;
 use clock::Clock;
@@ -58,6 +59,8 @@ pub(crate) struct Assembly {
     keys: Option<IndependentKeys>,
     /// The session and number of each transaction so far, for formats that number transactions.
     transactions: Option<FxHashSet<(u32, u64)>>,
+    /// True if values stay as they were recorded, for the user's own model.
+    is_verbatim: bool,
     /// True once a client has invoked an operation.
     invoked: bool,
     /// The error for the first completion without an invocation. It applies unless the text has only completions.
@@ -113,10 +116,12 @@ type EventError = (Place, String);
 
 impl Assembly {
     /// Creates a history without events.
-    pub fn new(rules: FormatRules) -> Assembly {
+    pub fn new(rules: FormatRules, target: Target) -> Assembly {
+        let is_verbatim = target == Target::Raw;
         Assembly {
             history: HistoryBuilder::new(),
-            keys: (rules == FormatRules::KeysInPairs).then(IndependentKeys::default),
+            keys: (rules == FormatRules::KeysInPairs && !is_verbatim).then(IndependentKeys::default),
+            is_verbatim,
             transactions: (rules == FormatRules::KeysStartAtZero).then(FxHashSet::default),
             invoked: false,
             completed_alone: None,

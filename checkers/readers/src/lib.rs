@@ -45,8 +45,7 @@ pub use settings::{EventOrder, Reader};
 #[doc(hidden)]
 pub use {
     account::BeyondPlain,
-    formats::calls::RAW_CALL,
-    question::{OpenQuestion, Stake},
+    question::{OpenQuestion, Stake, Unjudged},
     reader::Pipe,
-    renaming::Target,
+    renaming::{RAW_CALL, Target},
 };

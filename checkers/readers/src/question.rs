@@ -1,5 +1,6 @@
 //! What a reader had to assume about a history, and the renamings by which the user can settle it.
 
+use shakedown_history::Operation;
 use shakedown_history::internal::printable;
 
 /// A field or a word whose meaning is not certain.
@@ -20,6 +21,22 @@ pub struct OpenQuestion {
     pub for_valid: Stake,
     /// The effect on the verdict `invalid`.
     pub for_invalid: Stake,
+}
+
+/// A question about an argument or a result that most models of objects do not use.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Unjudged {
+    /// It applies to all other models.
+    pub question: OpenQuestion,
+    /// The names of the models that use it.
+    pub used_by: &'static [&'static str],
+}
+
+impl From<OpenQuestion> for Unjudged {
+    fn from(question: OpenQuestion) -> Unjudged {
+        Unjudged { question, used_by: &[] }
+    }
 }
 
 /// The effect of a question on a verdict.
@@ -73,6 +90,19 @@ impl OpenQuestion {
         others: &[&'static str],
     ) -> OpenQuestion {
         OpenQuestion::new(finding, &result_subject(function), assumed, others)
+    }
+
+    pub(crate) fn of_unused_result(function: &str, index: u64) -> OpenQuestion {
+        let finding = format!("the {function} #{index} has a result that this check does not use");
+        OpenQuestion::of_result(finding, function, IGNORED, &[])
+    }
+
+    pub(crate) fn of_argument(operation: Operation<'_>, doubt: &str) -> OpenQuestion {
+        let function = operation.function();
+        let argument = operation.argument().to_string();
+        let finding =
+            format!("the argument {argument:.40} of the {function} #{} was ignored, but {doubt}", operation.index());
+        OpenQuestion::new(finding, &format!("{function}:argument"), IGNORED, &[])
     }
 
     /// True if the subject is what a function returns.

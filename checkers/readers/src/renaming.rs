@@ -23,6 +23,9 @@ pub enum Target {
     Raw,
 }
 
+/// The function of an operation whose input and output are kept as they are.
+pub const RAW_CALL: &str = "call";
+
 /// Pairs of an old and a new name. They apply at once, so that `a=b,b=a` exchanges two names.
 #[derive(Clone, Debug, Default)]
 pub struct Renaming {

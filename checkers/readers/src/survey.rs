@@ -100,6 +100,8 @@ struct UnusedField {
     wanted: usize,
     may_be_outcome: bool,
     may_be_time: bool,
+    /// The name that the user has given it in vain.
+    new_name: Option<String>,
 }
 
 /// The records of one function and type that have a field.
@@ -233,6 +235,7 @@ impl Survey {
                 wanted: if sampled.is_some() { 0 } else { MOST_SAMPLES },
                 may_be_outcome: false,
                 may_be_time: false,
+                new_name: None,
             });
         }
 

@@ -125,6 +125,11 @@ pub(crate) fn mentions_absence(error: &str) -> bool {
     has_word_beginning(error, "notfound nosuchkey notexist") && !error.contains("ENOTFOUND")
 }
 
+/// True for an error in which a server may refuse a request. A key in a URL or in quotes may be any word.
+pub(crate) fn mentions_refusal(error: &str) -> bool {
+    has_word_beginning(error.split(['"', '/']).next().unwrap_or(error), "invalidargument denied forbidden unauthorized")
+}
+
 /// True for a sentence with a word such as `rejected`. Nouns such as `conflict` also occur in statements.
 pub(crate) fn mentions_failure(sentence: &str) -> bool {
     let mut words = sentence.as_bytes().split(|byte| !byte.is_ascii_alphabetic());

@@ -9,6 +9,7 @@ mod pipes;
 mod random_names;
 mod statuses;
 mod stores;
+mod unjudged;
 mod written;
 
 use std::collections::BTreeMap;

@@ -6,8 +6,8 @@ use shakedown_history::{History, Place, ReadError};
 use super::indices::{duplicate_index, processes_count_their_events};
 use super::reorder::Order;
 use super::results::Results;
-use super::{Assembly, EventError, arguments, clock, gaps, store_answers, zeros};
-use crate::account::{Account, BeyondPlain};
+use super::{Assembly, EventError, arguments, clock, gaps, store_answers, unjudged, zeros};
+use crate::account::Account;
 use crate::formats::debug_output::notation_of;
 use crate::formats::layout::EXPECTED;
 use crate::origin::{Origin, START};
@@ -29,13 +29,13 @@ impl Assembly {
     /// Builds the history from all events.
     pub fn finish(mut self, origin: Origin<'_>) -> Result<(History, Account), ReadError> {
         let built = self.build().map_err(|(place, problem)| origin.malformed(place, problem));
-        // The user's own model gets its values as they are.
-        self.may_spell_numbers &= origin.reader.renaming.target != Target::Raw;
         let (mut history, unit) = self.completed(built.map_err(|error| self.account.first_error(error, origin))?);
         let order = origin.reader.order;
         let late = self.late_event().filter(|_| order.is_none() && history.has_real_time());
         let mut account = self.account;
-        account.doubt = account.doubt.or_else(|| gaps::without_key(&history));
+        if !self.is_verbatim {
+            account.doubt = account.doubt.or_else(|| gaps::without_key(&history));
+        }
         let shows_late_invocations = late.is_some() && self.clock.shows_late_invocations();
         if shows_late_invocations {
             history.columns_mut().notes.push(LATE_INVOCATIONS.to_owned());
@@ -99,7 +99,9 @@ impl Assembly {
         if let Some(keys) = &self.keys {
             keys.split_pairs(&mut history);
         }
-        arguments::fill_from_results(&mut history);
+        if !self.is_verbatim {
+            arguments::fill_from_results(&mut history);
+        }
         // Access formats number transactions per session, so repeated indices are expected.
         if self.transactions.is_some() {
             zeros::read_written(&mut history);
@@ -113,7 +115,7 @@ impl Assembly {
         }
         *columns.has_commit_order = self.has_commit_order;
         columns.notes.extend(self.notes());
-        if self.may_spell_numbers {
+        if self.may_spell_numbers && !self.is_verbatim {
             history = spelling::unify(history, self.has_bare_values);
         }
         let beginning = self.beginning.or_else(|| history.beginning());
@@ -155,28 +157,29 @@ fn with_meanings(mut history: History, account: &mut Account, renaming: &Renamin
 
     let results = Results::of(&history);
     let functions = results.functions();
-    survey.ask_about_fields(&functions);
+    survey.ask_about_fields(&functions, renaming);
     if !results.has_read_value() {
         for question in survey.questions.iter_mut().filter(|question| question.subject == NO_ANSWER) {
             question.for_valid = Stake::Open;
         }
     }
+
+    let beyond = &mut account.beyond_plain;
+    beyond.functions = functions.all.iter().cloned().collect();
+    if renaming.target != Target::Raw {
+        beyond.unjudged = unjudged::questions(&history, &functions, renaming);
+        unjudged::about_steps(&history, renaming).into_iter().for_each(|question| survey.ask(0, question));
+    }
     if renaming.target != Target::Plain {
         return history;
     }
 
-    let beyond = &mut account.beyond_plain;
-    *beyond = BeyondPlain {
-        has_parts: store_answers::has_parts(&history),
-        has_fields: functions.all.iter().any(|name| renaming.of_result(name).is_some_and(|new| new != IGNORED)),
-        function_with_nil_answers: functions
-            .all
-            .iter()
-            .find(|name| matches!(renaming.of_result(name), Some(OK_OR_NIL | "previous")))
-            .cloned(),
-        results: results.of_writes(renaming),
-        ..BeyondPlain::default()
-    };
+    let of_results = || functions.all.iter().filter_map(|name| Some((name, renaming.of_result(name)?)));
+    beyond.has_parts = store_answers::has_parts(&history);
+    beyond.has_fields = of_results().any(|(_, new)| new != IGNORED) || survey.statuses.has_cas_without_key;
+    beyond.function_with_nil_answers =
+        of_results().find(|(_, new)| matches!(*new, OK_OR_NIL | "previous")).map(|(name, _)| name.clone());
+    beyond.results = results.of_writes(renaming);
     for (field, standing, matters) in survey.of_store(&functions) {
         beyond.has_fields |= matters;
         match standing {
@@ -197,6 +200,5 @@ fn with_meanings(mut history: History, account: &mut Account, renaming: &Renamin
             _ => {}
         }
     }
-    beyond.functions = functions.all.into_iter().collect();
     history
 }

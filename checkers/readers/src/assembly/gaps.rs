@@ -1,6 +1,6 @@
 //! Deals with parts of a history that may have been lost: half of an operation, or its key.
 
-use shakedown_history::internal::ClientEvent;
+use shakedown_history::internal::{ClientEvent, StoreFunction};
 use shakedown_history::{EventType, History, HistoryBuilder, Operation, Outcome, ValueId};
 
 /// Adds the events that must have been lost if this one is next. An operation that lost either half has an unknown
@@ -24,9 +24,9 @@ pub(super) fn bridge(history: &mut HistoryBuilder, event: &mut ClientEvent) {
 
 /// Describes an operation that lacks its key among registers with keys. It would count for a register of its own.
 pub(super) fn without_key(history: &History) -> Option<String> {
-    let is_of_register = |one: &Operation<'_>| match one.function() {
-        "read" | "get" => one.outcome() == Outcome::Ok && one.result_id() == ValueId::NIL,
-        function => matches!(function, "write" | "put" | "cas"),
+    let is_of_register = |one: &Operation<'_>| match StoreFunction::named(one.function()) {
+        Some(StoreFunction::Get) => one.outcome() == Outcome::Ok && one.result_id() == ValueId::NIL,
+        function => function.is_some_and(StoreFunction::has_one_key),
     };
     history.operations().find_map(Operation::key_id)?;
     let found = history.operations().filter(|one| one.key_id().is_none()).find(is_of_register)?;

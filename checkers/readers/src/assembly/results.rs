@@ -86,8 +86,7 @@ impl Results {
             let is_refusal = StoreFunction::named(function) == Some(StoreFunction::Cas)
                 || ["release", "unlock"].contains(&&**function);
             let index = returns.first_result.or(returns.first_truth.filter(|_| !is_refusal))?;
-            let finding = format!("the {function} #{index} has a result that this check does not use");
-            let question = OpenQuestion::of_result(finding, function, IGNORED, &[]);
+            let question = OpenQuestion::of_unused_result(function, index);
             let for_invalid = if returns.first_truth.is_some() { Stake::Open } else { Stake::None };
             Some((question.at_stake(Stake::Open, for_invalid), returns.first_result.is_none()))
         };

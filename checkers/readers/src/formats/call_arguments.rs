@@ -23,6 +23,18 @@ fn arguments_besides_key(function: &str) -> Option<usize> {
     }
 }
 
+/// Refuses a list with more than a key and the usual arguments. It would count as one value without a key.
+pub(crate) fn refuse_options(function: &str, arguments: &Value) -> Result<(), String> {
+    match (arguments, arguments_besides_key(function)) {
+        (Value::List(items), Some(others)) if items.len() > others + 1 => Err(format!(
+            "found {} arguments of {function}: expected at most {}; record each option in a field of its own",
+            items.len(),
+            others + 1
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Splits off the key if the arguments begin with one.
 pub(crate) fn split<T>(function: &str, mut arguments: Vec<T>) -> (Option<T>, Vec<T>) {
     let has_key = arguments_besides_key(function).is_some_and(|others| arguments.len() == others + 1);

@@ -41,7 +41,6 @@ use leaves::Leaf;
 use operation::Operation;
 use padding::Padding;
 use pairs::Pairs;
-pub use record::RAW_CALL;
 use record::{Parser, Record};
 use role::Role;
 use timeline::{Call, Timeline};

@@ -6,10 +6,10 @@
 use shakedown_history::internal::StoreFunction;
 
 use super::column::{has_result, is_lookup};
-use crate::question::{OpenQuestion, Stake};
+use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
-use crate::survey::{Flagged, Statuses};
-use crate::words::{Answer, is_no_answer, mentions_absence, plain, truth_of};
+use crate::survey::{Flagged, Statuses, Survey};
+use crate::words::{Answer, is_no_answer, mentions_absence, mentions_refusal, plain, truth_of};
 
 pub(crate) const EXPECTED: &str =
     "an outcome: ok, fail, info, not-found or not-applied, to which --rename translates other words";
@@ -98,15 +98,14 @@ impl Ending<'_> {
     /// `word` is the reason for a failure, unless the user has said what it means.
     fn for_function(&self, answer: Answer, word: Option<&str>, target: Target) -> (Answer, Option<OpenQuestion>) {
         let function = StoreFunction::named(self.function);
-        let may_have_condition =
-            function.is_some_and(|one| one == StoreFunction::Cas || target == Target::Store && !one.is_read());
-        let is_refusal = |word: &&str| {
+        let may_have_condition = may_have_condition(self.function, target);
+        let may_refuse = |word: &&str| {
             truth_of(word) == Some(false)
                 || ["409", "conflict", "rejected", "fail"].iter().any(|known| plain(word).starts_with(known))
         };
 
         match answer {
-            Answer::Failed if may_have_condition && let Some(word) = word.filter(is_refusal) => {
+            Answer::Failed if may_have_condition && let Some(word) = word.filter(may_refuse) => {
                 let finding =
                     format!("`{word}` was taken to say that the condition of a {} did not hold", self.function);
                 (Answer::NotApplied, Some(OpenQuestion::new(finding, word, "not-applied", &["fail"])))
@@ -118,13 +117,27 @@ impl Ending<'_> {
     }
 }
 
+pub(crate) fn may_have_condition(function: &str, target: Target) -> bool {
+    StoreFunction::named(function)
+        .is_some_and(|one| one == StoreFunction::Cas || target == Target::Store && !one.is_read())
+}
+
+/// A failure with a false `applied` counts as an answer, but that flag may be padding.
+pub(crate) fn doubt_refusal(function: &str, flag: &str, at: usize, renaming: &Renaming, survey: &mut Survey) {
+    if renaming.within(function, flag).is_none() {
+        let finding =
+            format!("a {function} that failed was taken to be refused by its condition, because `{flag}` is false");
+        survey.ask(at, OpenQuestion::new(finding, &format!("{function}:{flag}"), "applied", &[IGNORED]));
+    }
+}
+
 fn cause(error: &str, function: &str, renaming: &Renaming) -> Option<Answer> {
     let may_miss_key = || StoreFunction::named(function) != Some(StoreFunction::Put) && mentions_absence(error);
     match Answer::named(error) {
         _ if let Some(new) = renaming.error(error) => Answer::named(new),
         Some(Answer::NotFound) => Some(Answer::NotFound),
-        // The word for a timeout may be a part of the key.
-        _ if is_no_answer(error) && !may_miss_key() => Some(Answer::Unknown),
+        // The word for a timeout may be a part of the key, or name an option.
+        _ if is_no_answer(error) && !may_miss_key() && !mentions_refusal(error) => Some(Answer::Unknown),
         _ if ["true", "error", "fail", "failed", "failure"].contains(&&*plain(error)) => None,
         named => named,
     }

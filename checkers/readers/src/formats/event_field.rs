@@ -14,6 +14,8 @@ pub(crate) enum Field {
     Rebalances,
     Node,
     KeyPart,
+    /// True if nobody knows the outcome.
+    Unknown,
 }
 use Field::Of;
 
@@ -26,7 +28,8 @@ impl records::Field for Field {
             Field::Rebalances => 3,
             Field::Node => 4,
             Field::KeyPart => 5,
-            Of(column) => 6 + column as u32,
+            Field::Unknown => 6,
+            Of(column) => 7 + column as u32,
         }
     }
 
@@ -35,6 +38,7 @@ impl records::Field for Field {
             "final?" | "final" => (Field::Final, None),
             "node" => (Field::Node, None),
             crate::question::KEY_PART => (Field::KeyPart, None),
+            "unknown" => (Field::Unknown, None),
             "rebalance-log" => (Field::Rebalances, None),
             "args" | "arguments" | "params" => (Field::Arguments, None),
             "status" | "outcome" => (Field::Status, None),

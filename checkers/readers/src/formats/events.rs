@@ -14,8 +14,10 @@ use shakedown_history::internal::StoreFunction;
 use shakedown_history::{EventType, Item, Value};
 
 use super::batch::{Batch, BatchedEvent, ParsedProcess, function_of, node_of};
-use super::call_arguments::key_and_value;
+use super::call_arguments::{key_and_value, refuse_options};
 use super::column::{Column, is_function};
+use super::detail::is_empty_or_false;
+use super::ending::doubt_refusal;
 use super::event_field::Field::{self, Of};
 use super::event_rest::Rest;
 use super::names::Name;
@@ -28,6 +30,7 @@ use crate::problem::Problem;
 use crate::records::{self, Fields, Found, Model, Named, Record, Rejection, Scan, Scanner, State, Tally, moment};
 use crate::source::progress::Progress;
 use crate::survey::{Context, Slot, Texts};
+use crate::words::Answer;
 use completion::{Ended, best, error_in};
 
 /// A day in nanoseconds.
@@ -57,6 +60,7 @@ impl Model for Batch {
             match found.field {
                 Of(Column::Index) => is_foreign,
                 Of(Column::Time) => is_foreign && self.time_in(found).is_err(),
+                Field::Unknown => found.rank > 0,
                 Field::Node => found.cell().is_nested(),
                 _ => false,
             }
@@ -143,6 +147,13 @@ impl Batch {
         let mut ended = Ended { function: name, stated, is_end, answer: None, at };
         let value = self.value_of_event(fields, &ended, &mut rest)?.or(value);
         ended.answer = self.answer(fields, &ended, value.as_ref(), tally)?;
+        if stated != EventType::Invoke && fields.get(Field::Unknown).is_some_and(|flag| !is_empty_or_false(&flag.text))
+        {
+            ended.answer = Some(Answer::Unknown);
+        } else if let Some(flag) = self.flag_of_refusal(fields, &ended) {
+            doubt_refusal(name, flag, at, &self.renaming, &mut self.survey);
+            ended.answer = Some(Answer::NotApplied);
+        }
         self.note_result(fields, &ended)?;
         let event_type = ended.event_type();
 
@@ -300,7 +311,9 @@ impl Batch {
             }
         }
         if let (Some(function), Some(arguments)) = (&call.function, fields.get(Field::Arguments)) {
-            let (key, value) = key_and_value(function, self.value(arguments)?);
+            let listed = self.value(arguments)?;
+            refuse_options(function, &listed)?;
+            let (key, value) = key_and_value(function, listed);
             (call.key, call.value) = (call.key.or(key), call.value.or(value));
 
             // Without a value among them, the other arguments are the value.

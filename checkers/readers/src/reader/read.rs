@@ -80,6 +80,18 @@ impl Reader {
         read_in_pieces(origin, &mut *open(path, options.deadline)?, options, PIECE, None)
     }
 
+    /// The history in the whole lines among the first bytes of a file. If that is one line, its last record is cut off.
+    #[doc(hidden)]
+    pub fn beginning(&self, path: &Path, bytes: u64, options: &ReadOptions) -> Result<(History, Account), ReadError> {
+        let origin = Origin { file: &path.display().to_string(), reader: self, trial: None };
+        let mut text = Vec::new();
+        open(path, options.deadline)?.take(bytes).read_to_end(&mut text).map_err(|error| origin.io(error))?;
+        text.truncate(memchr::memrchr(b'\n', &text).map_or(text.len(), |last| last + 1));
+
+        let options = ReadOptions { threads: 1, whole_lines: false, ..options.clone() };
+        read_in_pieces(origin, &mut &*text, &options, PIECE, None)
+    }
+
     /// Finds a field of the first event that has another value for each operation. Taken as the process, it pairs the
     /// events of clients that give up on a call without saying so.
     #[doc(hidden)]
@@ -226,7 +238,7 @@ pub(crate) fn assemble(
         return Err(origin.malformed(START, problem));
     }
     let keeps_lines = reader.order == Some(EventOrder::Lines);
-    let assembly = known.unwrap_or_else(|| Assembly::new(rules).in_order_of_lines(keeps_lines));
+    let assembly = known.unwrap_or_else(|| Assembly::new(rules, reader.renaming.target).in_order_of_lines(keeps_lines));
     // Overwrites the text before the events with blanks, so that errors still report the right places.
     let in_map = events_in_map(&start);
     text.head[..start.len()].copy_from_slice(start.as_bytes());
@@ -265,7 +277,8 @@ fn assemble_converted(
         Layout::Cobra => sessions::cobra_events(&whole_text(text, whole)?, whole)?,
         Layout::LogExport => export::entries(&whole_text(text, whole)?, whole)?,
         _ => {
-            let mut assembly = known.unwrap_or_else(|| Assembly::new(FormatRules::KeysInPairs));
+            let target = whole.origin.reader.renaming.target;
+            let mut assembly = known.unwrap_or_else(|| Assembly::new(FormatRules::KeysInPairs, target));
             let account = &mut assembly.account;
             let converted =
                 calls::events(text, whole, account).map_err(|error| account.first_error(error, whole.origin))?;

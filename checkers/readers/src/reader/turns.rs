@@ -325,7 +325,15 @@ mod tests {
         let read = std::panic::catch_unwind(|| {
             let pieces = Pieces::new(Vec::new(), text.as_bytes(), 10);
             let options = ReadOptions { threads: 4, ..ReadOptions::default() };
-            read(&Panics, Origin::new("h"), pieces, Assembly::new(FormatRules::None), &options, None).map(drop)
+            read(
+                &Panics,
+                Origin::new("h"),
+                pieces,
+                Assembly::new(FormatRules::None, Default::default()),
+                &options,
+                None,
+            )
+            .map(drop)
         });
         assert!(read.is_err());
     }

@@ -29,7 +29,7 @@ impl<'a> Named<'a> {
         self.old.as_ref().unwrap_or(&self.name)
     }
 
-    fn rename(&mut self, new: &'a str) {
+    pub(super) fn rename(&mut self, new: &'a str) {
         self.old = Some(std::mem::replace(&mut self.name, new.into()));
     }
 }

@@ -1,13 +1,16 @@
 //! Passes the records of a text to a model, piece by piece, and counts each line.
 
+use std::collections::BTreeSet;
+
 use super::first_object::FirstObject;
 use super::pattern::Pattern;
 use super::presets::Preset;
-use super::record::{Named, Record};
+use super::record::{Named, Record, object_at};
 use super::remains::{pairs, shape};
 use super::table::Table;
 use super::tally::Tally;
 use crate::problem::Problem;
+use crate::renaming::Target;
 use crate::settings::Reader;
 use crate::source::progress::Progress;
 
@@ -89,6 +92,8 @@ pub(crate) struct Scanner<'a> {
     pub table: Option<Table>,
     /// True if some date shows that the day comes before the month.
     pub begins_with_day: bool,
+    /// True if `v` is no value, but the version of a logger's format.
+    has_logger_version: bool,
     /// The pattern of the lines, from the user or from a preset.
     pub(super) pattern: Option<(Pattern, Option<&'static Preset>)>,
     /// The signs of the text formats that have a preset.
@@ -125,8 +130,10 @@ impl<'a> Scanner<'a> {
             (_, Some(table)) => table.begins_with(line),
             _ => ["{\"", "{:", "] \""].iter().any(|sign| line.contains(sign)) || pairs(line) > 2,
         };
+        let records = first_records(lines(), vocabulary, reader);
         Scanner {
-            shared_names: shared_names(lines(), vocabulary, reader),
+            shared_names: shared_names(&records, vocabulary),
+            has_logger_version: has_logger_version(lines(), &records, reader),
             sample: lines().find(is_record).map(shape).unwrap_or_default(),
             least_pairs: head
                 .rsplit_once('\n')
@@ -163,13 +170,37 @@ impl<'a> Scanner<'a> {
     }
 }
 
-fn shared_names<'t>(lines: impl Iterator<Item = &'t str>, vocabulary: &Vocabulary, reader: &Reader) -> Vec<String> {
+/// The distinct lists of names among the lines that are records in JSON.
+fn first_records<'t>(
+    lines: impl Iterator<Item = &'t str>,
+    vocabulary: &Vocabulary,
+    reader: &'t Reader,
+) -> Vec<Vec<&'t str>> {
     let objects = lines.filter_map(|line| FirstObject::of(&line[line.find('{')?..], &reader.renaming));
-    let mut records = objects.filter(|object| object.is_whole && (vocabulary.is_record)(&object.names));
+    let shapes: BTreeSet<_> = objects.filter(|object| object.is_whole).map(|object| object.names).collect();
+    shapes.into_iter().filter(|names| (vocabulary.is_record)(names)).collect()
+}
 
-    let mut shared = records.next().map(|first| first.names).unwrap_or_default();
-    records.for_each(|record| shared.retain(|name| record.names.contains(name)));
-    shared.into_iter().filter(|name| (vocabulary.is_field)(name)).map(str::to_owned).collect()
+/// Such a version is the same in all lines, also beside a value.
+fn has_logger_version<'t>(lines: impl Iterator<Item = &'t str>, records: &[Vec<&str>], reader: &Reader) -> bool {
+    if reader.renaming.target == Target::Raw || !records.iter().any(|names| names.contains(&"v")) {
+        return false;
+    }
+
+    let mut versions = BTreeSet::new();
+    let mut is_beside_value = false;
+    for (fields, _) in lines.filter_map(|line| object_at(&line[line.find('{')?..]).ok()) {
+        let Some(version) = fields.iter().find(|field| field.name == "v") else { continue };
+        versions.insert(version.cell.text().into_owned());
+        is_beside_value |=
+            fields.iter().any(|field| field.name.eq_ignore_ascii_case("value") && !field.cell.is_empty());
+    }
+    is_beside_value && versions.len() == 1
+}
+
+fn shared_names(records: &[Vec<&str>], vocabulary: &Vocabulary) -> Vec<String> {
+    let is_shared = |name: &&&str| (vocabulary.is_field)(name) && records.iter().all(|names| names.contains(name));
+    records.first().into_iter().flatten().filter(is_shared).map(|name| (*name).to_owned()).collect()
 }
 
 /// The number of lines that show the layout.
@@ -216,6 +247,10 @@ impl Scan<'_> {
     /// Translates a record and passes it to the model.
     pub(super) fn add<'r>(&mut self, record: &mut Record<'r>, scanner: &'r Scanner<'r>) -> Result<(), Rejection> {
         record.translate(scanner.vocabulary.presets, &scanner.reader.renaming);
+        // Without a name, a field has no meaning, but is still surveyed.
+        if scanner.has_logger_version {
+            record.fields.iter_mut().filter(|field| field.name == "v").for_each(|field| field.rename(""));
+        }
         self.model.add(record, self.tally).inspect(|()| self.tally.used += 1)
     }
 

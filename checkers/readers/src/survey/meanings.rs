@@ -7,13 +7,18 @@ use shakedown_history::internal::StoreFunction;
 
 use super::contents::MOST_CONTENTS;
 use super::structure::is_write;
-use super::{Kind, Sample, Standing, UnusedField, is_set};
+use super::{Kind, MOST_SAMPLES, Sample, Standing, UnusedField, is_set};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
 use crate::words::{Answer, counter_of_store, is_descriptive, is_no_answer, mentions_failure, plain, truth_of};
 
 impl UnusedField {
     pub(super) fn question(&self, sign: &str, others: &[&'static str]) -> OpenQuestion {
-        OpenQuestion::new(format!("the field `{}` was ignored, but {sign}", self.name), &self.name, IGNORED, others)
+        let name = &self.name;
+        let finding = match &self.new_name {
+            Some(new) => format!("the field `{name}` is unused even under the name `{new}`, but {sign}"),
+            None => format!("the field `{name}` was ignored, but {sign}"),
+        };
+        OpenQuestion::new(finding, name, IGNORED, others)
     }
 
     /// Adds the meaning `result` to the question about a field that may hold the answers of reads.
@@ -134,6 +139,35 @@ impl UnusedField {
         self.has_truths().then(|| self.question(&sign, &[]).at_stake(Stake::Open, Stake::None))
     }
 
+    /// A flag such as `committed` or `aborted` may contradict the type of its event.
+    pub(super) fn as_named_outcome(&self) -> Option<OpenQuestion> {
+        let mut successes = self.kinds.iter().filter(|kind| kind.event_type == EventType::Ok);
+        let contradicts = match Answer::named(self.name.rsplit('.').next()?)? {
+            Answer::Ok => self.varies() && successes.any(|kind| kind.set < kind.filled),
+            _ => successes.any(|kind| kind.set > 0),
+        };
+        let question = self.question("it may say that an operation did not succeed", &[]);
+        (contradicts && self.has_truths()).then(|| question.at_stake(Stake::Open, Stake::Open))
+    }
+
+    /// Jepsen's events have their key in a fixed place, so another one is only worth a note.
+    pub(super) fn as_key_of_jepsen(&self) -> Option<OpenQuestion> {
+        let is_short = self.samples.len() < MOST_SAMPLES;
+        let question = self.as_key()?;
+        let for_valid = question.for_valid.min(if is_short { Stake::Noted } else { Stake::None });
+        Some(question.at_stake(for_valid, Stake::Noted))
+    }
+
+    /// JSON has a place for such a counter beside the value, but EDN has none.
+    pub(super) fn as_counter_of_writes(&self) -> Option<OpenQuestion> {
+        counter_of_store(&plain(&self.name))?;
+        let is_of_writes = self.kinds.iter().any(|kind| kind.set > 0 && is_write(&kind.function));
+        let fits = is_of_writes && self.is_counter() && self.varies() && self.differs_among_writes();
+
+        let question = self.question("it may count the writes (in EDN, record it inside `:value`)", &[]);
+        fits.then(|| question.at_stake(Stake::Open, Stake::None))
+    }
+
     /// A text that every record has may still show that a failure was only a timeout.
     pub(super) fn as_error(&self) -> Option<OpenQuestion> {
         let is_of_answer =
@@ -170,7 +204,12 @@ impl UnusedField {
         let has_keys = self.samples.iter().any(|sample| !sample.key.is_empty());
         let has_truths = self.contents.iter().all(|content| content == "true" || content == "false");
         let is_label = is_descriptive(&self.name) || has_truths;
-        let for_valid = if has_keys || is_label { Stake::None } else { Stake::Tried };
+        // A store that ignores a part of its keys looks like one with a random label. A short file can afford the trial.
+        let for_valid = match (is_label, has_keys) {
+            (false, false) => Stake::Tried,
+            (false, true) if self.forms_groups() && self.samples.len() < MOST_SAMPLES => Stake::Noted,
+            _ => Stake::None,
+        };
         let for_invalid = if is_label { Stake::Noted } else { Stake::Tried };
 
         // Two operations form no groups.

@@ -10,7 +10,8 @@ use shakedown_history::internal::StoreFunction;
 
 use super::contents::MOST_CONTENTS;
 use super::{Kind, MOST_FIELDS, Standing, Survey, UnusedField};
-use crate::question::{OpenQuestion, Stake};
+use crate::question::{IGNORED, OpenQuestion, Stake};
+use crate::renaming::{RAW_CALL, Renaming, Target};
 use crate::words::{is_descriptive, is_no_answer, names_cost};
 
 /// The functions of a history.
@@ -22,6 +23,12 @@ pub(crate) struct Functions {
     pub have_answers: bool,
     /// The number of operations that succeeded.
     pub successes: u64,
+}
+
+impl Functions {
+    fn are_of_locks(&self) -> bool {
+        self.all.iter().all(|name| matches!(&**name, "acquire" | "release" | "lock" | "unlock"))
+    }
 }
 
 /// A pattern with a lower probability than this is not taken for chance.
@@ -41,21 +48,29 @@ impl Survey {
             .any(|field| field.name == name && (field.contents.len() == MOST_CONTENTS || field.follows_values()))
     }
 
-    pub fn ask_about_fields(&mut self, functions: &Functions) {
+    pub fn ask_about_fields(&mut self, functions: &Functions, renaming: &Renaming) {
+        for field in &mut self.fields {
+            let within = field.kinds.iter().find_map(|kind| renaming.within(&kind.function, &field.name));
+            let new_name = within.or_else(|| renaming.new_name(&field.name));
+            field.new_name = new_name.filter(|new| *new != IGNORED).map(str::to_owned);
+        }
+
         let mut questions = self.statuses.questions();
         for (place, field) in self.fields.iter().enumerate().filter(|(_, field)| field.standing != Standing::Dismissed)
         {
-            let question = match field.sign(functions, &self.fields) {
+            let question = match field.sign(functions, &self.fields, renaming) {
                 _ if place == MOST_FIELDS => {
                     Some(field.open(&format!("it is one of more than {MOST_FIELDS}, which are too many to tell apart")))
                 }
                 Some(sign) => Some(field.open(&sign)),
-                None if field.standing == Standing::OfJepsen => None,
+                None if field.standing == Standing::OfJepsen => field.as_key_of_jepsen(),
                 None => field
                     .as_outcome()
                     .or_else(|| field.as_message())
                     .or_else(|| field.as_effect())
+                    .or_else(|| field.as_named_outcome())
                     .or_else(|| field.as_error())
+                    .or_else(|| field.as_counter_of_writes())
                     .or_else(|| field.as_time())
                     .or_else(|| field.as_tag())
                     .or_else(|| field.as_key()),
@@ -91,7 +106,11 @@ impl UnusedField {
             } else {
                 Stake::None
             };
-        let others = self.as_key().map(|question| question.others).unwrap_or_default();
+        let others = match self.with_failures().or_else(|| self.set_by_failures()) {
+            Some(_) if self.has_truths() => vec!["unknown", "error"],
+            Some(_) => vec!["error"],
+            None => self.as_key().map(|question| question.others).unwrap_or_default(),
+        };
         self.question(sign, &others).at_stake(Stake::Open, for_invalid)
     }
 
@@ -117,7 +136,7 @@ impl UnusedField {
     }
 
     /// The reason why the field may carry meaning, whatever that is.
-    fn sign(&self, functions: &Functions, others: &[UnusedField]) -> Option<String> {
+    fn sign(&self, functions: &Functions, others: &[UnusedField], renaming: &Renaming) -> Option<String> {
         if self.standing > Standing::InReply && self.matters_to_store(functions) {
             return Some("it is a condition or a result, which `--model store` judges".to_owned());
         }
@@ -125,13 +144,47 @@ impl UnusedField {
             return None;
         }
 
-        (self.with_some_functions(functions))
+        (self.with_meaning_elsewhere(functions, renaming))
+            .or_else(|| self.with_some_functions(functions))
             .or_else(|| self.with_failures())
+            .or_else(|| self.set_by_failures())
             .or_else(|| self.repeats_values().then(|| "it repeats values of the history".to_owned()))
             .or_else(|| {
                 others.iter().find(|other| self.repeats(other)).map(|other| format!("it repeats `{}`", other.name))
             })
             .or_else(|| self.as_argument(functions))
+            .or_else(|| self.beside_own_model(renaming))
+    }
+
+    fn with_meaning_elsewhere(&self, functions: &Functions, renaming: &Renaming) -> Option<String> {
+        let unused_in =
+            BTreeSet::from_iter(self.kinds.iter().filter(|kind| kind.filled > 0).map(|kind| &*kind.function));
+        let has_meaning = |function: &&String| {
+            !unused_in.contains(function.as_str())
+                && renaming.within(function, &self.name).is_some_and(|new| new != IGNORED)
+        };
+
+        let function = functions.all.iter().find(has_meaning).filter(|_| !unused_in.is_empty())?;
+        Some(format!("it has a meaning in {function}, and also occurs with {}", Vec::from_iter(unused_in).join(", ")))
+    }
+
+    /// A flag or a code that all records have may still say why an operation failed.
+    fn set_by_failures(&self) -> Option<String> {
+        let is_set_by = |outcome| self.kinds.iter().any(|kind| kind.event_type == outcome && kind.set > 0);
+        let fits = is_set_by(EventType::Fail) && !is_set_by(EventType::Ok) && !is_set_by(EventType::Invoke);
+        let has_successes = self.kinds.iter().any(|kind| kind.event_type == EventType::Ok && kind.filled > 0);
+        (fits && has_successes && !is_descriptive(&self.name) && !self.is_serial())
+            .then(|| "it is set only for operations that did not succeed".to_owned())
+    }
+
+    /// The user's own model gets only the function, the key and the value of an event.
+    fn beside_own_model(&self, renaming: &Renaming) -> Option<String> {
+        let set = || self.kinds.iter().filter(|kind| kind.set > 0 && kind.function != RAW_CALL);
+        let in_invocations = set().any(|kind| kind.event_type == EventType::Invoke);
+        let in_completions = set().any(|kind| kind.event_type != EventType::Invoke);
+
+        let fits = renaming.target == Target::Raw && in_invocations != in_completions && self.varies();
+        (fits && !is_descriptive(&self.name)).then(|| "your model gets it only as a part of `value`".to_owned())
     }
 
     fn with_some_functions(&self, functions: &Functions) -> Option<String> {
@@ -192,6 +245,9 @@ impl UnusedField {
             Standing::InRequest if self.varies() && is_data => "it is a part of the request",
             Standing::InReply if self.varies() && is_data => "it is a part of the answer",
             Standing::OfJepsen => return None,
+            _ if functions.are_of_locks() && self.varies() && (self.forms_groups() || self.contents.are_words()) => {
+                "it may be the owner, the mode or the permits of a lock"
+            }
             _ if self.follows_values() => "it changes with the value of its key, as a version does",
             _ if self.is_of_some_writes(functions) => "only some writes have it",
             _ if self.has_codes_by_function(functions) => "each function has contents of its own in it",

@@ -239,6 +239,11 @@ fn answer(request: &CheckRequest, limits: &Limits, file: &Path) -> Result<FileRe
     let from_file = |reader: &Reader| reader.history(file, &options);
     let is_repeatable = doubts::is_repeatable(file);
 
+    if let Some((request, read)) = stores::read_at_once(request, file, &options) {
+        let check = Check { request: &request, limits, file, begun, before: &OperationCounts::default() };
+        return check.settled(Ok(read), Some(&from_file));
+    }
+
     let mut pipe = None;
     let read = if is_repeatable {
         from_file(request.reader())

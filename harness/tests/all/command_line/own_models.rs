@@ -33,6 +33,76 @@ fn assert_says(step: &str, outputs: &str, status: i32, parts: &[&str]) {
     assert!(output.status.code() == Some(status) && parts.iter().all(|part| said.contains(part)), "{said}");
 }
 
+/// The exit status and all output for a file.
+fn checked(model: &str, file: &str, options: &[&str]) -> (Option<i32>, String) {
+    let folder = folder();
+    std::fs::write(folder.path().join("history"), file).unwrap();
+    let output = shakedown(folder.path(), &[&["check", "--model-command", model, "history"], options].concat());
+    (output.status.code(), [text(&output.stdout), text(&output.stderr)].concat())
+}
+
+/// Accepts everything, and shows each step on standard error.
+fn showing() -> String {
+    model(r#"*'"step"'*) echo "$line" >&2; echo '{"states":[0]}';;"#)
+}
+
+#[test]
+fn the_program_gets_all_that_is_no_client_and_no_time() {
+    let record = r#"{"client":0,"op":"extend","session":"s1","duration":30,"start":1,"end":2}"#;
+    let (_, said) = checked(&showing(), record, &[]);
+    assert!(said.contains(r#""input":{"duration":30,"op":"extend","session":"s1"}"#), "{said}");
+
+    let events = r#"{:process 0 :type :invoke :f :read :value [1 nil]} {:process 0 :type :ok :f :read :value [9 2]}"#;
+    let (_, said) = checked(&showing(), events, &[]);
+    assert!(said.contains(r#""input":{"f":"read","value":[1,null]},"output":[9,2]"#), "{said}");
+}
+
+#[test]
+fn an_answer_beside_the_value_of_an_event_is_a_question() {
+    let acquire = |token| {
+        let event = r#"{"process":0,"f":"acquire","value":null,"type":"#;
+        format!("{event}\"invoke\"}}\n{event}\"ok\",\"token\":{token}}}\n")
+    };
+    let (status, said) = checked(&showing(), &[acquire(7), acquire(3)].concat(), &[]);
+    assert!(status == Some(2) && said.contains("`token` was ignored, but your model"), "{said}");
+}
+
+/// Switches with their names as partitions. The flips of each overlap in pairs, of which the later one comes first.
+fn switches(wrong: &[(u32, u32)]) -> (String, String) {
+    let partition = r#"*'"operation"'*) name=${line#*'"input":'}; echo "{\"partition\":${name%%,*}}";;"#;
+    let flip = |(switch, nth): (u32, u32)| {
+        let output = (nth + 1 + u32::from(wrong.contains(&(switch, nth)))) % 2;
+        let call = nth / 2 * 10 + nth % 2;
+        let client = 2 * switch + nth % 2;
+        format!(r#"{{"ClientId":{client},"Input":{switch},"Call":{call},"Output":{output},"Return":{}}}"#, call + 5)
+    };
+
+    let flips = (0..4).flat_map(|switch| (0..10).map(move |nth| (switch, nth)));
+    (model("").replace(r#"*'"operation"'*) echo '{}';;"#, partition), Vec::from_iter(flips.map(flip)).join("\n"))
+}
+
+#[test]
+fn partitions_are_judged_alone_and_all_wrong_operations_are_listed() {
+    let (model, file) = switches(&[]);
+    assert_eq!(checked(&model, &file, &[]).0, Some(0));
+
+    let (model, file) = switches(&[(1, 9), (3, 9)]);
+    let (status, said) = checked(&model, &file, &["--all"]);
+    assert!(status == Some(1) && said.contains("wrong operations: 2"), "{said}");
+}
+
+#[test]
+fn a_reduced_history_shows_the_violation_in_both_formats() {
+    let (model, file) = switches(&[(2, 5)]);
+    let kept = folder();
+    for name in ["small.jsonl", "small.edn"] {
+        let small = kept.path().join(name);
+        checked(&model, &file, &["--reduce", small.to_str().unwrap()]);
+        let (status, said) = checked(&model, &std::fs::read_to_string(small).unwrap(), &[]);
+        assert!(status == Some(1) && said.contains("on key 2"), "{said}");
+    }
+}
+
 #[test]
 fn the_program_decides_each_step() {
     assert_says("", "0101", 0, &["flips: valid"]);

@@ -1,19 +1,7 @@
 //! Statuses and flags whose meaning depends on the other records.
 
 use super::verdicts;
-use super::written::{layouts, operations};
-
-/// The verdicts as Porcupine's operations, flat records, a table and events.
-fn in_layouts(history: &str, options: &[&str]) -> Vec<String> {
-    let files = layouts(&operations(history, &mut str::to_owned));
-    verdicts(options, &files.each_ref().map(String::as_str))
-}
-
-/// The verdicts on flat records and on events, for what a table cannot hold.
-fn in_json(history: &str, options: &[&str]) -> Vec<String> {
-    let [_, flat, _, events] = layouts(&operations(history, &mut str::to_owned));
-    verdicts(options, &[&flat, &events])
-}
+use super::written::{in_json, in_layouts, layouts, operations};
 
 #[test]
 fn the_ok_of_a_lookup_may_show_a_lost_key() {

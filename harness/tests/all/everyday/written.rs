@@ -46,6 +46,18 @@ pub fn layouts(operations: &[[Fields; 2]]) -> [String; 4] {
     [lines(&nested), lines(&flat), table(&flat), lines(&events)]
 }
 
+/// The verdicts as Porcupine's operations, flat records, a table and events.
+pub fn in_layouts(history: &str, options: &[&str]) -> Vec<String> {
+    let files = layouts(&operations(history, &mut str::to_owned));
+    verdicts(options, &files.each_ref().map(String::as_str))
+}
+
+/// The verdicts on flat records and on events, for what a table cannot hold.
+pub fn in_json(history: &str, options: &[&str]) -> Vec<String> {
+    let [_, flat, _, events] = layouts(&operations(history, &mut str::to_owned));
+    verdicts(options, &[&flat, &events])
+}
+
 pub fn judged(files: &[String], is_wrong: fn(&str) -> bool) -> Vec<&str> {
     let files: Vec<&str> = files.iter().map(String::as_str).collect();
     let verdicts = verdicts(&[], &files);

@@ -173,7 +173,11 @@ impl Catalogue {
         let role = match around.map(|around| around.role) {
             Some(Role::None) if new.is_none() => Role::None,
             Some(Role::Ignored) if renaming.new_name(&path).is_none() => Role::Ignored,
-            _ => Role::of(&name, place),
+            _ => match Role::of(&name, place) {
+                // Beside an operation, the name alone is too vague to overrule its outcome.
+                Role::Unknown if place == Place::Top && new.is_none() => Role::None,
+                role => role,
+            },
         };
         let rank = match (place, role) {
             _ if new.is_some() => 0,

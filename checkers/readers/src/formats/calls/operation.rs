@@ -12,7 +12,7 @@ use super::role::{Place, Role};
 use crate::formats::call_arguments::split;
 use crate::formats::column::{Column, has_result};
 use crate::formats::detail::{APPLIED, Detail, Details, EXISTED, IF_VALUE, RESULT, map_of, returns_data, truth_in};
-use crate::formats::ending::Ending;
+use crate::formats::ending::{Ending, doubt_refusal, may_have_condition};
 use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
 use crate::records::outcome::is_error;
 use crate::renaming::{Renaming, Target};
@@ -229,7 +229,7 @@ impl Reading<'_> {
         }
 
         let worst = endings.into_iter().max_by_key(|(answer, _)| *answer).or_else(|| plain.answer(self.renaming));
-        let is_unknown = self.take(Role::Unknown).is_some_and(|flag| !is_zero(&flag));
+        let is_unknown = self.take(Role::Unknown).is_some_and(|flag| truth_in(&flag).unwrap_or(!is_zero(&flag)));
         match worst {
             Some((answer, question)) if !is_unknown && !self.record.span.is_open() => {
                 question.into_iter().for_each(|question| self.ask(question));
@@ -340,13 +340,24 @@ impl Reading<'_> {
     /// An operation whose plain form returns nothing.
     fn write(&mut self, listed: Option<Value>) -> (Value, Value, Answer) {
         let stated = self.peek(Role::Of(Column::Result)).map(|part| part.value.clone()).unwrap_or_default();
+        let has_error = self.peek(Role::Of(Column::Error)).is_some_and(|part| is_error(&text_of(&part.value)));
         let mut answer = self.answer();
+        if answer == Answer::Failed
+            && !has_error
+            && let Some(flag) = self.flag_of_refusal()
+        {
+            let path = &self.fields[flag].path;
+            doubt_refusal(&self.function.name, path, self.record.line as usize, self.renaming, self.survey);
+            answer = Answer::NotApplied;
+        }
+
         let argument = self.written(listed);
         if answer == Answer::Ok && self.is(StoreFunction::Put) {
             self.survey.results.add_of_put(&self.function.name, &stated, stated == argument, self.record.line as usize);
         }
 
         let is_cas = self.is(StoreFunction::Cas);
+        self.survey.statuses.has_cas_without_key |= is_cas && answer == Answer::NotFound;
         let is_of_set = matches!(&*self.function.name, "add" | "remove") && argument != Value::Nil && !self.is_store();
 
         if is_of_set {
@@ -392,6 +403,12 @@ impl Reading<'_> {
         self.parts.iter_mut().filter(|part| part.role == returned).for_each(|part| part.role = Role::Detail(RESULT));
         self.take_details(answer);
         (if self.function.name == "send" { without_offsets(argument) } else { argument }, result, answer)
+    }
+
+    /// The field with a false `applied`, in a write that may have a condition.
+    fn flag_of_refusal(&self) -> Option<usize> {
+        let flag = self.peek(Role::Detail(APPLIED)).filter(|part| truth_in(&part.value) == Some(false))?;
+        may_have_condition(&self.function.name, self.renaming.target).then_some(flag.field as usize)
     }
 
     /// After `add:reply=applied`, that field says whether the set changed, as the result does after `add:result=applied`.
@@ -526,6 +543,9 @@ impl Reading<'_> {
             let field = &self.fields[part.field as usize];
             let standing = match part.role {
                 Role::Ignored | Role::Of(Column::Process) => Standing::Dismissed,
+                Role::Of(Column::Start | Column::End | Column::Duration) if field.place == Place::Top => {
+                    Standing::Dismissed
+                }
                 Role::Of(column) if column.is_time() || column == Column::Index => Standing::Beside,
                 Role::Detail(detail) if self.function.of_store.is_some() && !self.is_store() => {
                     detail.standing(field.place.standing(), field.rank == 0)

@@ -78,6 +78,7 @@ impl Padding {
                         if !one.is_always_nil
                             && is_left_empty
                             && StoreFunction::named(name) == Some(StoreFunction::Delete) => {}
+                    Role::Detail(EXISTED) if !one.is_always_nil && is_left_empty => {}
                     role if shared.pads(role, name) => _ = padding.unused.insert((field, one.function)),
                     Role::Of(Column::Success) if shared.may_pad_success(name) => {
                         _ = padding.doubtful.insert((field, one.function))
@@ -154,9 +155,11 @@ impl Shared {
             }
             Role::Detail(Detail::Answer("previous")) => !self.setters.is_empty() && function != Some(Swap),
             Role::Detail(Detail::Answer(_)) => !self.setters.is_empty() && function != Some(Get),
+            // These answer 0 if they are refused.
             Role::Of(Column::Result) if self.place == Place::Top && function == Some(StoreFunction::PutIfAbsent) => {
                 false
             }
+            Role::Of(Column::Result) if matches!(name, "release" | "unlock") => false,
             Role::Of(Column::Result) => {
                 !has_result(name) && !function.is_some_and(|one| one == Swap || one.is_counting())
             }

@@ -8,19 +8,17 @@ use super::leaves::{Catalogue, Leaf};
 use super::role::{Place, Role};
 use super::times::{Span, Stamp};
 use super::{times, tools};
+use crate::formats::call_arguments;
 use crate::formats::column::{Column, is_function};
 use crate::formats::detail::map_of;
 use crate::formats::ending::EXPECTED;
 use crate::problem::{Problem, quoted};
-use crate::question::{OpenQuestion, Stake};
+use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::records::outcome::is_error;
 use crate::records::{Cell, Moment, Times};
-use crate::renaming::{Renaming, Target};
+use crate::renaming::{RAW_CALL, Renaming, Target};
 use crate::survey::Survey;
 use crate::words::{Answer, is_no_answer, truth_of};
-
-/// The function of an operation whose input and output are kept as they are.
-pub const RAW_CALL: &str = "call";
 
 /// Porcupine needs a time of return, so its users give a pending operation the greatest.
 const NO_RETURN: &str = "9223372036854775807";
@@ -86,27 +84,50 @@ impl Parser {
         if has_input && whole.as_ref().is_none_or(|whole| whole.1 == Value::Nil) {
             leaves.retain(|leaf| leaf.role != Role::Of(Column::End) || leaf.cell.text() != NO_RETURN);
         }
-        let span = span.map_or_else(|| self.span(leaves), Ok)?;
+        let span = span.map_or_else(|| self.take_span(leaves), Ok)?;
         if let Some(question) = self.functions[function].question.take() {
             self.survey.ask(line as usize, question);
+        }
+
+        if self.functions[function].name == "etcd" && whole.as_ref().is_some_and(|whole| tools::is_persisted(&whole.1))
+        {
+            self.doubt_persisted(line);
         }
 
         self.check_status(leaves, function, span)?;
         let client =
             self.take(leaves, Role::Of(Column::Process)).map(|leaf| leaf.cell.text().trim_start_matches(':').into());
-        let mut parts: Vec<Part> =
-            leaves.iter().filter(|leaf| !self.is_time(leaf)).map(part).collect::<Result<_, _>>()?;
+        let mut parts = Vec::with_capacity(leaves.len());
+        for leaf in leaves {
+            parts.push(part(leaf)?);
+        }
 
         let name = &self.functions[function].name;
+        for part in parts.iter().filter(|part| part.role == Role::Arguments) {
+            call_arguments::refuse_options(name, &part.value)?;
+        }
         for Part { value, .. } in parts.iter_mut().filter(|part| part.role == Role::Of(Column::Result)) {
             *value = self.survey.results.read_truth(name, std::mem::take(value), line as usize, &self.renaming);
         }
         Ok(Record { line, client: client.unwrap_or_default(), span, function, has_input, whole, parts })
     }
 
-    fn is_time(&self, leaf: &Leaf<'_>) -> bool {
-        matches!(leaf.role, Role::Of(Column::Start | Column::End | Column::Duration) | Role::Snapshot | Role::Commit)
-            && self.catalogue.fields[leaf.field].rank <= 2
+    fn doubt_persisted(&mut self, line: u32) {
+        const FIELD: &str = "Output.Persisted";
+        self.survey.dismiss(FIELD, line as usize);
+        if self.renaming.new_name(FIELD) != Some(IGNORED) {
+            let finding = format!("`{FIELD}` was ignored, but it says that a request without an answer took effect");
+            self.survey
+                .ask(line as usize, OpenQuestion::new(finding, FIELD, IGNORED, &[]).at_stake(Stake::Open, Stake::None));
+        }
+    }
+
+    /// The leaves that give the times of a record. A duration counts only if the start or the end is missing.
+    fn stamps<'l, 'r>(&self, leaves: &'l [Leaf<'r>]) -> [Option<&'l Leaf<'r>>; 3] {
+        let [start, end, duration] =
+            [Column::Start, Column::End, Column::Duration].map(|column| self.catalogue.best(leaves, Role::Of(column)));
+        let has_both = [start, end].iter().all(|stamp| stamp.is_some_and(|leaf| !leaf.cell.is_empty()));
+        [start, end, if has_both { None } else { duration }]
     }
 
     fn take<'r>(&self, leaves: &mut Vec<Leaf<'r>>, role: Role) -> Option<Leaf<'r>> {
@@ -159,9 +180,10 @@ impl Parser {
             _ => EventType::Ok,
         };
 
-        let is_ours = |leaf: &Leaf<'_>| {
-            self.is_time(leaf) || matches!(leaf.role, Role::Of(Column::Process) | Role::Times | Role::Ignored)
-        };
+        let client = self.catalogue.best(leaves, Role::Of(Column::Process));
+        let ours: Vec<usize> =
+            self.stamps(leaves).into_iter().chain([client]).flatten().map(|leaf| leaf.field).collect();
+        let is_ours = |leaf: &Leaf<'_>| ours.contains(&leaf.field) || matches!(leaf.role, Role::Times | Role::Ignored);
         let mut fields = Vec::new();
         for leaf in leaves.extract_if(.., |leaf| !is_ours(leaf)) {
             fields.push((Value::text(&self.catalogue.fields[leaf.field].name), leaf.cell.value()?));
@@ -244,26 +266,29 @@ impl Parser {
         self.catalogue.best(leaves, role).filter(|leaf| !leaf.cell.is_empty())
     }
 
-    fn span(&mut self, leaves: &[Leaf<'_>]) -> Result<Span, Problem> {
-        let catalogue = &self.catalogue;
-        let stamp = |role| {
-            catalogue.best(leaves, role).map(|leaf| Stamp { field: &catalogue.fields[leaf.field], cell: &leaf.cell })
-        };
-        if let (Some(snapshot), Some(commit)) = (stamp(Role::Snapshot), stamp(Role::Commit)) {
-            return Ok(Span::Between(
-                snapshot.hybrid_moment(&mut self.times)?,
-                Some(commit.hybrid_moment(&mut self.times)?),
-            ));
+    fn take_span(&mut self, leaves: &mut Vec<Leaf<'_>>) -> Result<Span, Problem> {
+        if let [Some(snapshot), Some(commit)] =
+            [Role::Snapshot, Role::Commit].map(|role| self.catalogue.best(leaves, role))
+        {
+            let start = Stamp::of(snapshot, &self.catalogue).hybrid_moment(&mut self.times)?;
+            let end = Stamp::of(commit, &self.catalogue).hybrid_moment(&mut self.times)?;
+            leaves.retain(|leaf| !matches!(leaf.role, Role::Snapshot | Role::Commit));
+            return Ok(Span::Between(start, Some(end)));
         }
 
-        let stamps = [Column::Start, Column::End, Column::Duration].map(|column| stamp(Role::Of(column)));
+        let used = self.stamps(leaves);
+        let stamps = used.map(|leaf| Some(Stamp::of(leaf?, &self.catalogue)));
         if self.written_time.is_none() {
             let first = stamps[..2].iter().flatten().find(|stamp| !stamp.cell.is_empty());
             let written =
                 first.filter(|stamp| !stamp.field.name.eq_ignore_ascii_case("call")).map(|stamp| stamp.cell.text());
             self.written_time = written.filter(|time| time.parse() != Ok(0.0)).map(Box::from);
         }
-        times::span_of(stamps, &mut self.times)
+        let span = times::span_of(stamps, &mut self.times)?;
+
+        let used = used.map(|leaf| leaf.map(|leaf| leaf.field));
+        leaves.retain(|leaf| !used.contains(&Some(leaf.field)));
+        Ok(span)
     }
 
     /// Refuses an unknown status, and an answer without an end.
@@ -302,16 +327,20 @@ impl Parser {
     }
 
     fn without_function(&self, leaves: &[Leaf<'_>]) -> Problem {
-        let paths = || leaves.iter().map(|leaf| &*self.catalogue.fields[leaf.field].path);
+        let path = |leaf: &Leaf<'_>| &*self.catalogue.fields[leaf.field].path;
+        let paths = || leaves.iter().filter(|leaf| leaf.role != Role::Ignored).map(path);
         if let Some(name) = paths().find_map(|path| path.strip_suffix(".0").filter(|name| Column::of(name).is_some())) {
             let pandas = "as pandas writes them with `to_json(orient=\"records\")`";
             return format!("found an object in `{name}`: expected an object for each operation, {pandas}").into();
         }
 
-        let problem = format!(
-            "found no `op` among {}: expected an operation with `op`, `start` and `end`, or `input` and `call`",
-            quoted(paths().take(20))
-        );
+        let problem = match self.catalogue.best(leaves, Role::Of(Column::Function)) {
+            Some(leaf) if leaf.cell.is_empty() => format!("found nothing in `{}`: expected a function", path(leaf)),
+            _ => format!(
+                "found no `op` among {}: expected an operation with `op`, `start` and `end`, or `input` and `call`",
+                quoted(paths().take(20))
+            ),
+        };
         self.advised(problem, leaves, "op", is_function)
     }
 

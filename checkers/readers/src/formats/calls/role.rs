@@ -62,7 +62,7 @@ impl Role {
             (Place::Request, "start", _) => Role::Detail(Detail::Range("from")),
             (Place::Request, "end", _) => Role::Detail(Detail::Range("to")),
             (Place::Reply, "old" | "oldvalue", _) => Role::Detail(Detail::Answer("previous")),
-            (Place::Reply, "unknown", _) => Role::Unknown,
+            (Place::Reply | Place::Top, "unknown", _) => Role::Unknown,
             (Place::Reply, _, Some(Column::Value)) | (Place::Reply, "values", _) => Role::Of(Column::Result),
             (Place::Reply, _, None) => match Detail::named(name) {
                 Some(detail @ Detail::Answer(_)) => Role::Detail(detail),

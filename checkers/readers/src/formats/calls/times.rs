@@ -1,6 +1,6 @@
 //! The start and the end of an operation.
 
-use super::leaves::Field;
+use super::leaves::{Catalogue, Field, Leaf};
 use crate::problem::Problem;
 use crate::records::moment::duration_of;
 use crate::records::{Cell, Moment, Times};
@@ -68,7 +68,11 @@ pub(super) struct Stamp<'a> {
     pub cell: &'a Cell<'a>,
 }
 
-impl Stamp<'_> {
+impl<'a> Stamp<'a> {
+    pub fn of(leaf: &'a Leaf<'a>, catalogue: &'a Catalogue) -> Stamp<'a> {
+        Stamp { field: &catalogue.fields[leaf.field], cell: &leaf.cell }
+    }
+
     fn moment(self, are_nanoseconds: bool, times: &mut Times) -> Result<Moment, Problem> {
         let text = self.cell.text();
         let is_whole = text.bytes().all(|byte| byte.is_ascii_digit());

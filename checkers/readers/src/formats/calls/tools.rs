@@ -28,6 +28,11 @@ pub(super) fn of_etcd(request: Value, response: Value) -> (Value, Value, EventTy
     (without_nulls(request), without_nulls(response), if is_unknown { EventType::Info } else { EventType::Ok })
 }
 
+/// True if a request without an answer is marked as one that took effect.
+pub(super) fn is_persisted(response: &Value) -> bool {
+    field(response, "Persisted") == Some(&Value::Bool(true))
+}
+
 /// Removes the fields without a value, which are most of those that etcd's tests record.
 fn without_nulls(value: Value) -> Value {
     match value {

@@ -5,8 +5,8 @@ use shakedown_history::{EventType, Value};
 
 use crate::formats::batch::Batch;
 use crate::formats::column::{Column, has_result, is_lookup};
-use crate::formats::detail::{RESULT, returns_data};
-use crate::formats::ending::{EXPECTED, Ending};
+use crate::formats::detail::{APPLIED, Detail, RESULT, returns_data};
+use crate::formats::ending::{EXPECTED, Ending, may_have_condition};
 use crate::formats::event_field::Field::{self, Of};
 use crate::formats::event_rest::Rest;
 use crate::formats::event_type;
@@ -54,11 +54,14 @@ fn doubt_outcome(found: &Found<'_, Field>, at: usize, survey: &mut Survey) {
     survey.ask(at, OpenQuestion::new(finding, found.name(), "ignored", &[]).at_stake(for_valid, for_invalid));
 }
 
-/// Asks about a status such as 304 or 503 in an event of the type ok. A word such as `info` may be the level of a logger.
-fn doubt_code(status: &str, at: usize, survey: &mut Survey) {
+/// Asks about a status such as 304 or 503 in an event of the type ok or fail. A word such as `info` may be the level of a
+/// logger.
+fn doubt_code(status: &str, stated: EventType, at: usize, survey: &mut Survey) {
     if status.starts_with(|first: char| first.is_ascii_digit()) && Answer::named(status) == Some(Answer::Unknown) {
-        let finding = format!("the status {status:.40} was taken as a success, because its event has the type ok");
-        survey.ask(at, OpenQuestion::new(finding, status, "ok", &["info"]));
+        let (outcome, name) = if stated == EventType::Ok { ("success", "ok") } else { ("failure", "fail") };
+        let finding =
+            format!("the status {status:.40} was taken as a {outcome}, because its event has the type {name}");
+        survey.ask(at, OpenQuestion::new(finding, status, name, &["info"]));
     }
 }
 
@@ -197,28 +200,28 @@ impl Batch {
             match (ending.answer(&self.renaming), stated) {
                 (Some((Answer::Ok, _)) | None, EventType::Fail) => {}
                 (Some((Answer::Unknown, _)), _) if !is_end && !is_renamed => {
-                    if stated == EventType::Ok {
-                        doubt_code(&found.text, at, &mut self.survey);
-                    }
+                    doubt_code(&found.text, stated, at, &mut self.survey)
                 }
                 (None, _) if event_type::is_end(&found.text) => {}
                 (None, _) if is_end => return Err(found.wrong(EXPECTED)),
                 (None, _) => doubt_outcome(found, at, &mut self.survey),
                 (Some((Answer::Failed, _)), EventType::Ok)
-                    if !is_end && has_result(function) && (ending.is_truth || !is_renamed) =>
+                    if !is_end && has_result(function) && (ending.is_truth && function != "txn" || !is_renamed) =>
                 {
                     match value {
                         _ if ending.is_truth && is_lookup(function) && value.is_none_or(is_zero) => {
                             worst = ending.answer_of_lookup(&self.renaming)
                         }
+                        _ if function == "txn" => doubt_outcome(found, at, &mut self.survey),
                         None | Some(Value::Nil) if !is_lookup(function) => doubt_outcome(found, at, &mut self.survey),
                         _ => self.survey.dismiss(found.name(), at),
                     }
                 }
                 (Some((Answer::Failed, _)), EventType::Ok) if !is_end && !is_renamed => {
+                    let is_of_condition = Answer::named(&found.text) == Some(Answer::NotApplied);
                     return Err(found
                         .wrong("no failure in an event of the type ok")
-                        .or_rename([(&*found.text, "fail")]));
+                        .or_rename([(&*found.text, if is_of_condition { "not-applied" } else { "fail" })]));
                 }
                 (ending, _) => worst = worst.into_iter().chain(ending).max_by_key(|(answer, _)| *answer),
             }
@@ -237,7 +240,23 @@ impl Batch {
             }
         }
         question.into_iter().for_each(|question| self.survey.ask(at, question));
+        self.survey.statuses.has_cas_without_key |=
+            answer == Answer::NotFound && StoreFunction::named(function) == Some(StoreFunction::Cas);
         Ok(Some(answer))
+    }
+
+    /// The name of a false `applied`, in a write that may have a condition and failed without an error.
+    pub(super) fn flag_of_refusal<'r>(&self, fields: &Fields<'r, Field>, ended: &Ended<'_>) -> Option<&'r str> {
+        let has_failed = ended.event_type() == EventType::Fail && error_in(fields).is_none();
+        if !has_failed || !may_have_condition(ended.function, self.renaming.target) {
+            return None;
+        }
+
+        let is_flag = |named: &&Named<'_>| {
+            let name = self.renaming.within(ended.function, named.written()).unwrap_or(&named.name);
+            Detail::named(name) == Some(APPLIED) && truth_of(&named.cell.text()) == Some(false)
+        };
+        fields.unknown().find(is_flag).map(Named::written)
     }
 
     /// The value together with the conditions, or with all that the answer says.

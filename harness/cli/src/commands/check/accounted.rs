@@ -100,7 +100,7 @@ impl Check<'_> {
 
         let result = self.in_both_orders(read)?;
         if let (Some(account), Some(checked)) = (&result.reading.account, &result.question) {
-            let mut unused = stores::unused_results(account, &result.history, checked);
+            let mut unused = stores::unused_parts(account, &result.history, checked);
             unused.retain(|one| questions.iter().all(|known| known.subject != one.subject));
             questions.append(&mut unused);
         }

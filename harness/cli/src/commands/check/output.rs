@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::history::{write_edn, write_json_lines};
 use shakedown_checkers::{Answer, History};
 use shakedown_results::{owned::write_named, visible};
@@ -65,9 +66,9 @@ impl OutputArguments {
     }
 
     /// Converts the whole history, if requested.
-    pub fn converted(&self, history: &History) -> Result<Option<String>, CliError> {
+    pub fn converted(&self, history: &History, question: &QuestionSpec) -> Result<Option<String>, CliError> {
         let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
-        Ok(Some(written(history, format)?.trim_end().to_owned()))
+        Ok(Some(written(history, question, format)?.trim_end().to_owned()))
     }
 
     /// Writes the operations that prove the first violation, if requested. Returns a sentence that names the file.
@@ -75,6 +76,7 @@ impl OutputArguments {
     pub fn reduce(
         &self,
         history: &History,
+        question: &QuestionSpec,
         answer: &Answer,
         anomalies_of: impl Fn(&History) -> Vec<shakedown_checkers::Anomaly>,
     ) -> Result<Option<String>, CliError> {
@@ -84,14 +86,20 @@ impl OutputArguments {
             return Ok(Some("there is no violation: --reduce wrote no history".to_owned()));
         };
         let part = reduction::proving(history, anomaly, anomalies_of);
-        let text = written(&part, self.format_of(out))?;
+        let text = written(&part, question, self.format_of(out))?;
         write_named(out, text.as_bytes()).map_err(|error| CliError(format!("--reduce {error}")))?;
         Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))
     }
 }
 
 /// The history as text. Invisible characters occur only in strings, where both formats escape them alike.
-fn written(history: &History, format: Format) -> io::Result<String> {
+fn written(history: &History, question: &QuestionSpec, format: Format) -> io::Result<String> {
+    // The keys under the user's own model are its partitions, which it names again in each check.
+    let history = match question.external {
+        Some(_) => &history.clone().with_keys(vec![None; history.len()]),
+        None => history,
+    };
+
     let mut bytes = Vec::new();
     match format {
         Format::Jsonl => write_json_lines(history, &mut bytes)?,

@@ -352,7 +352,7 @@ impl CheckRequest {
             Ok(again) => again.verdict().anomalies().to_vec(),
             Err(_) => Vec::new(),
         };
-        hints.extend(self.output.reduce(&history, &answer, anomalies_of)?);
+        hints.extend(self.output.reduce(&history, &question, &answer, anomalies_of)?);
         let all_wrong = self.output.all.then(|| wrong_operations(&history, &question, &answer, &budget));
         if self.output.all || self.output.reduce.is_some() {
             confirm()?;
@@ -364,7 +364,7 @@ impl CheckRequest {
             unconfirmed,
             hints,
             all_wrong,
-            converted: self.output.converted(&history)?,
+            converted: self.output.converted(&history, &question)?,
             file: name.to_string(),
             history: if is_of_etcd { Etcd::readable(&history) } else { history },
             model: Some(subject.name()),

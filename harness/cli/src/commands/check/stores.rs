@@ -1,12 +1,18 @@
 //! Recognises histories that need the model `store`. All others keep the faster models of registers, strings and
 //! counters.
 
+use std::path::Path;
+
 use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
-use shakedown_checkers::history::{Account, OpenQuestion, Outcome, StoreFunction};
+use shakedown_checkers::history::{Account, OpenQuestion, Outcome, ReadOptions, StoreFunction};
 use shakedown_checkers::model::{ModelKind, ModelName};
 use shakedown_checkers::{Consistency, History, Level, Operation, Value};
 
 use super::names;
+use super::request::CheckRequest;
+
+/// The number of bytes in which a long file may show that it is a store.
+const BEGINNING: u64 = 8 << 10;
 
 /// True if a history has more than the requested model judges, and the model `store` has a use for it.
 pub(super) fn is_needed(
@@ -49,6 +55,42 @@ pub(super) fn is_needed(
     }
 }
 
+/// Reads a long file as a store at once if its beginning needs that, which saves reading it twice. Returns `None` if the
+/// rest could lead to another decision; that rare file is read once more than usual.
+pub(super) fn read_at_once(
+    request: &CheckRequest,
+    file: &Path,
+    options: &ReadOptions,
+) -> Option<(CheckRequest, (History, Account))> {
+    let is_long = file.metadata().is_ok_and(|about| about.is_file() && about.len() > 16 * BEGINNING);
+    if !is_long {
+        return None;
+    }
+
+    let (beginning, account) = request.reader().beginning(file, BEGINNING, options).ok()?;
+    let beyond = account.beyond_plain();
+    let has_more = beyond.has_fields || !beyond.results.is_empty();
+    if !has_more || !beyond.assumptions.is_empty() || !beyond.namesakes.is_empty() {
+        return None;
+    }
+
+    let request = request.for_store(&beginning, &account)?;
+    let (history, account) = request.reader().history(file, options).ok()?;
+    let has_only_store_functions =
+        account.beyond_plain().functions.iter().all(|name| StoreFunction::named(name).is_some());
+    let is_certain =
+        account.unreadable == 0 && has_only_store_functions && !names::grows_lists(&history) && !has_counters(&history);
+    is_certain.then_some((request, (history, account)))
+}
+
+/// A `version` or a `revision` may be that of a program, which only the plain reading finds out.
+fn has_counters(history: &History) -> bool {
+    let counters = ["version", "revision"].map(Value::text);
+    history
+        .operations()
+        .any(|one| matches!(one.result(), Value::Map(parts) if parts.iter().any(|(name, _)| counters.contains(name))))
+}
+
 /// Go returns empty text for a missing key, which a register would take for a value that nobody wrote.
 fn reads_empty_text(history: &History) -> bool {
     let Some(empty) = history.id_of(&Value::text("")) else { return false };
@@ -70,19 +112,18 @@ fn has_only_text_for_nil(history: &History) -> bool {
     })
 }
 
-/// The results of writes that a check of objects has not used.
-pub(super) fn unused_results(account: &Account, history: &History, checked: &QuestionSpec) -> Vec<OpenQuestion> {
-    let is_used = |are_truths: bool| match checked.subject.model_kind() {
+/// The arguments and results that a check of objects has not used.
+pub(super) fn unused_parts(account: &Account, history: &History, checked: &QuestionSpec) -> Vec<OpenQuestion> {
+    let kind = match checked.subject.model_kind() {
         // The rules of workloads and transactions have notations of their own.
-        None | Some(ModelKind::MultiRegister) => true,
-        Some(ModelKind::Set) => are_truths,
-        Some(_) => checked.has_versions(history),
+        None | Some(ModelKind::MultiRegister) => return Vec::new(),
+        Some(kind) => kind,
     };
-    account
-        .beyond_plain()
-        .results
-        .iter()
-        .filter(|(_, are_truths)| !is_used(*are_truths))
-        .map(|(question, _)| question.clone())
-        .collect()
+
+    let beyond = account.beyond_plain();
+    let is_used = |are_truths: bool| if kind == ModelKind::Set { are_truths } else { checked.has_versions(history) };
+    let results = beyond.results.iter().filter(|(_, are_truths)| !is_used(*are_truths)).map(|(question, _)| question);
+
+    let others = beyond.unjudged.iter().filter(|one| !one.used_by.contains(&checked.subject.name()));
+    results.chain(others.map(|one| &one.question)).cloned().collect()
 }

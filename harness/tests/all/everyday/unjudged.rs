@@ -1,0 +1,190 @@
+//! Arguments, results and flags that a model has no use for, or that stand beside a failure.
+
+use serde_json::json;
+
+use super::verdicts;
+use super::written::{in_json, in_layouts, layouts, lines, operations};
+use crate::ci_campaigns::{output, text};
+
+fn flat(history: &str) -> String {
+    let [_, flat, ..] = layouts(&operations(history, &mut str::to_owned));
+    flat
+}
+
+/// Jepsen's events. Each operation is a function, the value of its invocation, and that of its completion.
+fn events(operations: &[(&str, serde_json::Value, serde_json::Value)]) -> String {
+    let event = |kind, function, value| json!({"process": 0, "type": kind, "f": function, "value": value});
+    let pairs =
+        operations.iter().map(|(function, asked, got)| [event("invoke", function, asked), event("ok", function, got)]);
+    lines(&Vec::from_iter(pairs.flatten()))
+}
+
+fn said(file: &str, options: &[&str]) -> String {
+    let folder = tempfile::tempdir().expect("files can be written");
+    std::fs::write(folder.path().join("log"), file).expect("files can be written");
+    let checked = output(folder.path(), &[&["check", "log"], options].concat());
+    [text(&checked.stdout), text(&checked.stderr)].join(" ").split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_argument_of_a_read_is_a_question_unless_it_is_a_placeholder() {
+    let reads =
+        |first, second| events(&[("write", json!(1), json!(1)), ("read", first, json!(1)), ("read", second, json!(1))]);
+    let of_snapshot = reads(json!(null), json!({"at": 3}));
+    let with_placeholder = reads(json!("?"), json!("?"));
+    let several = flat("enqueue value=5 >; enqueue value=4 >; dequeue value=2 > result=5");
+
+    assert_eq!(verdicts(&[], &[&of_snapshot, &with_placeholder, &several]), ["refused", "valid", "refused"]);
+    assert_eq!(verdicts(&["--model", "store"], &[&of_snapshot]), ["refused"]);
+    assert_eq!(verdicts(&["--rename", "read:argument=ignored"], &[&of_snapshot]), ["valid"]);
+}
+
+#[test]
+fn a_lock_judges_its_tokens_or_asks() {
+    let nil = || json!(null);
+    let holds = |first, released, second| {
+        events(&[("acquire", nil(), first), ("release", released, nil()), ("acquire", nil(), second)])
+    };
+    let files = [
+        holds(json!(5), json!(5), json!(6)),
+        holds(json!("lease-1"), nil(), json!("lease-2")),
+        holds(json!({"ok": true}), nil(), json!({"ok": true})),
+        holds(json!(5), json!(4), json!(6)),
+        holds(json!({"ok": true, "token": 5}), nil(), json!({"ok": true, "token": 5})),
+        holds(json!("granted"), nil(), json!("busy")),
+    ];
+    let expected = ["valid", "valid", "valid", "refused", "refused", "refused"];
+    assert_eq!(verdicts(&[], &files.each_ref().map(String::as_str)), expected);
+
+    let confirmed = ["--rename", "release:argument=ignored,acquire:result=ignored"];
+    assert_eq!(verdicts(&confirmed, &[&files[3], &files[4], &files[5]]), ["valid"; 3]);
+
+    let bits = events(&[("acquire", nil(), json!(1)), ("acquire", nil(), json!(0)), ("acquire", nil(), json!(0))]);
+    assert_eq!(verdicts(&["--model", "mutex"], &[&bits, &holds(json!(5), nil(), json!(5))]), ["refused"; 2]);
+
+    let permits = events(&[("acquire", json!(2), json!(2)), ("release", json!(1), json!(1))]);
+    assert_eq!(verdicts(&["--model", "semaphore", "--initial", "2"], &[&permits]), ["valid"]);
+}
+
+#[test]
+fn the_answer_of_a_transaction_repeats_its_request() {
+    let asked = || json!([["w", "x", 1], ["r", "y", null], ["w", "y", 1]]);
+    let whole = events(&[("txn", asked(), json!([["w", "x", 1], ["r", "y", 0], ["w", "y", 1]]))]);
+    let shorter = events(&[("txn", asked(), json!([["w", "x", 1], ["r", "y", 0]]))]);
+    assert_eq!(verdicts(&["--initial", "0"], &[&whole, &shorter]), ["valid", "refused"]);
+}
+
+#[test]
+fn a_transaction_of_the_type_ok_may_say_that_it_was_rolled_back() {
+    let written = events(&[("txn", json!([["append", "x", 1]]), json!([["append", "x", 1]]))]);
+    let read = events(&[("txn", json!([["r", "x", null]]), json!([["r", "x", [1]]]))]);
+    let with = |events: &str, field: String| events.replace(r#""type":"ok""#, &format!(r#""type":"ok",{field}"#));
+
+    for (name, first, second) in [("outcome", r#""rollback""#, r#""commit""#), ("committed", "false", "true")] {
+        let file =
+            |first| with(&written, format!(r#""{name}":{first}"#)) + &with(&read, format!(r#""{name}":{second}"#));
+        assert_eq!(verdicts(&[], &[&file(first), &file(second)]), ["refused", "valid"], "{name}");
+    }
+}
+
+#[test]
+fn a_write_does_not_lose_its_key() {
+    for write in [r#"set args=["x","b","EX",60]"#, r#"delete key=["x","y"]"#, "delete"] {
+        let history = format!("set key=x value=a >; {write} >; get key=x > result=a");
+        assert_eq!(in_json(&history, &[]), ["refused"; 2], "{write}");
+    }
+
+    let with_parts = r#"set key=["x",1] value=a >; delete key=["x",1] >; get key=["x",1] > result=null"#;
+    assert_eq!(in_json(with_parts, &[]), ["valid"; 2]);
+}
+
+#[test]
+fn the_v_of_a_logger_is_no_value() {
+    let history = |read| format!("put key=x value=0 > v=0; delete key=y > v=0; get key=x > result={read} v=0");
+    assert_eq!(in_json(&history("0"), &[]), ["valid"; 2]);
+    assert_eq!(in_json(&history("null"), &[]), ["invalid"; 2]);
+    assert_eq!(in_json("put v=1 >; get > v=2", &[]), ["invalid"; 2]);
+    assert_eq!(in_json("put value=1 v=7 >; get > result=1", &[]), ["refused"; 2]);
+    assert_eq!(in_json("put value=1 >; put v=2 >; get > value=2", &[]), ["valid"; 2]);
+}
+
+#[test]
+fn a_failure_may_say_that_a_condition_did_not_hold() {
+    let history = |key| {
+        format!("put key=x value=a > status=ok; put key={key} value=b if_absent=true > status=fail applied=false")
+    };
+    assert_eq!(in_json(&history("x"), &[]), ["valid"; 2]);
+    assert_eq!(in_json(&history("y"), &[]), ["refused"; 2]);
+    assert_eq!(in_json(&history("y"), &["--rename", "put:applied=applied"]), ["invalid"; 2]);
+    assert_eq!(in_json(&history("y"), &["--rename", "put:applied=ignored"]), ["valid"; 2]);
+}
+
+#[test]
+fn a_flag_of_failures_may_say_that_they_timed_out() {
+    let history =
+        "put value=a > ok=true late=false; put value=b > ok=false late=true; get > result=b ok=true late=false";
+    assert_eq!(in_layouts(history, &[]), ["refused"; 4]);
+    assert_eq!(in_layouts(history, &["--rename", "late=unknown"]), ["valid"; 4]);
+    assert_eq!(in_layouts(history, &["--rename", "late=ignored"]), ["invalid"; 4]);
+}
+
+#[test]
+fn a_cas_that_finds_no_key_says_that_it_is_missing() {
+    let history = |key| format!(r#"put key=x value=a >; cas key={key} value=["q","b"] > error=not-found"#);
+    assert_eq!(in_json(&history("y"), &[]), ["valid"; 2]);
+    assert_eq!(in_json(&history("x"), &[]), ["invalid"; 2]);
+}
+
+#[test]
+fn an_error_may_only_mention_a_timeout() {
+    let history = |error| format!("put value=a >; put value=b > error={error}; get > result=b");
+    assert_eq!(in_layouts(&history("request_timeout"), &[]), ["valid"; 4]);
+    assert_eq!(in_layouts(&history("denied:session_timeout"), &[]), ["refused"; 4]);
+}
+
+#[test]
+fn a_duration_beside_both_times_is_listed() {
+    assert!(said(&flat("put value=a > duration=3; get > result=a duration=4"), &[]).contains("ignored `duration`"));
+}
+
+#[test]
+fn a_label_that_would_show_a_violation_as_a_part_of_the_key_is_named() {
+    let history =
+        "put key=x db=us value=a >; put key=x db=eu value=b >; get key=x db=us > result=b; get key=x db=eu > result=b";
+    let said = said(&flat(history), &[]);
+    assert!(said.contains("log: valid") && said.contains("reads as invalid with --rename db=key-part"), "{said}");
+}
+
+#[test]
+fn a_revision_beside_the_value_is_a_question_in_edn() {
+    let put = |value, revision| {
+        let event = format!("{{:process 0 :f :put :key 1 :value {value} :type");
+        format!("{event} :invoke}}\n{event} :ok :revision {revision}}}\n")
+    };
+    let get = "{:process 0 :f :get :key 1 :type :invoke}\n{:process 0 :f :get :key 1 :value 2 :type :ok :revision 5}\n";
+    assert_eq!(verdicts(&[], &[&format!("{}{}{get}", put(1, 5), put(2, 6))]), ["refused"]);
+}
+
+#[test]
+fn a_question_says_what_became_of_a_renamed_field() {
+    let guarded = flat("put value=a guard=q >; delete guard=a >; get > result=null");
+    let misspelt = said(&guarded, &["--rename", "guard=if_vlaue"]);
+    assert!(misspelt.contains("`guard` is unused even under the name `if_vlaue`"), "{misspelt}");
+
+    let in_part = said(&guarded, &["--rename", "delete:guard=if_value"]);
+    assert!(in_part.contains("it has a meaning in delete, and also occurs with put"), "{in_part}");
+}
+
+/// Such a file is read as a store at once, unless its end needs the usual way: a constant `version` is ignored.
+#[test]
+fn the_end_of_a_long_store_counts_as_its_beginning_does() {
+    let usual: String = (1..2_000).map(|nth| format!("put key=x value={nth} > previous={};", nth - 1)).collect();
+    let files = [
+        "put key=x value=7 > previous=1999",
+        "put key=x value=7 > previous=1998",
+        "put key=x value=7 > previous=1999 version=2; put key=x value=8 > previous=7 version=2",
+        "frobnicate key=x >",
+    ];
+    let files = files.map(|last| flat(&format!("put key=x value=0 > previous=null; {usual}{last}")));
+    assert_eq!(verdicts(&[], &files.each_ref().map(String::as_str)), ["valid", "invalid", "valid", "refused"]);
+}
