@@ -169,6 +169,7 @@ fn with_meanings(mut history: History, account: &mut Account, renaming: &Renamin
     if renaming.target != Target::Raw {
         beyond.unjudged = unjudged::questions(&history, &functions, renaming);
         unjudged::about_steps(&history, renaming).into_iter().for_each(|question| survey.ask(0, question));
+        unjudged::account_for_transfers(&history, renaming, survey);
     }
     if renaming.target != Target::Plain {
         return history;

@@ -9,6 +9,7 @@
 
 mod locks;
 mod transactions;
+mod transfers;
 
 use shakedown_history::internal::{StoreFunction, is_zero};
 use shakedown_history::{History, Item, Operation, Outcome, Value, ValueId};
@@ -18,6 +19,7 @@ use crate::renaming::Renaming;
 use crate::survey::Functions;
 
 pub(super) use transactions::about_steps;
+pub(super) use transfers::account_for_transfers;
 
 /// The questions that the user has not answered.
 pub(super) fn questions(history: &History, functions: &Functions, renaming: &Renaming) -> Vec<Unjudged> {

@@ -63,7 +63,9 @@ impl Survey {
                     Some(field.open(&format!("it is one of more than {MOST_FIELDS}, which are too many to tell apart")))
                 }
                 Some(sign) => Some(field.open(&sign)),
-                None if field.standing == Standing::OfJepsen => field.as_key_of_jepsen(),
+                None if field.standing == Standing::OfJepsen => {
+                    field.as_named_outcome().or_else(|| field.as_key_of_jepsen())
+                }
                 None => field
                     .as_outcome()
                     .or_else(|| field.as_message())
@@ -244,10 +246,10 @@ impl UnusedField {
             }
             Standing::InRequest if self.varies() && is_data => "it is a part of the request",
             Standing::InReply if self.varies() && is_data => "it is a part of the answer",
-            Standing::OfJepsen => return None,
             _ if functions.are_of_locks() && self.varies() && (self.forms_groups() || self.contents.are_words()) => {
                 "it may be the owner, the mode or the permits of a lock"
             }
+            Standing::OfJepsen => return None,
             _ if self.follows_values() => "it changes with the value of its key, as a version does",
             _ if self.is_of_some_writes(functions) => "only some writes have it",
             _ if self.has_codes_by_function(functions) => "each function has contents of its own in it",

@@ -88,6 +88,22 @@ fn a_transaction_of_the_type_ok_may_say_that_it_was_rolled_back() {
 }
 
 #[test]
+fn the_further_parts_of_a_transfer_are_accounted_for() {
+    let bank = |transfer: serde_json::Value, result: Option<serde_json::Value>| {
+        let read = ("read", json!(null), json!({"a": 40, "b": 60}));
+        events(&[("transfer", transfer.clone(), result.unwrap_or(transfer)), read])
+    };
+    let with = |name: &str| json!({"from": "a", "to": "b", "amount": 10, name: 7});
+    let with_balances = bank(json!({"from": "a", "to": "b", "amount": 10}), Some(json!({"a": 40, "b": 70})));
+    let files = [&*bank(with("id"), None), &*bank(with("fee"), None), &*with_balances];
+
+    assert_eq!(verdicts(&["--model", "bank"], &files), ["valid", "refused", "refused"]);
+    assert!(said(files[0], &["--model", "bank"]).contains("ignored `value.id`"));
+    let confirmed = ["--model", "bank", "--rename", "value.fee=ignored,transfer:result=ignored"];
+    assert_eq!(verdicts(&confirmed, &files), ["valid"; 3]);
+}
+
+#[test]
 fn a_write_does_not_lose_its_key() {
     for write in [r#"set args=["x","b","EX",60]"#, r#"delete key=["x","y"]"#, "delete"] {
         let history = format!("set key=x value=a >; {write} >; get key=x > result=a");

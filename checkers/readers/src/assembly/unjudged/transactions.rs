@@ -22,7 +22,7 @@ pub(crate) fn about_steps(history: &History, renaming: &Renaming) -> Option<Open
 /// The answer may have further steps between those of the request.
 fn has_all(asked: List<'_>, answered: List<'_>) -> bool {
     let mut answered = answered.iter();
-    asked.iter().all(|step| answered.any(|other| is_answered_by(step, other)))
+    asked.iter().all(|step| answered.any(|other| step == other || is_answered_by(step, other)))
 }
 
 /// A request may leave a key or a value open as nil, and only a write knows its value.

@@ -96,7 +96,9 @@ fn changes_write(name: &str, content: &str, event: &Context<'_>) -> bool {
     };
     match name.trim_end_matches('?') {
         "delta" | "amount" => StoreFunction::named(event.function).is_some_and(StoreFunction::is_counting),
-        "ok" | "success" | "succeeded" | "status" | "outcome" => fails() && !has_result(event.function),
+        "ok" | "success" | "succeeded" | "status" | "outcome" => {
+            fails() && (event.function == "txn" || !has_result(event.function))
+        }
         _ => false,
     }
 }
