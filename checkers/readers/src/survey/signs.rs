@@ -166,8 +166,9 @@ impl UnusedField {
                 && renaming.within(function, &self.name).is_some_and(|new| new != IGNORED)
         };
 
-        let function = functions.all.iter().find(has_meaning).filter(|_| !unused_in.is_empty())?;
-        Some(format!("it has a meaning in {function}, and also occurs with {}", Vec::from_iter(unused_in).join(", ")))
+        let function = functions.all.iter().find(has_meaning)?;
+        let others = Vec::from_iter(unused_in).join(", ");
+        (!others.is_empty()).then(|| format!("it has a meaning in {function}, and also occurs with {others}"))
     }
 
     /// A flag or a code that all records have may still say why an operation failed.
@@ -235,6 +236,13 @@ impl UnusedField {
         (is_of_failures && !is_timeout).then(|| "it occurs only with operations that did not succeed".to_owned())
     }
 
+    /// In a request, even a constant number may be that of the permits.
+    fn may_qualify_lock(&self) -> bool {
+        let is_count = self.is_counter() && self.contents.iter().any(|content| !matches!(content, "0" | "1"));
+        self.varies() && (self.forms_groups() || self.contents.are_words())
+            || self.standing == Standing::InRequest && is_count
+    }
+
     fn as_argument(&self, functions: &Functions) -> Option<String> {
         let is_data = self.forms_groups()
             || self.has_truths()
@@ -246,7 +254,7 @@ impl UnusedField {
             }
             Standing::InRequest if self.varies() && is_data => "it is a part of the request",
             Standing::InReply if self.varies() && is_data => "it is a part of the answer",
-            _ if functions.are_of_locks() && self.varies() && (self.forms_groups() || self.contents.are_words()) => {
+            _ if functions.are_of_locks() && self.may_qualify_lock() => {
                 "it may be the owner, the mode or the permits of a lock"
             }
             Standing::OfJepsen => return None,

@@ -67,6 +67,14 @@ fn a_lock_judges_its_tokens_or_asks() {
 }
 
 #[test]
+fn the_owner_and_the_permits_of_a_lock_are_questions() {
+    assert_eq!(in_layouts("acquire owner=ann >; release owner=bob >", &["--model", "owner-mutex"]), ["refused"; 4]);
+
+    let semaphore = ["--model", "semaphore", "--initial", "3"];
+    assert_eq!(in_layouts("acquire permits=2 >; acquire permits=2 >", &semaphore)[0], "refused");
+}
+
+#[test]
 fn the_answer_of_a_transaction_repeats_its_request() {
     let asked = || json!([["w", "x", 1], ["r", "y", null], ["w", "y", 1]]);
     let whole = events(&[("txn", asked(), json!([["w", "x", 1], ["r", "y", 0], ["w", "y", 1]]))]);
