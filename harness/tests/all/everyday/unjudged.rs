@@ -35,6 +35,13 @@ fn the_argument_of_a_read_is_a_question_unless_it_is_a_placeholder() {
     let several = flat("enqueue value=5 >; enqueue value=4 >; dequeue value=2 > result=5");
 
     assert_eq!(verdicts(&[], &[&of_snapshot, &with_placeholder, &several]), ["refused", "valid", "refused"]);
+
+    let with_versions = events(&[
+        ("write", json!([3, [null, 4]]), json!([3, [1, 4]])),
+        ("read", json!([3, [null, null]]), json!([3, [1, 4]])),
+    ]);
+    assert_eq!(verdicts(&[], &[&with_versions]), ["valid"]);
+
     assert_eq!(verdicts(&["--model", "store"], &[&of_snapshot]), ["refused"]);
     assert_eq!(verdicts(&["--rename", "read:argument=ignored"], &[&of_snapshot]), ["valid"]);
 }

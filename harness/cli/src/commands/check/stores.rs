@@ -124,6 +124,8 @@ pub(super) fn unused_parts(account: &Account, history: &History, checked: &Quest
     let is_used = |are_truths: bool| if kind == ModelKind::Set { are_truths } else { checked.has_versions(history) };
     let results = beyond.results.iter().filter(|(_, are_truths)| !is_used(*are_truths)).map(|(question, _)| question);
 
-    let others = beyond.unjudged.iter().filter(|one| !one.used_by.contains(&checked.subject.name()));
+    // Reads of registers with versions have their key in the argument: `[key [nil nil]]`.
+    let others = beyond.unjudged.iter();
+    let others = others.filter(|one| !one.used_by.contains(&checked.subject.name()) && !checked.has_versions(history));
     results.chain(others.map(|one| &one.question)).cloned().collect()
 }
