@@ -47,16 +47,21 @@ pub(super) fn questions(history: &History, functions: &Functions, renaming: &Ren
     found
 }
 
-/// An argument may repeat the key or the result. In all operations, it may be the same placeholder, such as `?` or -1.
+/// An argument may repeat the key or the result. In all operations, it may be the same placeholder.
 fn about_argument<'h>(mut successes: impl Iterator<Item = Operation<'h>> + Clone) -> Option<OpenQuestion> {
     let stray = successes.clone().filter(|one| one.argument_id() != ValueId::NIL).find(|one| {
         one.argument_id() != one.result_id() && Some(one.argument_id()) != one.key_id() && !is_zero(one.argument())
     })?;
 
-    let is_placeholder = matches!(stray.argument(), Value::Text(_) | Value::Int(..0))
-        && successes.all(|one| one.argument_id() == stray.argument_id());
+    let is_placeholder =
+        may_be_placeholder(stray.argument()) && successes.all(|one| one.argument_id() == stray.argument_id());
     let question = OpenQuestion::of_argument(stray, "it may change the answer");
     (!is_placeholder).then(|| question.at_stake(Stake::Open, Stake::Open))
+}
+
+/// True for text such as `?`, for -1, and for Jepsen's `[0 nil]`.
+fn may_be_placeholder(argument: &Value) -> bool {
+    matches!(argument, Value::Text(_) | Value::Int(..0)) || matches!(argument.as_pair(), Some((_, Value::Nil)))
 }
 
 /// A list may be one key with several parts, but then some other function has such keys too.

@@ -36,6 +36,9 @@ fn the_argument_of_a_read_is_a_question_unless_it_is_a_placeholder() {
 
     assert_eq!(verdicts(&[], &[&of_snapshot, &with_placeholder, &several]), ["refused", "valid", "refused"]);
 
+    let of_set = events(&[("add", json!(1), json!(1)), ("read", json!([0, null]), json!([1]))]);
+    assert_eq!(verdicts(&[], &[&of_set]), ["valid"]);
+
     let with_versions = events(&[
         ("write", json!([3, [null, 4]]), json!([3, [1, 4]])),
         ("read", json!([3, [null, null]]), json!([3, [1, 4]])),
