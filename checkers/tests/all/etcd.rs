@@ -218,3 +218,26 @@ fn a_read_of_an_older_revision_shows_what_was_put_then() {
     };
     assert_eq!((verdict(2, 2), verdict(7, 2), verdict(3, 3)), ("valid", "invalid", "invalid"));
 }
+
+#[test]
+fn a_range_agrees_with_its_options_and_its_count() {
+    let verdict = |option: &str, value: &str, rest: &str| {
+        let put = r#"{"Type":"put-operation","Put":{"Key":"a","Value":{"Value":"v"}}}"#;
+        let shown = format!(r#"{{"Key":"a","Value":{{"Value":"{value}"}},"ModRevision":2}}"#);
+        let events = [
+            ("invoke", format!(r#"{{"Type":"txn","Txn":{{"OperationsOnSuccess":[{put}]}}}}"#)),
+            ("ok", r#"{"Txn":{"Results":[{}]},"Revision":2}"#.to_owned()),
+            ("invoke", format!(r#"{{"Type":"range","Range":{{"Start":"a"{option}}}}}"#)),
+            ("ok", format!(r#"{{"Range":{{"KVs":[{shown}],"Count":1{rest}}},"Revision":2}}"#)),
+        ];
+        let lines =
+            events.map(|(kind, value)| format!(r#"{{"process":0,"type":"{kind}","f":"etcd","value":{value}}}"#));
+        let history = read("h", lines.join("\n").as_bytes()).unwrap();
+        linearizability::check(&history, ModelName::Etcd, None, Budget::default()).unwrap().word()
+    };
+
+    assert_eq!(verdict(r#","KeysOnly":true"#, "", ""), "valid");
+    assert_eq!(verdict(r#","KeysOnly":true"#, "v", ""), "invalid");
+    assert_eq!(verdict("", "v", r#","More":false"#), "valid");
+    assert_eq!(verdict("", "v", r#","More":true"#), "invalid");
+}

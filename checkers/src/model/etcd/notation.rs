@@ -11,7 +11,7 @@ use crate::model::store::{Access, Action, Change, Request, Scan, Seen, Tag, Word
 /// The fields that are judged. Later versions of the tests may have others.
 const FIELDS: &str = "Type Range Txn LeaseGrant LeaseRevoke Defragment Compact Start End Key WithPrefix Limit KeysOnly \
     Revision Conditions ExpectedRevision ExpectedVersion OperationsOnSuccess OperationsOnFailure Put Delete Value Hash \
-    LeaseID Failure Results KVs Count Deleted ModRevision Version ClientError Persisted PersistedRevision PartialResponse";
+    LeaseID Failure Results KVs Count More Deleted ModRevision Version ClientError Persisted PersistedRevision PartialResponse";
 
 const EXPECTED: &str =
     "expected `etcd` with a request of type range, txn, leaseGrant, leaseRevoke, defragment or compact";
@@ -135,6 +135,10 @@ pub(super) fn start_of(range: &Value) -> &str {
 }
 
 fn scan(range: &Value, result: &Value) -> Action {
+    if contradicts_itself(range, result) {
+        return Action::Impossible;
+    }
+
     let start = start_of(range);
     let has_prefix = is_set(range, "WithPrefix");
     let last = match text(field(range, "End")) {
@@ -146,8 +150,7 @@ fn scan(range: &Value, result: &Value) -> Action {
     let positive = |value: &Value| Some(number(value)).filter(|number| *number > 0);
     let entry = |shown: &Value| {
         let value = content(field(shown, "Value"));
-        let seen =
-            if is_set(range, "KeysOnly") && is_zero(&value) { Seen::existing(true) } else { Seen::holding(&value) };
+        let seen = if is_set(range, "KeysOnly") { Seen::existing(true) } else { Seen::holding(&value) };
         let seen = seen.with(Tag::Revision, Some(number(field(shown, "ModRevision")).into()));
         // Earlier versions of the tests do not record the version of a key.
         (field(shown, "Key").into(), seen.with(Tag::Version, positive(field(shown, "Version")).map(Word::from)))
@@ -162,6 +165,14 @@ fn scan(range: &Value, result: &Value) -> Action {
         found: items(field(result, "KVs")).iter().map(entry).collect(),
         count: Some(number(field(result, "Count")) as usize),
     })
+}
+
+/// True for values in answer to `KeysOnly`, and for a `More` that does not follow from the count.
+fn contradicts_itself(range: &Value, result: &Value) -> bool {
+    let found = items(field(result, "KVs"));
+    let has_values = found.iter().any(|shown| !is_zero(&content(field(shown, "Value"))));
+    let has_more = number(field(result, "Count")) > found.len() as i64;
+    (is_set(range, "KeysOnly") && has_values) || *field(result, "More") == Value::Bool(!has_more)
 }
 
 /// The text, or the hash by which a long value is recorded.

@@ -80,6 +80,9 @@ pub(super) fn response(answer: &Value) -> Value {
             words.0.push(Value::List(entry.0.into()));
         }
         words.fields(result, &[("Count", "count"), ("Deleted", "deleted")]);
+        if let Value::Bool(has_more) = field(result, "More") {
+            words.say(if *has_more { "more" } else { "no-more" });
+        }
     }
 
     words.fields(answer, &[("ClientError", "error"), ("PersistedRevision", "revision")]);
