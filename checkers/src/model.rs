@@ -38,6 +38,7 @@ use crate::history::{Operation, Outcome, Value};
 
 pub use counter::Counter;
 pub use etcd::Etcd;
+pub(crate) use external::Limit;
 #[doc(hidden)]
 pub use external::{External, Oracle, Traits};
 pub use fifo_queue::FifoQueue;

@@ -19,7 +19,7 @@ use crate::verdict::{Anomaly, Budget};
 use super::Finding;
 use super::automaton::{Automaton, Call, Class, State};
 use super::explain::calls_until;
-use super::search::{Found, search};
+use super::search::{Found, Spent, search};
 
 /// The number of earlier states in which the wrong operation is tried.
 const LOOK_BACK: usize = 200;
@@ -36,11 +36,17 @@ pub(super) trait Focused: Automaton {
     fn describe_for(&self, state: State, _class: Class) -> String {
         self.describe(state)
     }
+
+    /// The limit at which the automaton has stopped. It then refuses steps that may be legal.
+    fn spent(&self) -> Option<Spent> {
+        None
+    }
 }
 
 pub(super) fn judge(history: &History, calls: &[Call], automaton: &mut dyn Focused, budget: &Budget) -> Finding {
     match search(calls, &[automaton.initial()], automaton as &mut dyn Automaton, budget).found {
         Found::Order => Finding::Legal,
+        Found::NoOrder { deepest } if let Some(spent) = automaton.spent() => Finding::Undecided { deepest, spent },
         Found::NoOrder { deepest } => Finding::Illegal(vec![explain(history, calls, deepest, automaton, budget)]),
         Found::GaveUp { deepest, spent } => Finding::Undecided { deepest, spent },
     }
@@ -100,6 +106,10 @@ fn explain(
             anomaly.why.push(format!("#{index} is still running, and its answer does not fit that state either"));
             anomaly.sources.push(call.operation);
         }
+    }
+
+    if automaton.spent().is_some() {
+        return Anomaly { why: Vec::new(), sources: Vec::new(), ..anomaly };
     }
 
     anomaly.sources.sort_unstable();

@@ -3,12 +3,13 @@
 mod guess;
 
 use crate::History;
-use crate::model::{External, ModelMismatch};
+use crate::model::{External, Limit, ModelMismatch};
 use crate::verdict::{Budget, Verdict};
 
 use super::automaton::{Automaton, Class, State};
 use super::dead_end::{self, Focused};
 use super::object::Object;
+use super::search::Spent;
 use super::{Finding, Judge, check_objects};
 
 pub(crate) fn check_external(history: &History, model: &External, budget: Budget) -> Result<Verdict, ModelMismatch> {
@@ -42,7 +43,11 @@ struct Remote<'a> {
 impl Judge for Remote<'_> {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding {
         let calls = object.calls(history, self.classes, |class| self.model.answers().is_read_only(class));
-        dead_end::judge(history, &calls, &mut self.clone(), budget)
+
+        self.model.answers().limit_to(Some(*budget));
+        let finding = dead_end::judge(history, &calls, &mut self.clone(), budget);
+        self.model.answers().limit_to(None);
+        finding
     }
 }
 
@@ -77,4 +82,11 @@ impl Automaton for Remote<'_> {
     }
 }
 
-impl Focused for Remote<'_> {}
+impl Focused for Remote<'_> {
+    fn spent(&self) -> Option<Spent> {
+        self.model.answers().exhausted.map(|limit| match limit {
+            Limit::Bytes(most) => Spent::Bytes(most),
+            Limit::Time => Spent::Time,
+        })
+    }
+}

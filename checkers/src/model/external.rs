@@ -11,6 +11,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::History;
 use crate::history::{Operation, Value};
+use crate::verdict::Budget;
 
 /// The other program. States and operations are text in its notation, and errors are sentences.
 pub trait Oracle: Send {
@@ -31,7 +32,7 @@ pub trait Oracle: Send {
 }
 
 /// The properties of an operation that do not depend on a state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Traits {
     /// Operations of different partitions do not affect each other.
     pub partition: Option<Value>,
@@ -42,8 +43,11 @@ pub struct Traits {
 /// The number of steps that are asked a second time.
 const REPEATED: usize = 256;
 const TIME_TO_REPEAT: Duration = Duration::from_secs(1);
-/// The memory of a table's entry apart from its text, in bytes.
-const ENTRY: usize = 80;
+/// The number of steps in one question grows up to this, as long as the answer takes less than [`QUICK`].
+const MOST_AT_ONCE: usize = 1024;
+const QUICK: Duration = Duration::from_millis(100);
+/// The memory of a table's entry apart from its text, in bytes. It includes the room into which the table grows.
+const ENTRY: usize = 128;
 
 /// A state, a set of states or an operation, by its place in a table.
 type Id = u32;
@@ -51,6 +55,12 @@ type Table<T> = IndexSet<T, FxBuildHasher>;
 
 /// An [`Oracle`] with all its answers so far.
 pub struct External(Mutex<Answers>);
+
+#[derive(Clone, Copy)]
+pub(crate) enum Limit {
+    Bytes(u64),
+    Time,
+}
 
 pub(crate) struct Answers {
     oracle: Box<dyn Oracle>,
@@ -65,6 +75,10 @@ pub(crate) struct Answers {
     /// True once a set had several states. A read can then rule some out.
     pub has_choices: bool,
     pub bytes: usize,
+    /// The limits of the current search. Once one is reached, no further step is asked, and none is legal.
+    budget: Option<Budget>,
+    pub exhausted: Option<Limit>,
+    at_once: usize,
     /// The first error. No step is legal afterwards, which ends a search.
     error: Option<String>,
 }
@@ -87,6 +101,9 @@ impl External {
             descriptions: FxHashMap::default(),
             has_choices: false,
             bytes: 0,
+            budget: None,
+            exhausted: None,
+            at_once: 1,
             error: None,
         };
         answers.set_of_texts(initial);
@@ -112,7 +129,7 @@ impl External {
         Ok(history.with_keys(keys))
     }
 
-    /// Fails if the program has failed, or gives another answer to some of its steps. No verdict counts without this.
+    /// Fails if the program has failed, or gives another answer to some question. No verdict counts without this.
     pub fn confirm(&self) -> Result<(), String> {
         let mut answers = self.answers();
         answers.error.clone().map_or(Ok(()), Err)?;
@@ -123,10 +140,11 @@ impl External {
         let sample: Vec<(Id, Id)> = sample.collect();
 
         let begun = Instant::now();
-        sample
-            .chunks(REPEATED / 16)
-            .take_while(|_| begun.elapsed() < TIME_TO_REPEAT)
-            .try_for_each(|steps| answers.ask(steps))
+        for steps in sample.chunks(answers.at_once.min(REPEATED / 16)).take_while(|_| begun.elapsed() < TIME_TO_REPEAT)
+        {
+            answers.ask(steps)?;
+        }
+        answers.confirm_traits()
     }
 
     pub(crate) fn answers(&self) -> MutexGuard<'_, Answers> {
@@ -171,14 +189,35 @@ impl Answers {
         unknown.sort_unstable();
         unknown.dedup();
 
-        if self.error.is_none() && !unknown.is_empty() {
-            self.error = self.ask(&unknown).err();
+        let mut rest = &unknown[..];
+        while !rest.is_empty() && self.error.is_none() && self.exhausted.is_none() {
+            let begun = Instant::now();
+            let steps = rest.split_off(..self.at_once.min(rest.len())).unwrap_or_default();
+            self.error = self.ask(steps).err();
+
+            let now = Instant::now();
+            self.at_once =
+                if now - begun < QUICK { MOST_AT_ONCE.min(2 * self.at_once) } else { steps.len().div_ceil(2) };
+            self.exhausted = self.reached_limit(now);
+        }
+    }
+
+    pub fn limit_to(&mut self, budget: Option<Budget>) {
+        self.budget = budget;
+        self.exhausted = self.reached_limit(Instant::now());
+    }
+
+    fn reached_limit(&self, now: Instant) -> Option<Limit> {
+        let budget = self.budget?;
+        match budget.bytes {
+            Some(limit) if self.bytes as u64 > limit => Some(Limit::Bytes(limit)),
+            _ => budget.deadline.is_some_and(|deadline| now >= deadline).then_some(Limit::Time),
         }
     }
 
     pub fn step(&mut self, set: Id, operation: Id) -> Option<Id> {
         self.prepare(&[(set, operation)]);
-        if self.error.is_some() {
+        if self.error.is_some() || self.exhausted.is_some() {
             return None;
         }
 
@@ -232,6 +271,24 @@ impl Answers {
                 self.states[state as usize],
                 self.text_of(set)
             ));
+        }
+        Ok(())
+    }
+
+    /// A partition that varies would split the operations of one object.
+    fn confirm_traits(&mut self) -> Result<(), String> {
+        const AT_ONCE: usize = 4;
+        let sample = Vec::from_iter((0..self.traits.len()).step_by(self.traits.len() / (REPEATED / 4) + 1));
+
+        let begun = Instant::now();
+        for places in sample.chunks(AT_ONCE).take_while(|_| begun.elapsed() < TIME_TO_REPEAT) {
+            let again = self.oracle.classify(&Vec::from_iter(places.iter().map(|at| &*self.operations[*at])))?;
+            if let Some((at, _)) = places.iter().zip(again).find(|(at, again)| self.traits[**at] != *again) {
+                return Err(format!(
+                    "the model contradicts itself: for {:.300} it answered with another partition or `read_only` than before",
+                    self.operations[*at]
+                ));
+            }
         }
         Ok(())
     }

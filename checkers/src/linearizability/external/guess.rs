@@ -1,8 +1,6 @@
 //! Guesses an order in all partitions at once, to ask for their steps together. The search needs most of those steps,
 //! and would wait for each. A wrong guess costs only time.
 
-use std::time::Instant;
-
 use crate::History;
 use crate::model::External;
 use crate::verdict::Budget;
@@ -20,14 +18,13 @@ pub(super) fn ask_ahead(history: &History, objects: &[Object], model: &External,
         objects.iter().map(|object| Guess::of(object.calls(history, classes, |_| true))).collect();
 
     let mut answers = model.answers();
+    answers.limit_to(Some(Budget { bytes: budget.bytes.map(|bytes| bytes / 2), ..*budget }));
     loop {
         guesses.iter_mut().for_each(Guess::open_calls);
         guesses.retain(Guess::is_promising);
 
-        let is_late = budget.deadline.is_some_and(|deadline| Instant::now() >= deadline);
-        let is_large = budget.bytes.is_some_and(|limit| answers.bytes as u64 > limit / 2);
-        if is_late || is_large || guesses.len() < LEAST_PARTITIONS || answers.has_choices {
-            return;
+        if answers.exhausted.is_some() || guesses.len() < LEAST_PARTITIONS || answers.has_choices {
+            return answers.limit_to(None);
         }
 
         let steps = guesses.iter().flat_map(|guess| guess.open.iter().map(|call| (guess.state, call.class)));
