@@ -63,7 +63,8 @@ async function readRun() {
     if (!asked && text("function", row) === "write") return "nil";
     if (!asked && (!ok || (!got && text("function", row) !== "read"))) return "";
     if (!asked) return got ? p.strings[got] : "nil";
-    if (!ok || !got || (got === asked && p.echoing.includes(text("function", row)))) return p.strings[asked];
+    const isRecord = text("function", row) === "call" && p.strings[asked].startsWith("{");
+    if (!ok || !got || (got === asked && (isRecord || p.echoing.includes(text("function", row))))) return p.strings[asked];
     if (p.strings[asked].startsWith("[[") && p.strings[got].startsWith("[")) return p.strings[got];
     return `${p.strings[asked]} → ${p.strings[got]}`;
   };

@@ -130,7 +130,9 @@ pub fn operation_words(operation: Operation<'_>) -> String {
         }
         (argument, result) => {
             let _ = write!(words, "{sign}{argument}");
-            let is_echo = result == argument && ECHOING.contains(&operation.function());
+            // Under the user's own model, a flat record is both the input and the output.
+            let is_record = operation.function() == "call" && matches!(argument, Value::Map(_));
+            let is_echo = result == argument && (is_record || ECHOING.contains(&operation.function()));
             if ok && *result != Value::Nil && !is_echo {
                 let _ = write!(words, " → {result}");
             }
