@@ -231,6 +231,8 @@ fn one_message_has_all_questions_and_the_option_that_confirms_them() {
     let mapping = tempfile::NamedTempFile::new().expect("files can be written");
     std::fs::write(&mapping, "# ours\r\nshard moved = fail\r\nguard = if_value\r\n").expect("files can be written");
     assert_says(rows, &["--mapping", &mapping.path().to_string_lossy()], 0, "no field ignored");
+    std::fs::write(&mapping, "--rename 'shard moved=fail,guard=if_value'").expect("files can be written");
+    assert_says(rows, &["--mapping", &mapping.path().to_string_lossy()], 0, "no field ignored");
 }
 
 #[test]

@@ -16,13 +16,25 @@ impl Mapping {
         let text = std::fs::read_to_string(path).map_err(|error| error.to_string())?;
         let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
 
-        let pairs = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).map(|(number, line)| {
-            let line = line.split_once(" # ").map_or(line, |(pair, _)| pair);
-            let (old, new) = renamed(line).map_err(|error| format!("line {number}: {error}"))?;
-            Ok((unquoted(&old), unquoted(new.split('#').next().unwrap_or_default())))
-        });
-        pairs.collect::<Result<_, _>>().map(Mapping)
+        let mut pairs = Vec::new();
+        for (number, line) in lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+            let line = line.split_once(" # ").map_or(line, |(pairs, _)| pairs);
+            for pair in pairs_in(line) {
+                let (old, new) = renamed(pair).map_err(|error| format!("line {number}: {error}"))?;
+                pairs.push((unquoted(&old), unquoted(new.split('#').next().unwrap_or_default())));
+            }
+        }
+        Ok(Mapping(pairs))
     }
+}
+
+/// A line may be pasted from a message, with its option. A comma may also stand in the text of an error.
+fn pairs_in(line: &str) -> Vec<&str> {
+    let line = line.strip_prefix("--rename").map_or(line, |list| list.trim_start_matches([' ', '=']));
+    let line = line.strip_prefix('\'').and_then(|list| list.strip_suffix('\'')).unwrap_or(line);
+
+    let is_list = !line.starts_with('"') && line.split(',').all(|pair| pair.matches('=').count() == 1);
+    if is_list { line.split(',').collect() } else { vec![line] }
 }
 
 fn unquoted(name: &str) -> String {
