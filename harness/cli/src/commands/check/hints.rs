@@ -25,6 +25,33 @@ pub(super) fn hints(history: &History, question: &QuestionSpec, answer: &Answer,
     understood.chain(causes(history, question, answer, budget)).collect()
 }
 
+/// A read may answer 0 or less for a missing key, and a dequeue for an empty queue. Returns the hint for that, and the
+/// history with nil in the place of that number.
+fn without_sentinel(read: Operation<'_>) -> Option<(String, History)> {
+    let history = read.history();
+    let sentinel @ &Value::Int(number @ ..=0) = read.result() else { return None };
+    let returns = |one: &Operation<'_>, value: &Value| {
+        one.function() == read.function() && one.outcome() == Outcome::Ok && one.result() == value
+    };
+
+    let has_delete = || history.operations().any(|one| one.function() == "write" && *one.argument() == Value::Nil);
+    let hint = match read.function() {
+        "read" if has_delete() => format!("a missing key reads as {number}: --initial {number}"),
+        "dequeue" | "pop" => format!("{number} means empty: record that answer as null"),
+        _ => return None,
+    };
+    let writes_it = |one: Operation<'_>| one.function() != read.function() && one.argument() == sentinel;
+    if history.operations().any(|one| returns(&one, &Value::Nil) || writes_it(one)) {
+        return None;
+    }
+
+    let with_nil = history.rewritten(|one| {
+        let result = if returns(&one, sentinel) { &Value::Nil } else { one.result() };
+        (one.key().cloned(), [one.argument().clone(), result.clone()])
+    });
+    Some((format!("the history is valid if {hint}"), with_nil))
+}
+
 fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &Budget) -> Vec<String> {
     let anomalies = answer.verdict().anomalies();
     let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
@@ -52,6 +79,10 @@ fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &
         if let Some(initial) = found.filter(|initial| !is_nil_the_cause(initial)) {
             let typed = quoted(&typed(&initial));
             hints.push(format!("the history is valid if the initial value is {initial}: --initial {typed}"));
+        } else if let Some((hint, with_nil)) = shown().find_map(without_sentinel)
+            && is_valid(&with_nil, question)
+        {
+            hints.push(hint);
         }
     }
     let returned_nil = |operation: Operation<'_>| {
