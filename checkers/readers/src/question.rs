@@ -1,7 +1,7 @@
 //! What a reader had to assume about a history, and the renamings by which the user can settle it.
 
-use shakedown_history::Operation;
 use shakedown_history::internal::printable;
+use shakedown_history::{Operation, Value};
 
 /// A field or a word whose meaning is not certain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl From<OpenQuestion> for Unjudged {
 pub enum Stake {
     /// The verdict stands.
     None,
-    /// The verdict stands, with a note if another meaning changes it.
+    /// The verdict stands, with a note if another meaning changes it, or if the question rules out `valid`.
     Noted,
     /// The verdict stands unless another meaning changes it.
     Tried,
@@ -54,6 +54,11 @@ pub enum Stake {
 
 /// The subject for the reads whose record has no answer.
 pub(crate) const NO_ANSWER: &str = "no-answer";
+/// The subject for the parts that the answers of some writes lack, and their meaning under Go's `omitempty`.
+pub(crate) const OMITTED: &str = "omitted";
+pub(crate) const ZERO: &str = "zero";
+/// The subject for the records with an answer, but without an end.
+pub(crate) const NO_END: &str = "no-end";
 /// The new name of a field that tells objects with the same key apart.
 pub(crate) const KEY_PART: &str = "key-part";
 pub(crate) const IGNORED: &str = "ignored";
@@ -63,6 +68,7 @@ pub(crate) const OK_OR_NIL: &str = "ok-or-nil";
 pub(crate) const STATUS: &str = "status";
 /// Follows the name of a function in the subject for its results.
 const OF_RESULT: &str = ":result";
+const OF_ARGUMENT: &str = ":argument";
 
 /// The old name by which a renaming means the results of a function.
 pub(crate) fn result_subject(function: &str) -> String {
@@ -102,7 +108,7 @@ impl OpenQuestion {
         let argument = operation.argument().to_string();
         let finding =
             format!("the argument {argument:.40} of the {function} #{} was ignored, but {doubt}", operation.index());
-        OpenQuestion::new(finding, &format!("{function}:argument"), IGNORED, &[])
+        OpenQuestion::new(finding, &format!("{function}{OF_ARGUMENT}"), IGNORED, &[])
     }
 
     /// True if the subject is what a function returns.
@@ -110,8 +116,25 @@ impl OpenQuestion {
         self.subject.ends_with(OF_RESULT)
     }
 
+    /// False for a field that was ignored, such as the name of a host.
+    pub fn is_about_answer(&self) -> bool {
+        self.assumed != IGNORED || self.subject == OMITTED || self.is_about_result()
+    }
+
+    /// True if the subject is what a function takes.
+    pub fn is_about_argument(&self) -> bool {
+        self.subject.ends_with(OF_ARGUMENT)
+    }
+
     pub(crate) fn at_stake(self, for_valid: Stake, for_invalid: Stake) -> OpenQuestion {
         OpenQuestion { for_valid, for_invalid, ..self }
+    }
+
+    /// Without its flag, a refused write counts as applied, and a proof may blame it.
+    pub(crate) fn of_omitted_part(function: &str, path: &str, zero: &Value) -> OpenQuestion {
+        let finding = format!("one {function} lacks the `{path}` that others have, which may stand for {zero}");
+        let for_invalid = if *zero == Value::Bool(false) { Stake::Open } else { Stake::Tried };
+        OpenQuestion::new(finding, OMITTED, IGNORED, &[ZERO]).at_stake(Stake::Tried, for_invalid)
     }
 
     pub(crate) fn of_missing_answer(function: &str) -> OpenQuestion {

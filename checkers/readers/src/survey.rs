@@ -3,6 +3,7 @@
 
 mod contents;
 mod doubtful_results;
+mod jepsen;
 mod meanings;
 mod signs;
 mod statuses;

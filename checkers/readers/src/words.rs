@@ -105,7 +105,7 @@ pub(crate) fn plain(name: &str) -> String {
 /// The name that the model `store` has for one of its counters. The argument must be [`plain`].
 pub(crate) fn counter_of_store(name: &str) -> Option<&'static str> {
     match name {
-        "version" => Some("version"),
+        "version" | "ver" => Some("version"),
         "modrevision" => Some("mod_revision"),
         "revision" | "rev" => Some("revision"),
         _ => None,
@@ -125,9 +125,11 @@ pub(crate) fn mentions_absence(error: &str) -> bool {
     has_word_beginning(error, "notfound nosuchkey notexist") && !error.contains("ENOTFOUND")
 }
 
-/// True for an error in which a server may refuse a request. A key in a URL or in quotes may be any word.
-pub(crate) fn mentions_refusal(error: &str) -> bool {
-    has_word_beginning(error.split(['"', '/']).next().unwrap_or(error), "invalidargument denied forbidden unauthorized")
+/// Like [`is_no_answer`], but false for a refusal that only mentions a timeout. A key in a URL or in quotes may be any
+/// word.
+pub(crate) fn is_only_no_answer(error: &str) -> bool {
+    const REFUSALS: &str = "invalidargument denied forbidden unauthorized mustbe quota retryafter";
+    is_no_answer(error) && !has_word_beginning(error.split(['"', '/']).next().unwrap_or(error), REFUSALS)
 }
 
 /// True for a sentence with a word such as `rejected`. Nouns such as `conflict` also occur in statements.
@@ -151,15 +153,20 @@ fn has_word_beginning(text: &str, beginnings: &str) -> bool {
 
 /// True for the names with which loggers and tests say where and how a request ran: `trace_id`, `hostName`.
 pub(crate) fn is_descriptive(path: &str) -> bool {
-    const BEGINNINGS: &str = "level severity logger msg message comment note caller source stream pid thread trace span \
-        node host server replica leader peer addr endpoint url port region zone pod container service attempt retr \
-        latency duration elapsed bytes seq term test seed run consistency sampled";
-    path == "v" || has_word_beginning(path.rsplit('.').next().unwrap_or(path), BEGINNINGS)
+    const BEGINNINGS: &str = "level severity logger msg message comment note caller source stream region zone service \
+        latency duration elapsed bytes term test seed run consistency sampled";
+    path == "v" || names_route(path) || has_word_beginning(path.rsplit('.').next().unwrap_or(path), BEGINNINGS)
+}
+
+/// True for the descriptive names that say who sent a request, to which server, and how often.
+pub(crate) fn names_route(path: &str) -> bool {
+    const BEGINNINGS: &str = "pid thread trace span node host server replica leader peer addr endpoint url port pod container attempt retr seq";
+    has_word_beginning(path.rsplit('.').next().unwrap_or(path), BEGINNINGS)
 }
 
 /// True for the name of what a request cost, which may be nothing for some functions: `retries`, `latency_ms`.
 pub(crate) fn names_cost(path: &str) -> bool {
-    const COSTS: &str = "retries retry attempt latency duration elapsed bytes";
+    const COSTS: &str = "retries retry attempt latency duration elapsed wait bytes";
     const BEFORE: [&str; 5] = ["", "n", "num", "total", "retry"];
     const AFTER: [&str; 9] = ["", "s", "ms", "us", "ns", "count", "no", "num", "number"];
 

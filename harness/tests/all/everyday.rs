@@ -2,6 +2,7 @@
 //!
 //! Each file follows from its number. `SHAKEDOWN_INPUTS` sets how many are tried, `SHAKEDOWN_FIRST` the first one.
 
+mod beside_values;
 mod changes;
 mod logs;
 mod meanings;
@@ -11,6 +12,7 @@ mod statuses;
 mod stores;
 mod unjudged;
 mod written;
+mod zeros;
 
 use std::collections::BTreeMap;
 

@@ -158,7 +158,8 @@ fn with_meanings(mut history: History, account: &mut Account, renaming: &Renamin
     let results = Results::of(&history);
     let functions = results.functions();
     survey.ask_about_fields(&functions, renaming);
-    if !results.has_read_value() {
+    // In HTTP, a missing key has a status of its own.
+    if !results.has_read_value() || survey.statuses.has_http {
         for question in survey.questions.iter_mut().filter(|question| question.subject == NO_ANSWER) {
             question.for_valid = Stake::Open;
         }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
-use shakedown_history::internal::{StoreFunction, is_acknowledgement};
-use shakedown_history::{History, Item, Outcome, ValueId};
+use shakedown_history::internal::{STORE_CONDITIONS, StoreFunction, is_acknowledgement};
+use shakedown_history::{History, Item, Operation, Outcome, Value, ValueId};
 
 use crate::formats::column::has_result;
 use crate::question::{IGNORED, OpenQuestion, Stake};
@@ -17,6 +17,9 @@ struct Returns {
     is_blind: bool,
     successes: u64,
     has_value: bool,
+    has_key: bool,
+    /// True if some argument is more than conditions.
+    has_argument: bool,
     /// The first operation that returned more than its argument or an acknowledgement, apart from truth values.
     first_result: Option<u64>,
     first_truth: Option<u64>,
@@ -42,6 +45,8 @@ impl Results {
 
             let result = operation.result_id();
             returns.successes += 1;
+            returns.has_argument = returns.has_argument || has_value(operation);
+            returns.has_key |= operation.key_id().is_some();
             returns.has_value |= result != ValueId::NIL;
             if returns.is_blind && result != operation.argument_id() && returns.first_result.is_none() {
                 match (history.item(result), StoreFunction::named(function)) {
@@ -63,6 +68,9 @@ impl Results {
 
     pub fn functions(&self) -> Functions {
         let succeeded = self.0.iter().filter(|(_, returns)| returns.successes > 0);
+        let puts = Vec::from_iter(
+            succeeded.clone().filter(|(name, _)| StoreFunction::named(name) == Some(StoreFunction::Put)),
+        );
         let has_answer = |(name, returns): (&String, &Returns)| {
             !returns.is_blind
                 || returns.first_result.is_some()
@@ -72,6 +80,8 @@ impl Results {
             all: self.0.keys().cloned().collect(),
             succeeded: succeeded.map(|(name, _)| name.clone()).collect(),
             have_answers: self.0.iter().any(has_answer),
+            have_keys: self.0.values().any(|returns| returns.has_key),
+            lack_written_values: !puts.is_empty() && puts.iter().all(|(_, returns)| !returns.has_argument),
             successes: self.0.values().map(|returns| returns.successes).sum(),
         }
     }
@@ -96,4 +106,11 @@ impl Results {
             .filter_map(question)
             .collect()
     }
+}
+
+/// False for an argument that is nil, or has only conditions.
+fn has_value(operation: Operation<'_>) -> bool {
+    let is_condition = |name: &Value| matches!(name, Value::Text(name) if STORE_CONDITIONS.contains(&&**name));
+    operation.argument_id() != ValueId::NIL
+        && !matches!(operation.argument(), Value::Map(parts) if parts.iter().all(|(name, _)| is_condition(name)))
 }

@@ -9,7 +9,7 @@ use shakedown_history::{History, Item, Operation, Outcome, Value};
 
 use crate::formats::column::has_result;
 use crate::formats::detail::{Detail, IF_VALUE, RESULT, map_of, returns_data, truth_in};
-use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
+use crate::question::{IGNORED, OK_OR_NIL, OMITTED, OpenQuestion, Stake, ZERO};
 use crate::renaming::Renaming;
 use crate::survey::Survey;
 use crate::words::says_ok;
@@ -31,10 +31,14 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
     let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     let mut refusals_show_value = false;
     let mut existences: BTreeMap<&str, BTreeSet<Option<bool>>> = BTreeMap::new();
+    let mut applications: BTreeMap<&str, BTreeSet<Option<bool>>> = BTreeMap::new();
     for operation in history.operations().filter(is_answered_write) {
         let answer @ Answer { result, is_explicit, .. } = Answer::of(operation, &ambiguous);
         refusals_show_value |= answer.previous_of_refusal().is_some_and(|at| !is_zero(&answer.parts[at].1));
-        existences.entry(operation.function()).or_default().insert(answer.existed());
+        existences.entry(operation.function()).or_default().insert(answer.flag("existed"));
+        if has_condition(&operation) || answer.flag("applied").is_some() {
+            applications.entry(operation.function()).or_default().insert(answer.flag("applied"));
+        }
         let is_echo = result.is_some_and(|result| result == written(operation) || result == operation.argument());
         results.entry(operation.function()).or_default().extend(result.map(|value| Returned {
             value,
@@ -55,6 +59,7 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
         .collect();
     let may_be_refused = |one: &Operation<'_>| is_conditional(one) || !silent_writes.contains(one.function());
     existences.retain(|function, stated| success_shows_existence(function, stated, renaming, survey));
+    applications.retain(|function, stated| omits_refusals(function, stated, renaming, survey));
 
     history.rewritten(|operation| {
         let result = match StoreFunction::named(operation.function()) {
@@ -65,6 +70,12 @@ pub(super) fn named_for_store(history: &History, renaming: &Renaming, survey: &m
                 }
                 if existences.contains_key(operation.function()) && answer.is_bare_success() {
                     answer.parts.push((Value::text("existed"), Value::Bool(true)));
+                }
+                if applications.contains_key(operation.function())
+                    && has_condition(&operation)
+                    && answer.flag("applied").is_none()
+                {
+                    answer.parts.push((Value::text("applied"), Value::Bool(false)));
                 }
                 let meaning =
                     meanings[operation.function()].filter(|one| *one != OK_OR_NIL || may_be_refused(&operation));
@@ -105,6 +116,24 @@ fn success_shows_existence(
     let finding = format!("the success of a {name} was taken to say that its key existed, because others found none");
     survey.ask(0, OpenQuestion::of_result(finding, name, "existed", &[IGNORED]));
     true
+}
+
+/// If some events say `applied` and the others say nothing, Go's `omitempty` may have left out a false one. Returns true
+/// if the user has confirmed that.
+fn omits_refusals(name: &str, stated: &BTreeSet<Option<bool>>, renaming: &Renaming, survey: &mut Survey) -> bool {
+    if *stated != BTreeSet::from([None, Some(true)]) {
+        return false;
+    }
+
+    let meaning = renaming.new_name(OMITTED);
+    if !matches!(meaning, Some(ZERO | IGNORED)) {
+        survey.ask(0, OpenQuestion::of_omitted_part(name, "applied", &Value::Bool(false)));
+    }
+    meaning == Some(ZERO)
+}
+
+fn has_condition(operation: &Operation<'_>) -> bool {
+    is_always_conditional(operation.function()) || is_conditional(operation)
 }
 
 fn detail_named(name: &Value) -> Option<Detail> {
@@ -225,10 +254,9 @@ impl<'a> Answer<'a> {
         answer
     }
 
-    fn existed(&self) -> Option<bool> {
-        let (_, existed) =
-            self.parts.iter().find(|(name, _)| matches!(name, Value::Text(name) if **name == *"existed"))?;
-        truth_in(existed)
+    fn flag(&self, wanted: &str) -> Option<bool> {
+        let (_, flag) = self.parts.iter().find(|(name, _)| matches!(name, Value::Text(name) if **name == *wanted))?;
+        truth_in(flag)
     }
 
     fn is_bare_success(&self) -> bool {
@@ -340,6 +368,12 @@ fn meaning<'a>(
         Batch => return Some("value"),
         Increment | Decrement => ("value", &["previous"]),
         Cas | PutIfAbsent if are_truths && !has_nil => ("applied", &["previous"]),
+        // Redis answers with the new length.
+        Append if all(&|one| is_echo(one) || matches!(one.value, Value::Int(_) | Value::Nil)) => {
+            let finding = format!("the result of {name} was ignored, but it is a number");
+            survey.ask(0, OpenQuestion::of_result(finding, name, IGNORED, &[]).at_stake(Stake::Open, Stake::None));
+            return None;
+        }
         Append => ("value", &["previous", IGNORED]),
         _ => ("previous", &["value", IGNORED]),
     };

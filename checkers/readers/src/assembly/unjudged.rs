@@ -15,7 +15,7 @@ use shakedown_history::internal::{StoreFunction, is_zero};
 use shakedown_history::{History, Item, Operation, Outcome, Value, ValueId};
 
 use crate::question::{OpenQuestion, Stake, Unjudged};
-use crate::renaming::Renaming;
+use crate::renaming::{Renaming, Target};
 use crate::survey::Functions;
 
 pub(super) use transactions::about_steps;
@@ -34,6 +34,7 @@ pub(super) fn questions(history: &History, functions: &Functions, renaming: &Ren
             | (_, "dequeue" | "deq" | "pop" | "delete-min" | "delete-max") => {
                 about_argument(successes).map(Unjudged::from)
             }
+            (_, "remove") if functions.all.contains("add") => about_elements(successes).map(Unjudged::from),
             (Some(StoreFunction::Delete), _) if history.values().has_nested() => {
                 about_keys(successes).map(Unjudged::from)
             }
@@ -43,6 +44,11 @@ pub(super) fn questions(history: &History, functions: &Functions, renaming: &Ren
         });
     }
 
+    let has_puts = functions.all.iter().any(|name| StoreFunction::named(name) == Some(StoreFunction::Put));
+    if has_puts && renaming.target == Target::Plain {
+        found.extend(about_wrapped_answers(history).map(Unjudged::from));
+    }
+
     found.retain(|Unjudged { question, .. }| renaming.new_name(&question.subject) != Some(question.assumed));
     found
 }
@@ -50,7 +56,7 @@ pub(super) fn questions(history: &History, functions: &Functions, renaming: &Ren
 /// An argument may repeat the key or the result. In all operations, it may be the same placeholder.
 fn about_argument<'h>(mut successes: impl Iterator<Item = Operation<'h>> + Clone) -> Option<OpenQuestion> {
     let stray = successes.clone().filter(|one| one.argument_id() != ValueId::NIL).find(|one| {
-        one.argument_id() != one.result_id() && Some(one.argument_id()) != one.key_id() && !is_zero(one.argument())
+        one.argument_id() != one.result_id() && Some(one.argument_id()) != one.key_id() && !asks_nothing(one.argument())
     })?;
 
     let is_placeholder =
@@ -59,9 +65,48 @@ fn about_argument<'h>(mut successes: impl Iterator<Item = Operation<'h>> + Clone
     (!is_placeholder).then(|| question.at_stake(Stake::Open, Stake::Open))
 }
 
+/// True for a zero, for the mark of Jepsen's final reads, and for `{:x nil}`, which leaves room for the answer.
+fn asks_nothing(argument: &Value) -> bool {
+    match argument {
+        Value::Text(word) if **word == *"final" => true,
+        Value::Map(fields) => fields.iter().all(|(_, value)| *value == Value::Nil),
+        other => is_zero(other),
+    }
+}
+
 /// True for text such as `?`, for -1, and for Jepsen's `[0 nil]`.
 fn may_be_placeholder(argument: &Value) -> bool {
     matches!(argument, Value::Text(_) | Value::Int(..0)) || matches!(argument.as_pair(), Some((_, Value::Nil)))
+}
+
+/// The `remove` of a Java queue takes no element.
+fn about_elements<'h>(mut removes: impl Iterator<Item = Operation<'h>>) -> Option<OpenQuestion> {
+    let remove = removes.find(|one| one.argument_id() == ValueId::NIL && one.key_id().is_none())?;
+    let doubt = "a set needs an element (for a queue: add=enqueue,remove=dequeue)";
+    Some(OpenQuestion::of_argument(remove, doubt).at_stake(Stake::Open, Stake::Open))
+}
+
+/// If all reads return objects and no write has one, those may only wrap the values, as `{"Ok":7}` does.
+fn about_wrapped_answers(history: &History) -> Option<OpenQuestion> {
+    if !history.values().has_nested() {
+        return None;
+    }
+
+    let is_object = |id| matches!(history.item(id), Item::Map(_));
+    let of = |function| history.operations().filter(move |one| StoreFunction::named(one.function()) == Some(function));
+    let mut answers =
+        of(StoreFunction::Get).filter(|one| one.outcome() == Outcome::Ok && one.result_id() != ValueId::NIL);
+    let read = answers.next().filter(|first| is_object(first.result_id()))?;
+
+    let fits = answers.all(|one| is_object(one.result_id()))
+        && !of(StoreFunction::Put).any(|one| is_object(one.argument_id()));
+    let finding = format!(
+        "the answer {:.40} of the {} #{} was taken as a value, but nobody writes objects (name its parts, as in result.Ok=result)",
+        read.result().to_string(),
+        read.function(),
+        read.index()
+    );
+    fits.then(|| OpenQuestion::new(finding, "answers", "values", &[]).at_stake(Stake::None, Stake::Open))
 }
 
 /// A list may be one key with several parts, but then some other function has such keys too.

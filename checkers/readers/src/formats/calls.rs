@@ -11,11 +11,12 @@
 //! depend on all operations.
 //!
 //! ```text
-//!   record ──leaves──► Record ──padding──► Operation ──timeline──► events
-//!                                              └──► Survey: the leaves that were not used
+//!   record ──leaves──► Record ──omitted, padding──► Operation ──timeline──► events
+//!                                                       └──► Survey: the leaves that were not used
 //! ```
 
 mod leaves;
+mod omitted;
 mod operation;
 mod padding;
 mod pairs;
@@ -45,6 +46,8 @@ use record::{Parser, Record};
 use role::Role;
 use timeline::{Call, Timeline};
 use times::Span;
+
+pub(crate) use role::may_be_id;
 
 static OF_OPERATIONS: Vocabulary = Vocabulary { is_ordered_by_time: true, ..VOCABULARY };
 
@@ -232,6 +235,7 @@ impl Calls {
         open.iter().try_for_each(|call| self.close(call, None))?;
         self.decide_unit(account)?;
 
+        omitted::account(&mut self.records, &mut self.parser);
         let padding = Padding::of(&self.records, &self.parser);
         let mut pairs = Pairs::default();
         let mut calls = Vec::with_capacity(self.records.len());

@@ -9,7 +9,7 @@ use super::column::{has_result, is_lookup};
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Flagged, Statuses, Survey};
-use crate::words::{Answer, is_no_answer, mentions_absence, mentions_refusal, plain, truth_of};
+use crate::words::{Answer, is_only_no_answer, mentions_absence, plain, truth_of};
 
 pub(crate) const EXPECTED: &str =
     "an outcome: ok, fail, info, not-found or not-applied, to which --rename translates other words";
@@ -49,7 +49,17 @@ impl Ending<'_> {
                 || word.is_some_and(|word| ["false", "failed", "failure", "error"].contains(&&*plain(word)))
         };
         let (answer, word) = match self.error.map(|error| (error, cause(error, self.function, renaming))) {
+            // Whatever the user says that false means, it is only padding beside a timeout.
+            Some((_, Some(Answer::Unknown))) if self.is_truth => (Answer::Unknown, None),
             Some((error, None)) if is_vague() => return Some((Answer::Unknown, Some(unexplained(error)))),
+            Some((error, Some(Answer::NotFound)))
+                if is_vague() && may_miss_more(error) && renaming.error(error).is_none() =>
+            {
+                let finding = format!("the error `{error:.80}` was taken to say that a key is missing");
+                let question = OpenQuestion::new(finding, telling_part(error), "not-found", &["fail"]);
+                let (answer, _) = self.for_function(Answer::NotFound, None, renaming.target);
+                return Some((answer, Some(question)));
+            }
             Some((error, Some(cause))) if is_vague() => {
                 (cause, Some(error).filter(|_| renaming.error(error).is_none()))
             }
@@ -110,6 +120,24 @@ impl Ending<'_> {
                     format!("`{word}` was taken to say that the condition of a {} did not hold", self.function);
                 (Answer::NotApplied, Some(OpenQuestion::new(finding, word, "not-applied", &["fail"])))
             }
+            // One `false=not-found` applies to the flag of all functions.
+            Answer::NotFound
+                if self.is_truth
+                    && self.error.is_none()
+                    && matches!(function, Some(StoreFunction::Cas | StoreFunction::PutIfAbsent)) =>
+            {
+                (Answer::NotApplied, None)
+            }
+            // SQL finds no row whether the key is missing or has another value.
+            Answer::NotFound
+                if may_have_condition && let Some(word) = word.filter(|word| plain(word).contains("norows")) =>
+            {
+                if function == Some(StoreFunction::Cas) {
+                    return (Answer::NotApplied, None);
+                }
+                let finding = format!("`{word:.80}` was taken to say that a {} found no key", self.function);
+                (answer, Some(OpenQuestion::new(finding, telling_part(word), "not-found", &["not-applied"])))
+            }
             Answer::NotFound if has_result(self.function) || function == Some(StoreFunction::Delete) => (answer, None),
             Answer::NotFound | Answer::NotApplied if !may_have_condition => (Answer::Failed, None),
             _ => (answer, None),
@@ -137,10 +165,15 @@ fn cause(error: &str, function: &str, renaming: &Renaming) -> Option<Answer> {
         _ if let Some(new) = renaming.error(error) => Answer::named(new),
         Some(Answer::NotFound) => Some(Answer::NotFound),
         // The word for a timeout may be a part of the key, or name an option.
-        _ if is_no_answer(error) && !may_miss_key() && !mentions_refusal(error) => Some(Answer::Unknown),
+        _ if is_only_no_answer(error) && !may_miss_key() => Some(Answer::Unknown),
         _ if ["true", "error", "fail", "failed", "failure"].contains(&&*plain(error)) => None,
         named => named,
     }
+}
+
+/// True for a 404 that names something else than a key, such as a page or a bucket.
+fn may_miss_more(error: &str) -> bool {
+    error.strip_prefix("404 ").is_some_and(|reason| Answer::named(reason) != Some(Answer::NotFound))
 }
 
 fn unexplained(error: &str) -> OpenQuestion {
@@ -151,7 +184,7 @@ fn unexplained(error: &str) -> OpenQuestion {
 }
 
 /// The beginning of an error, without the keys and numbers in which its occurrences differ.
-fn telling_part(error: &str) -> &str {
+pub(crate) fn telling_part(error: &str) -> &str {
     const LEAST: usize = 12;
     const MOST: usize = 60;
     let ends = |(at, char): &(usize, char)| {

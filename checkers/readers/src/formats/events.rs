@@ -145,7 +145,11 @@ impl Batch {
         let name = renamed.as_deref().unwrap_or(name);
 
         let mut ended = Ended { function: name, stated, is_end, answer: None, at };
-        let value = self.value_of_event(fields, &ended, &mut rest)?.or(value);
+        let value = match self.value_of_event(fields, &ended, &mut rest)? {
+            // Only in a completion, nil may be a result.
+            Some(Value::Nil) if stated == EventType::Invoke => value.or(Some(Value::Nil)),
+            own => own.or(value),
+        };
         ended.answer = self.answer(fields, &ended, value.as_ref(), tally)?;
         if stated != EventType::Invoke && fields.get(Field::Unknown).is_some_and(|flag| !is_empty_or_false(&flag.text))
         {

@@ -112,7 +112,9 @@ impl Reader {
                 history.has_real_time() && history.operations().all(|one| seen.insert(one.process()))
             })
         };
-        let is_free = |name: &&str| !(VOCABULARY.is_field)(name) && self.renaming.new_name(name) != Some("process");
+        let is_free = |name: &&str| {
+            !(VOCABULARY.is_field)(name) && calls::may_be_id(name) && self.renaming.new_name(name) != Some("process")
+        };
         names.into_iter().filter(is_free).take(TRIED).map(str::to_owned).find(pairs_events)
     }
 }

@@ -247,9 +247,8 @@ impl Scan<'_> {
     /// Translates a record and passes it to the model.
     pub(super) fn add<'r>(&mut self, record: &mut Record<'r>, scanner: &'r Scanner<'r>) -> Result<(), Rejection> {
         record.translate(scanner.vocabulary.presets, &scanner.reader.renaming);
-        // Without a name, a field has no meaning, but is still surveyed.
         if scanner.has_logger_version {
-            record.fields.iter_mut().filter(|field| field.name == "v").for_each(|field| field.rename(""));
+            record.fields.iter_mut().filter(|field| field.name == "v").for_each(Named::lose_meaning);
         }
         self.model.add(record, self.tally).inspect(|()| self.tally.used += 1)
     }

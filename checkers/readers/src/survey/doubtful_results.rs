@@ -4,6 +4,7 @@
 //!   put     result=null     nothing, but among puts that answer OK a refusal, as in Redis
 //!   put     result=failed   an outcome, but where `failed` is also stored, the previous value
 //!   delete  result=True     the key existed, but where `True` is also stored, the previous value
+//!   get     result=NotFound a value, but where nobody writes it, an outcome
 //!   add     result=true     the set changed, but where all adds say so, an acknowledgement
 //! ```
 
@@ -30,6 +31,8 @@ struct Seen {
     first_changed: Option<usize>,
     first_unchanged: Option<usize>,
     words: Vec<Word>,
+    /// The first text that was taken as a value, but also names an outcome other than success.
+    first_outcome: Option<(usize, String)>,
 }
 
 /// A text that was not taken as a value.
@@ -76,6 +79,13 @@ impl DoubtfulResults {
         self.update(function, |seen| seen.add_word(word, STATUS, at));
     }
 
+    /// Adds a result that names an outcome, but was taken as the value of its read.
+    pub fn add_value_of_read(&mut self, function: &str, word: &str, at: usize) {
+        if matches!(Answer::named(word), Some(Answer::NotFound | Answer::Unknown)) {
+            self.update(function, |seen| _ = seen.first_outcome.get_or_insert_with(|| (at, word.to_owned())));
+        }
+    }
+
     /// Reads Python's `True` and a spreadsheet's `TRUE` in the result of a function that answers yes or no. The 1 of
     /// an `add` may be a sum, so it counts only if the user says so.
     pub fn read_truth(&mut self, function: &str, result: Value, at: usize, renaming: &Renaming) -> Value {
@@ -119,6 +129,7 @@ impl DoubtfulResults {
             seen.first_empty = seen.first_empty.or_else(|| more.first_empty.map(line));
             seen.first_changed = seen.first_changed.or_else(|| more.first_changed.map(line));
             seen.first_unchanged = seen.first_unchanged.or_else(|| more.first_unchanged.map(line));
+            seen.first_outcome = seen.first_outcome.take().or(more.first_outcome.map(|(at, word)| (line(at), word)));
             for word in more.words {
                 seen.add_word(&word.text, word.meaning, line(word.at));
             }
@@ -132,6 +143,7 @@ impl DoubtfulResults {
             if renaming.within(function, "result").is_none() {
                 questions.extend(seen.about_stored_word(function, history));
             }
+            questions.extend(seen.about_unwritten_word(function, history));
             // For the model `store`, `store_answers` decides these meanings.
             if renaming.of_result(function).is_none() && renaming.target == Target::Plain {
                 questions.extend(seen.about_empty_result(function));
@@ -155,6 +167,13 @@ impl Seen {
         let finding = format!("the result `{text:.40}` of {function} was taken as `{meaning}`, but it is also a value");
         let question = OpenQuestion::of_result(finding, function, meaning, &["value", "previous"]);
         Some((*at, question.at_stake(Stake::Open, Stake::Open)))
+    }
+
+    fn about_unwritten_word(&self, function: &str, history: &History) -> Option<(usize, OpenQuestion)> {
+        let (line, word) = self.first_outcome.as_ref().filter(|(_, word)| !is_written(word, history))?;
+        let finding = format!("the result `{word:.40}` of {function} was taken as a value, but nobody writes it");
+        let question = OpenQuestion::new(finding, word, "value", &["not-found", "info"]);
+        Some((*line, question.at_stake(Stake::None, Stake::Open)))
     }
 
     fn about_empty_result(&self, function: &str) -> Option<(usize, OpenQuestion)> {

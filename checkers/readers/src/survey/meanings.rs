@@ -6,10 +6,13 @@ use shakedown_history::EventType;
 use shakedown_history::internal::StoreFunction;
 
 use super::contents::MOST_CONTENTS;
+use super::signs::Functions;
 use super::structure::is_write;
 use super::{Kind, MOST_SAMPLES, Sample, Standing, UnusedField, is_set};
 use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
-use crate::words::{Answer, counter_of_store, is_descriptive, is_no_answer, mentions_failure, plain, truth_of};
+use crate::words::{
+    Answer, counter_of_store, is_descriptive, is_no_answer, mentions_failure, names_cost, plain, truth_of,
+};
 
 impl UnusedField {
     pub(super) fn question(&self, sign: &str, others: &[&'static str]) -> OpenQuestion {
@@ -23,7 +26,7 @@ impl UnusedField {
 
     /// Adds the meaning `result` to the question about a field that may hold the answers of reads.
     pub(super) fn or_as_answer(&self, question: Option<OpenQuestion>) -> Option<OpenQuestion> {
-        if !self.may_answer_reads() || self.standing == Standing::OfJepsen || is_descriptive(&self.name) {
+        if !self.may_answer_reads() || self.standing == Standing::OfJepsen || self.is_descriptive() {
             return question;
         }
 
@@ -58,6 +61,12 @@ impl UnusedField {
         (is_of_answer && self.is_counter() && counts).then_some(name)
     }
 
+    pub(super) fn as_written_value(&self, functions: &Functions) -> Option<OpenQuestion> {
+        let is_in_put = |kind: &Kind| kind.set > 0 && StoreFunction::named(&kind.function) == Some(StoreFunction::Put);
+        let fits = functions.lack_written_values && self.kinds.iter().any(is_in_put) && !self.is_descriptive();
+        fits.then(|| self.question("the writes have no other value", &["value"]).at_stake(Stake::Open, Stake::Open))
+    }
+
     pub(super) fn as_outcome(&self) -> Option<OpenQuestion> {
         let contents = || self.contents.iter();
         let words = || contents().filter(|word| truth_of(word).is_none() && word.starts_with(char::is_alphabetic));
@@ -78,7 +87,7 @@ impl UnusedField {
         let is_few = (2..MOST_CONTENTS).contains(&self.contents.len());
 
         let varies_among_successes = BTreeSet::from_iter(successes()).len() > 1;
-        let is_label = varies_among_successes || is_descriptive(&self.name) || self.depends_on(|one| &one.key);
+        let is_label = varies_among_successes || self.is_descriptive() || self.depends_on(|one| &one.key);
 
         let fits = has_words || is_few && (has_codes || self.has_truths()) && !is_label;
         let question = self.question("it looks like an outcome", &["status", "success", "error"]);
@@ -98,7 +107,7 @@ impl UnusedField {
         };
         !self.may_be_outcome
             && saying(Answer::Ok).next().is_some()
-            && saying(Answer::Failed).any(|one| is_write(&one.function))
+            && saying(Answer::Failed).any(|one| is_write(&one.function) || one.function == "txn")
     }
 
     /// Where nothing states the outcome, a sentence that no successful read has may do so.
@@ -144,18 +153,41 @@ impl UnusedField {
         let mut successes = self.kinds.iter().filter(|kind| kind.event_type == EventType::Ok);
         let contradicts = match Answer::named(self.name.rsplit('.').next()?)? {
             Answer::Ok => self.varies() && successes.any(|kind| kind.set < kind.filled),
-            _ => successes.any(|kind| kind.set > 0),
+            // A `timeout` of 1 in all records is a limit.
+            _ => (self.varies() || !self.has_numbers()) && successes.any(|kind| kind.set > 0),
         };
         let question = self.question("it may say that an operation did not succeed", &[]);
         (contradicts && self.has_truths()).then(|| question.at_stake(Stake::Open, Stake::Open))
     }
 
-    /// Jepsen's events have their key in a fixed place, so another one is only worth a note.
-    pub(super) fn as_key_of_jepsen(&self) -> Option<OpenQuestion> {
-        let is_short = self.samples.len() < MOST_SAMPLES;
-        let question = self.as_key()?;
-        let for_valid = question.for_valid.min(if is_short { Stake::Noted } else { Stake::None });
-        Some(question.at_stake(for_valid, Stake::Noted))
+    /// The class of an SQLSTATE is its first two characters. Those from 03 on are errors (ISO 9075-2, section 24.1).
+    pub(super) fn as_sql_state(&self) -> Option<OpenQuestion> {
+        let is_state = |code: &str| code.len() == 5 && code.starts_with(|first: char| first.is_ascii_alphanumeric());
+        let is_error = |one: &&Sample| one.event_type == EventType::Ok && *one.content >= *"03";
+        let has_states = self.contents.len() < MOST_CONTENTS
+            && self.contents.iter().all(is_state)
+            && self.contents.iter().any(|code| code == "00000");
+        if !has_states {
+            return None;
+        }
+
+        let sign = format!("its `{}` may be the SQLSTATE of an error", self.samples.iter().find(is_error)?.content);
+        Some(self.question(&sign, &[]).at_stake(Stake::Open, Stake::Open))
+    }
+
+    /// Beside the operations of a lock, a constant number may be the permits, and a word of each client its mode.
+    pub(super) fn as_part_of_lock(&self, functions: &Functions) -> Option<OpenQuestion> {
+        if !functions.are_of_locks() || self.is_descriptive() || names_cost(&self.name) {
+            return None;
+        }
+
+        if self.varies() {
+            let question = self.question("it may be the mode of a lock", &self.names_as_key());
+            return (self.forms_groups() && self.contents.are_words())
+                .then(|| question.at_stake(Stake::None, Stake::Open));
+        }
+        let question = self.question("it may be the number of permits", &["arguments"]);
+        self.may_be_permits().then(|| question.at_stake(Stake::Tried, Stake::None))
     }
 
     /// JSON has a place for such a counter beside the value, but EDN has none.
@@ -187,27 +219,32 @@ impl UnusedField {
         });
 
         let distinct = BTreeSet::from_iter(self.samples.iter().map(|sample| &sample.content)).len();
-        let fits = self.may_be_time && grows && 2 * distinct > self.samples.len() + 1 && !is_descriptive(&self.name);
+        let fits = self.may_be_time && grows && 2 * distinct > self.samples.len() + 1 && !self.is_descriptive();
         let name = if self.samples.iter().any(|sample| sample.is_invocation()) { "time" } else { "end" };
         fits.then(|| self.question("it looks like a time", &[name]).at_stake(Stake::Tried, Stake::Noted))
     }
 
     pub(super) fn as_tag(&self) -> Option<OpenQuestion> {
-        let fits =
-            self.tags_writes() && !is_descriptive(&self.name) && !self.contents.are_words() && !self.is_derived();
+        let fits = self.tags_writes() && !self.is_descriptive() && !self.contents.are_words() && !self.is_derived();
         let question =
             self.question("reads repeat it from the writes of their key, as with an etag", &["etag", KEY_PART]);
         fits.then(|| question.at_stake(Stake::Open, Stake::Tried))
     }
 
+    /// The new names under which it would tell objects apart, if it can.
+    pub(super) fn names_as_key(&self) -> Vec<&'static str> {
+        self.as_key().map(|question| question.others).unwrap_or_default()
+    }
+
     pub(super) fn as_key(&self) -> Option<OpenQuestion> {
         let has_keys = self.samples.iter().any(|sample| !sample.key.is_empty());
         let has_truths = self.contents.iter().all(|content| content == "true" || content == "false");
-        let is_label = is_descriptive(&self.name) || has_truths;
+        let is_label = self.is_descriptive() || has_truths;
+        let is_short = self.samples.len() < MOST_SAMPLES;
         // A store that ignores a part of its keys looks like one with a random label. A short file can afford the trial.
         let for_valid = match (is_label, has_keys) {
             (false, false) => Stake::Tried,
-            (false, true) if self.forms_groups() && self.samples.len() < MOST_SAMPLES => Stake::Noted,
+            (false, true) if is_short && self.forms_groups() => Stake::Noted,
             _ => Stake::None,
         };
         let for_invalid = if is_label { Stake::Noted } else { Stake::Tried };

@@ -1,7 +1,8 @@
 //! Tells fields that may carry meaning from trace ids, levels and host names, by where they occur and what they hold.
 //!
-//! A name raises a doubt only if the model `store` or a function has it. Other names decide cases that have no structure
-//! to go by: a host with an old value looks exactly like a second bucket, and a count of retries like an exit code.
+//! A name raises a doubt only if the model `store`, a function or an outcome has it. Other names decide cases that have
+//! no structure to go by: a host with an old value looks exactly like a second bucket, and a count of retries like an
+//! exit code.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use super::contents::MOST_CONTENTS;
 use super::{Kind, MOST_FIELDS, Standing, Survey, UnusedField};
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::{RAW_CALL, Renaming, Target};
-use crate::words::{is_descriptive, is_no_answer, names_cost};
+use crate::words::{is_no_answer, names_cost};
 
 /// The functions of a history.
 #[derive(Debug, Default)]
@@ -21,12 +22,15 @@ pub(crate) struct Functions {
     pub succeeded: BTreeSet<String>,
     /// False if no function returns anything.
     pub have_answers: bool,
+    pub have_keys: bool,
+    /// True if there are puts, but none has a value.
+    pub lack_written_values: bool,
     /// The number of operations that succeeded.
     pub successes: u64,
 }
 
 impl Functions {
-    fn are_of_locks(&self) -> bool {
+    pub(super) fn are_of_locks(&self) -> bool {
         self.all.iter().all(|name| matches!(&**name, "acquire" | "release" | "lock" | "unlock"))
     }
 }
@@ -62,22 +66,22 @@ impl Survey {
                 _ if place == MOST_FIELDS => {
                     Some(field.open(&format!("it is one of more than {MOST_FIELDS}, which are too many to tell apart")))
                 }
+                sign if field.standing == Standing::OfJepsen => field.of_jepsen(sign, functions),
                 Some(sign) => Some(field.open(&sign)),
-                None if field.standing == Standing::OfJepsen => {
-                    field.as_named_outcome().or_else(|| field.as_key_of_jepsen())
-                }
                 None => field
                     .as_outcome()
+                    .or_else(|| field.as_sql_state())
                     .or_else(|| field.as_message())
                     .or_else(|| field.as_effect())
                     .or_else(|| field.as_named_outcome())
                     .or_else(|| field.as_error())
                     .or_else(|| field.as_counter_of_writes())
+                    .or_else(|| field.as_part_of_lock(functions))
                     .or_else(|| field.as_time())
                     .or_else(|| field.as_tag())
                     .or_else(|| field.as_key()),
             };
-            let question = field.or_as_counter(field.or_as_answer(question));
+            let question = field.as_written_value(functions).or(field.or_as_counter(field.or_as_answer(question)));
             questions.extend(question.map(|question| (field.at, question)));
         }
         questions.into_iter().for_each(|(at, question)| self.ask(at, question));
@@ -87,11 +91,11 @@ impl Survey {
 impl UnusedField {
     fn open(&self, sign: &str) -> OpenQuestion {
         // A failure that was only a timeout may have taken effect.
-        if is_descriptive(&self.name) && self.with_failures().is_some() && self.contents.iter().any(is_no_answer) {
+        if self.is_descriptive() && self.with_failures().is_some() && self.contents.iter().any(is_no_answer) {
             return self.question(sign, &["error"]).at_stake(Stake::Open, Stake::Tried);
         }
 
-        if is_descriptive(&self.name) && self.standing != Standing::OfJepsen && self.may_answer_reads() {
+        if self.is_descriptive() && self.may_answer_reads() {
             let for_invalid = if self.repeats_values() { Stake::Open } else { Stake::Tried };
             return self.question(sign, &["result"]).at_stake(Stake::Open, for_invalid);
         }
@@ -102,16 +106,11 @@ impl UnusedField {
         let is_remark = self.has_truths()
             && !self.has_numbers()
             && self.samples.iter().all(|one| one.is_of_get() && one.value != "0");
-        let for_invalid =
-            if may_explain && !is_remark && self.standing != Standing::OfJepsen && !is_descriptive(&self.name) {
-                Stake::Open
-            } else {
-                Stake::None
-            };
+        let for_invalid = if may_explain && !is_remark && !self.is_descriptive() { Stake::Open } else { Stake::None };
         let others = match self.with_failures().or_else(|| self.set_by_failures()) {
             Some(_) if self.has_truths() => vec!["unknown", "error"],
             Some(_) => vec!["error"],
-            None => self.as_key().map(|question| question.others).unwrap_or_default(),
+            None => self.names_as_key(),
         };
         self.question(sign, &others).at_stake(Stake::Open, for_invalid)
     }
@@ -176,7 +175,7 @@ impl UnusedField {
         let is_set_by = |outcome| self.kinds.iter().any(|kind| kind.event_type == outcome && kind.set > 0);
         let fits = is_set_by(EventType::Fail) && !is_set_by(EventType::Ok) && !is_set_by(EventType::Invoke);
         let has_successes = self.kinds.iter().any(|kind| kind.event_type == EventType::Ok && kind.filled > 0);
-        (fits && has_successes && !is_descriptive(&self.name) && !self.is_serial())
+        (fits && has_successes && !self.is_descriptive() && !self.is_serial())
             .then(|| "it is set only for operations that did not succeed".to_owned())
     }
 
@@ -187,7 +186,7 @@ impl UnusedField {
         let in_completions = set().any(|kind| kind.event_type != EventType::Invoke);
 
         let fits = renaming.target == Target::Raw && in_invocations != in_completions && self.varies();
-        (fits && !is_descriptive(&self.name)).then(|| "your model gets it only as a part of `value`".to_owned())
+        (fits && !self.is_descriptive()).then(|| "your model gets it only as a part of `value`".to_owned())
     }
 
     fn with_some_functions(&self, functions: &Functions) -> Option<String> {
@@ -236,11 +235,12 @@ impl UnusedField {
         (is_of_failures && !is_timeout).then(|| "it occurs only with operations that did not succeed".to_owned())
     }
 
-    /// In a request, even a constant number may be that of the permits.
+    /// In a request, even a constant number may be that of the permits. Words that only describe the client say no more
+    /// about the owner than the process does.
     fn may_qualify_lock(&self) -> bool {
-        let is_count = self.is_counter() && self.contents.iter().any(|content| !matches!(content, "0" | "1"));
-        self.varies() && (self.forms_groups() || self.contents.are_words())
-            || self.standing == Standing::InRequest && is_count
+        let is_of_client = !self.has_numbers() && self.standing != Standing::InRequest && self.is_of_client();
+        self.varies() && (self.forms_groups() || self.contents.are_words()) && !is_of_client && !names_cost(&self.name)
+            || self.standing == Standing::InRequest && self.may_be_permits()
     }
 
     fn as_argument(&self, functions: &Functions) -> Option<String> {
@@ -248,7 +248,8 @@ impl UnusedField {
             || self.has_truths()
             || (self.has_numbers() || self.contents.are_words()) && self.standing != Standing::InRequest;
         let sign = match self.standing {
-            _ if is_descriptive(&self.name) => return None,
+            _ if self.has_parameter_of_writes() => "only writes have some parameter in its query",
+            _ if self.is_descriptive() => return None,
             _ if !functions.have_answers && self.samples.first().is_some_and(|first| !first.is_invocation()) => {
                 "nothing else could make this history wrong"
             }

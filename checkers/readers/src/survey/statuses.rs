@@ -19,7 +19,8 @@ pub(crate) enum Flagged {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Statuses {
     first_zero: Option<usize>,
-    has_http: bool,
+    /// True if some status is a success of HTTP.
+    pub has_http: bool,
     /// The first lookup or delete that says false without an error, with its word.
     first_miss: Option<(usize, String)>,
     /// True if some record shows that the flag does not say whether something was found.

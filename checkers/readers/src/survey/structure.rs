@@ -6,7 +6,7 @@ use shakedown_history::EventType;
 use shakedown_history::internal::StoreFunction;
 
 use super::{MOST_SAMPLES, Sample, Standing, UnusedField, is_set};
-use crate::words::{is_descriptive, truth_of};
+use crate::words::{is_descriptive, names_route, truth_of};
 
 /// The share of its records in which a field must repeat something.
 const MOSTLY: f64 = 0.75;
@@ -20,12 +20,24 @@ impl Sample {
         self.event_type == EventType::Invoke
     }
 
+    /// The names in the query, if the content is a URL or a path.
+    fn parameters(&self) -> impl Iterator<Item = &str> {
+        let query = self.content.split_once('?').filter(|(path, _)| path.contains('/')).map_or("", |(_, query)| query);
+        query.split('&').filter_map(|parameter| Some(parameter.split_once('=')?.0))
+    }
+
     pub(super) fn is_of_get(&self) -> bool {
         StoreFunction::named(&self.function) == Some(StoreFunction::Get)
     }
 }
 
 impl UnusedField {
+    /// True if it has a usual name for what describes an operation. A request has no logger, so a `stream`, a `level`
+    /// or a `region` in it is an argument.
+    pub(super) fn is_descriptive(&self) -> bool {
+        if self.standing == Standing::InRequest { names_route(&self.name) } else { is_descriptive(&self.name) }
+    }
+
     /// True if it occurs in reads, and those seem to have no answer.
     pub(super) fn may_answer_reads(&self) -> bool {
         let mut reads = self.samples.iter().filter(|one| one.is_of_get() && one.event_type == EventType::Ok).peekable();
@@ -42,6 +54,10 @@ impl UnusedField {
 
     pub(super) fn is_counter(&self) -> bool {
         self.contents.iter().all(|content| content.parse::<u64>().is_ok())
+    }
+
+    pub(super) fn may_be_permits(&self) -> bool {
+        self.is_counter() && self.contents.iter().any(|content| !matches!(content, "0" | "1"))
     }
 
     pub(super) fn has_truths(&self) -> bool {
@@ -81,7 +97,11 @@ impl UnusedField {
 
     /// True if it only describes the key or the client, as a shard does.
     pub(super) fn is_derived(&self) -> bool {
-        self.decides(|one| Some((&one.key, &one.content))) || self.decides(|one| Some((&one.process, &one.content)))
+        self.decides(|one| Some((&one.key, &one.content))) || self.is_of_client()
+    }
+
+    pub(super) fn is_of_client(&self) -> bool {
+        self.decides(|one| Some((&one.process, &one.content)))
     }
 
     /// True if the values of a key have contents of their own, as they have etags. An exception may be a violation.
@@ -93,6 +113,11 @@ impl UnusedField {
         // A field that rarely changes agrees with most values by chance.
         let least = if by_key < MOSTLY && !self.changes_slowly() { MOSTLY } else { 1.0 };
         by_value >= least && by_content >= least && by_key < 1.0 && !self.is_derived()
+    }
+
+    /// True if most operations with the same value have the same content.
+    pub(super) fn stays_with_values(&self) -> bool {
+        self.agreement(|one| is_set(&one.value).then_some((&one.value, &one.content))) >= MOSTLY
     }
 
     /// True if most writes have a new content, and most reads of a value repeat an earlier one. Unlike
@@ -139,8 +164,15 @@ impl UnusedField {
     pub(super) fn is_flag_of_writes(&self) -> bool {
         self.has_truths()
             && !self.has_numbers()
-            && !is_descriptive(&self.name)
+            && !self.is_descriptive()
             && self.kinds.iter().filter(|kind| kind.set > 0).all(|kind| is_write(&kind.function))
+    }
+
+    /// True for a URL in which a write has a parameter that no read has: `/kv/x?cas=7`.
+    pub(super) fn has_parameter_of_writes(&self) -> bool {
+        let (writes, reads): (Vec<_>, Vec<_>) = self.samples.iter().partition(|one| is_write(&one.function));
+        let of_reads = BTreeSet::from_iter(reads.into_iter().flat_map(Sample::parameters));
+        writes.into_iter().flat_map(Sample::parameters).any(|name| !of_reads.contains(name))
     }
 
     /// True if it numbers the operations from 0.
@@ -171,7 +203,7 @@ impl UnusedField {
     pub(super) fn repeats(&self, other: &UnusedField) -> bool {
         let distinct = BTreeSet::from_iter(self.samples.iter().map(|sample| &sample.content)).len();
         let is_comparable = other.name != self.name && other.samples.len() == self.samples.len();
-        let is_label = self.has_numbers() || is_descriptive(&self.name) || 4 * distinct < self.samples.len();
+        let is_label = self.has_numbers() || self.is_descriptive() || 4 * distinct < self.samples.len();
         is_comparable && distinct >= 3 && !is_label && self.mostly_repeats(|nth| &other.samples[nth].content, false)
     }
 

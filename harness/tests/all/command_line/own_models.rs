@@ -136,3 +136,39 @@ fn a_broken_model_is_an_error_with_its_step() {
 fn a_model_that_hangs_is_ended() {
     assert_says(r#"*'"state":1'*) sleep 600;;"#, "01", 2, &["no answer for 10 s", r#""state":1"#]);
 }
+
+const FLIP: &str = r#"{"ClientId":0,"Input":"flip","Call":1,"Output":0,"Return":2}"#;
+
+#[test]
+fn a_partition_that_varies_is_a_contradiction() {
+    let varying =
+        model("").replace(r#"'"operation"'*) echo '{}'"#, r#"'"operation"'*) n=$((n + 1)); echo "{\"partition\":$n}""#);
+    let (status, said) = checked(&varying, FLIP, &[]);
+    assert!(status == Some(2) && said.contains("another partition"), "{said}");
+}
+
+#[test]
+fn a_limit_ends_the_questions_without_a_verdict() {
+    let slow = model(r#"*'"step"'*) sleep 1; echo step >&2; echo '{"states":[]}';;"#);
+    let concurrent = (0..20).map(|nth| FLIP.replace(":0,", &format!(":{nth},")));
+
+    let (status, said) = checked(&slow, &Vec::from_iter(concurrent).join("\n"), &["--max-seconds", "0.5"]);
+    assert!(status == Some(3) && said.contains("its time ran out") && said.matches("step\n").count() < 10, "{said}");
+}
+
+#[test]
+fn an_answer_is_not_hidden_from_the_model_in_silence() {
+    let (status, said) = checked(&showing(), &format!("{FLIP}\n{}", FLIP.replace(r#"0,"Return":2"#, "1")), &[]);
+    assert!(status == Some(2) && said.contains("--rename no-end=info"), "{said}");
+
+    let record = |field: &str| format!(r#"{{"client":0,"op":"log",{field},"start":1,"end":2}}"#);
+    let file = [record(r#""type":"info""#), record(r#""type":"warning""#).replace(r#""client":0"#, r#""client":1"#)];
+    let (status, said) = checked(&showing(), &file.join("\n"), &[]);
+    assert!(status == Some(2) && said.contains("--rename type=status"), "{said}");
+
+    let refusal = record(r#""error":"quota exceeded, retry after timeout""#);
+    let (_, said) = checked(&showing(), &refusal, &[]);
+    assert!(said.contains("was taken as no answer"), "{said}");
+    let (_, said) = checked(&showing(), &refusal, &["--rename", "quota exceeded=ok"]);
+    assert!(said.contains(r#""output":{"error":"quota"#), "{said}");
+}

@@ -3,8 +3,7 @@
 use serde_json::json;
 
 use super::verdicts;
-use super::written::{in_json, in_layouts, layouts, lines, operations};
-use crate::ci_campaigns::{output, text};
+use super::written::{in_json, in_layouts, layouts, lines, operations, said};
 
 fn flat(history: &str) -> String {
     let [_, flat, ..] = layouts(&operations(history, &mut str::to_owned));
@@ -17,13 +16,6 @@ fn events(operations: &[(&str, serde_json::Value, serde_json::Value)]) -> String
     let pairs =
         operations.iter().map(|(function, asked, got)| [event("invoke", function, asked), event("ok", function, got)]);
     lines(&Vec::from_iter(pairs.flatten()))
-}
-
-fn said(file: &str, options: &[&str]) -> String {
-    let folder = tempfile::tempdir().expect("files can be written");
-    std::fs::write(folder.path().join("log"), file).expect("files can be written");
-    let checked = output(folder.path(), &[&["check", "log"], options].concat());
-    [text(&checked.stdout), text(&checked.stderr)].join(" ").split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -81,7 +73,11 @@ fn the_owner_and_the_permits_of_a_lock_are_questions() {
     assert_eq!(in_layouts("acquire owner=ann >; release owner=bob >", &["--model", "owner-mutex"]), ["refused"; 4]);
 
     let semaphore = ["--model", "semaphore", "--initial", "3"];
-    assert_eq!(in_layouts("acquire permits=2 >; acquire permits=2 >", &semaphore)[0], "refused");
+    let twice = "acquire permits=2 >; acquire permits=2 >";
+    assert_eq!(in_layouts(twice, &semaphore), ["refused"; 4]);
+    assert_eq!(in_layouts(twice, &[&semaphore[..], &["--rename", "permits=arguments"]].concat()), ["invalid"; 4]);
+    assert!(said(&flat("acquire value=2 >; acquire value=3 >"), &semaphore).contains("value=arguments"));
+    assert_eq!(in_json("acquire ttl=30 >; release ttl=30 >", &["--model", "mutex"]), ["valid"; 2]);
 }
 
 #[test]
@@ -90,6 +86,12 @@ fn the_answer_of_a_transaction_repeats_its_request() {
     let whole = events(&[("txn", asked(), json!([["w", "x", 1], ["r", "y", 0], ["w", "y", 1]]))]);
     let shorter = events(&[("txn", asked(), json!([["w", "x", 1], ["r", "y", 0]]))]);
     assert_eq!(verdicts(&["--initial", "0"], &[&whole, &shorter]), ["valid", "refused"]);
+
+    let lost_in_recording = events(&[
+        ("txn", json!([["append", 1, 1], ["r", 2, null]]), json!([["r", 2, null]])),
+        ("txn", json!([["r", 1, null]]), json!([["r", 1, [1]]])),
+    ]);
+    assert!(said(&lost_in_recording, &[]).contains("does not repeat its steps"));
 }
 
 #[test]
@@ -98,7 +100,11 @@ fn a_transaction_of_the_type_ok_may_say_that_it_was_rolled_back() {
     let read = events(&[("txn", json!([["r", "x", null]]), json!([["r", "x", [1]]]))]);
     let with = |events: &str, field: String| events.replace(r#""type":"ok""#, &format!(r#""type":"ok",{field}"#));
 
-    for (name, first, second) in [("outcome", r#""rollback""#, r#""commit""#), ("committed", "false", "true")] {
+    for (name, first, second) in [
+        ("outcome", r#""rollback""#, r#""commit""#),
+        ("committed", "false", "true"),
+        ("sqlstate", r#""40P01""#, r#""00000""#),
+    ] {
         let file =
             |first| with(&written, format!(r#""{name}":{first}"#)) + &with(&read, format!(r#""{name}":{second}"#));
         assert_eq!(verdicts(&[], &[&file(first), &file(second)]), ["refused", "valid"], "{name}");
@@ -190,13 +196,26 @@ fn a_label_that_would_show_a_violation_as_a_part_of_the_key_is_named() {
 }
 
 #[test]
-fn a_revision_beside_the_value_is_a_question_in_edn() {
-    let put = |value, revision| {
-        let event = format!("{{:process 0 :f :put :key 1 :value {value} :type");
-        format!("{event} :invoke}}\n{event} :ok :revision {revision}}}\n")
-    };
-    let get = "{:process 0 :f :get :key 1 :type :invoke}\n{:process 0 :f :get :key 1 :value 2 :type :ok :revision 5}\n";
-    assert_eq!(verdicts(&[], &[&format!("{}{}{get}", put(1, 5), put(2, 6))]), ["refused"]);
+fn a_usual_name_in_a_request_is_an_argument_unless_it_names_the_route() {
+    let history =
+        |name| format!("put key=x {name}=a value=1 >; put key=y {name}=b value=2 >; get key=x {name}=b > result=1");
+    assert_eq!(in_layouts(&history("region"), &[])[..2], ["refused", "valid"]);
+    assert_eq!(in_layouts(&history("host"), &[]), ["valid"; 4]);
+}
+
+#[test]
+fn a_read_with_a_success_of_http_has_an_answer() {
+    let history = "put key=x value=a > status=200; get key=y > status=200; get key=x > result=a status=200";
+    assert_eq!(in_json(history, &[]), ["refused"; 2]);
+    assert_eq!(in_json(history, &["--rename", "no-answer=nil"]), ["valid"; 2]);
+}
+
+#[test]
+fn a_404_may_be_about_more_than_the_key() {
+    let history = |error| flat("put value=a >; get > error=ERROR; get > result=a").replace("ERROR", error);
+    let files = [&*history("404 Not Found"), &*history("404 page not found")];
+    assert_eq!(verdicts(&[], &files), ["invalid", "refused"]);
+    assert_eq!(verdicts(&["--rename", "404 page not found=fail"], &files[1..]), ["valid"]);
 }
 
 #[test]
@@ -221,4 +240,75 @@ fn the_end_of_a_long_store_counts_as_its_beginning_does() {
     ];
     let files = files.map(|last| flat(&format!("put key=x value=0 > previous=null; {usual}{last}")));
     assert_eq!(verdicts(&[], &files.each_ref().map(String::as_str)), ["valid", "invalid", "valid", "refused"]);
+}
+
+#[test]
+fn options_in_the_arguments_of_every_record_are_not_taken_for_ids() {
+    let puts = flat(r#"put args=["x","a","NX"] >; put args=["x","b","NX"] >"#);
+    assert!(said(&puts, &[]).contains("found 3 arguments of put"));
+}
+
+#[test]
+fn a_cas_in_sql_finds_no_row_if_its_condition_does_not_hold() {
+    let history = |old| format!("put value=1 >; cas value=[{old},2] > error=sql:no_rows; get > result=1");
+    assert_eq!(in_json(&history(3), &[]), ["valid"; 2]);
+    assert_eq!(in_json(&history(1), &[]), ["invalid"; 2]);
+}
+
+#[test]
+fn a_parameter_of_writes_in_a_url_is_a_question() {
+    let history = |query| flat(&format!("put value=a url=/kv/x?{query} >; get url=/kv/x?trace=2 > result=a"));
+    assert!(said(&history("cas=0"), &[]).contains("only writes have some parameter"));
+    assert!(said(&history("trace=1"), &[]).contains("log: valid"));
+}
+
+#[test]
+fn the_length_that_an_append_returns_is_not_taken_for_the_text() {
+    let history = "set key=x value=ab >; append key=x value=cd > result=4; get key=x > result=abcd";
+    assert!(said(&flat(history), &[]).contains("the result of append was ignored"));
+    assert_eq!(in_layouts(history, &["--rename", "append:result=ignored"]), ["valid"; 4]);
+}
+
+#[test]
+fn writes_without_a_value_may_have_it_in_an_unused_field() {
+    let file = flat("put key=x body=a > etag=e1; put key=x body=b if_match=e1 > etag=e2");
+    assert!(said(&file, &[]).contains("the writes have no other value"));
+    assert_eq!(verdicts(&["--rename", "body=value"], &[&file]), ["valid"]);
+}
+
+#[test]
+fn a_read_may_answer_with_an_outcome_or_a_wrapper() {
+    let word = flat("get > result=NotFound; put value=a >; get > result=a");
+    assert!(said(&word, &[]).contains("nobody writes it"));
+    assert_eq!(verdicts(&["--rename", "NotFound=not-found"], &[&word]), ["valid"]);
+    assert_eq!(verdicts(&["--rename", "NotFound=value"], &[&word]), ["invalid"]);
+
+    let wrapped = flat(r#"put value=7 >; get > result={"Ok":7}; get > result={"Err":"Timeout"}"#);
+    assert!(said(&wrapped, &[]).contains("nobody writes objects"));
+    assert_eq!(verdicts(&["--rename", "result.Ok=result"], &[&wrapped]), ["valid"]);
+}
+
+#[test]
+fn a_remove_without_an_element_is_not_that_of_a_set() {
+    let file = flat("add value=a >; remove > result=null");
+    assert!(said(&file, &[]).contains("a set needs an element"));
+    assert_eq!(verdicts(&["--rename", "add=enqueue,remove=dequeue"], &[&file]), ["invalid"]);
+}
+
+#[test]
+fn the_meaning_of_false_does_not_overrule_a_timeout() {
+    let history = "put-if-absent key=x value=a > ok=false error=timeout; get key=x > result=a ok=true";
+    assert_eq!(in_json(history, &["--rename", "false=fail"]), ["valid"; 2]);
+}
+
+#[test]
+fn a_confirmation_that_would_change_the_verdict_says_so() {
+    let history = "write key=x value=a > type=write_ok; cas key=x from=z to=b > type=error code=22; \
+                   read key=x > type=read_ok value=a";
+    let [nested, ..] = layouts(&operations(history, &mut str::to_owned));
+    let said = said(&nested, &[]);
+    assert!(
+        said.contains("As it was read: valid") && said.contains("a use for these names: it reads as invalid"),
+        "{said}"
+    );
 }

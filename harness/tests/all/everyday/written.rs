@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::verdicts;
+use crate::ci_campaigns::{output, text};
 
 type Fields = Map<String, Value>;
 
@@ -62,4 +63,12 @@ pub fn judged(files: &[String], is_wrong: fn(&str) -> bool) -> Vec<&str> {
     let files: Vec<&str> = files.iter().map(String::as_str).collect();
     let verdicts = verdicts(&[], &files);
     files.into_iter().zip(verdicts).filter(|(_, verdict)| is_wrong(verdict)).map(|(file, _)| file).collect()
+}
+
+/// All that `check` prints about a file, in one line.
+pub fn said(file: &str, options: &[&str]) -> String {
+    let folder = tempfile::tempdir().expect("files can be written");
+    std::fs::write(folder.path().join("log"), file).expect("files can be written");
+    let checked = output(folder.path(), &[&["check", "log"], options].concat());
+    [text(&checked.stdout), text(&checked.stderr)].join(" ").split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -11,18 +11,23 @@ pub(crate) fn about_steps(history: &History, renaming: &Renaming) -> Option<Open
         one.function_id() == function && one.outcome() == Outcome::Ok && one.argument_id() != one.result_id()
     });
 
-    let incomplete = changed.find(|one| match (history.item(one.argument_id()), history.item(one.result_id())) {
-        (Item::List(asked), Item::List(answered)) => !has_all(asked, answered),
-        _ => false,
-    })?;
-    let question = OpenQuestion::of_argument(incomplete, "its answer does not repeat each step of it");
-    (renaming.new_name(&question.subject) != Some(IGNORED)).then(|| question.at_stake(Stake::Open, Stake::None))
+    let (incomplete, step) =
+        changed.find_map(|one| match (history.item(one.argument_id()), history.item(one.result_id())) {
+            (Item::List(asked), Item::List(answered)) => Some((one, first_missing(asked, answered)?)),
+            _ => None,
+        })?;
+
+    // A write that the answer lacks may be the source of what others read.
+    let is_read = matches!(step, Item::List(parts) if matches!(parts.iter().next(), Some(Item::Text("r" | "read"))));
+    let for_invalid = if is_read { Stake::None } else { Stake::Open };
+    let question = OpenQuestion::of_argument(incomplete, "its answer does not repeat its steps in their order");
+    (renaming.new_name(&question.subject) != Some(IGNORED)).then(|| question.at_stake(Stake::Open, for_invalid))
 }
 
 /// The answer may have further steps between those of the request.
-fn has_all(asked: List<'_>, answered: List<'_>) -> bool {
+fn first_missing<'h>(asked: List<'h>, answered: List<'h>) -> Option<Item<'h>> {
     let mut answered = answered.iter();
-    asked.iter().all(|step| answered.any(|other| step == other || is_answered_by(step, other)))
+    asked.iter().find(|step| !answered.any(|other| *step == other || is_answered_by(*step, other)))
 }
 
 /// A request may leave a key or a value open as nil, and only a write knows its value.

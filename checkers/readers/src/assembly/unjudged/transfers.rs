@@ -3,6 +3,7 @@
 use shakedown_history::internal::is_zero;
 use shakedown_history::{History, Item, Operation, Outcome, Value};
 
+use crate::formats::column::Column;
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::renaming::Renaming;
 use crate::survey::Survey;
@@ -49,6 +50,7 @@ fn may_be_money(name: &str, content: &Value) -> bool {
     matches!(content, Value::Int(_) | Value::Decimal(_))
         && !is_zero(content)
         && !is_descriptive(name)
+        && !Column::of(name).is_some_and(Column::is_time)
         && !plain(name).ends_with("id")
 }
 

@@ -117,7 +117,8 @@ impl Catalogue {
                         || inner.iter().any(|named| named.cell.is_nested() && named.cell.fields().is_none())
                 }
                 _ if has_request || !has_result(function) => true,
-                _ => !roles().any(|role| role == Role::None) && (has_value || has_result_inside()),
+                _ if roles().any(|role| role == Role::None) => false,
+                _ => has_value || has_result_inside() || roles().any(|role| role == Role::Of(Column::Error)),
             };
             (field.role == Role::Of(Column::Result) && field.place == Place::Top && is_reply()).then_some(Place::Reply)
         });

@@ -13,11 +13,11 @@ use crate::formats::call_arguments::split;
 use crate::formats::column::{Column, has_result};
 use crate::formats::detail::{APPLIED, Detail, Details, EXISTED, IF_VALUE, RESULT, map_of, returns_data, truth_in};
 use crate::formats::ending::{Ending, doubt_refusal, may_have_condition};
-use crate::question::{IGNORED, NO_ANSWER, OpenQuestion, Stake};
+use crate::question::{IGNORED, NO_ANSWER, NO_END, OpenQuestion, Stake};
 use crate::records::outcome::is_error;
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Context, Standing, Survey, Texts};
-use crate::words::{Answer, mentions_absence, plain, says_ok};
+use crate::words::{Answer, mentions_absence, plain, says_ok, truth_of};
 
 pub(super) struct Operation {
     pub key: Option<Value>,
@@ -64,6 +64,9 @@ impl Operation {
             states_outcome: None,
         };
         reading.drop_padding();
+        if record.span.is_open() {
+            reading.doubt_answer_without_end(whole.as_ref().map(|whole| &whole.1));
+        }
 
         let operation = match whole.map(|whole| *whole) {
             Some((argument, result, outcome)) => {
@@ -116,6 +119,21 @@ impl Reading<'_> {
         self.renaming.target == Target::Store
     }
 
+    /// Without an end, the outcome is unknown and the answer is not judged. `output` is that for the user's own model.
+    fn doubt_answer_without_end(&mut self, output: Option<&Value>) {
+        let is_set = |role| self.peek(role).is_some_and(|part| !is_zero(&part.value));
+        let has_answer = match output {
+            Some(output) => self.renaming.target == Target::Raw && !is_zero(output),
+            None => has_result(&self.function.name) && is_set(Role::Of(Column::Result)),
+        };
+        let is_explained = [Role::Of(Column::Error), Role::Of(Column::Type), Role::Unknown].into_iter().any(is_set);
+
+        if self.record.has_input && has_answer && !is_explained && self.renaming.new_name(NO_END).is_none() {
+            let finding = "an output was ignored, because its operation has no time of return".to_owned();
+            self.ask(OpenQuestion::new(finding, NO_END, "info", &[]).at_stake(Stake::Open, Stake::None));
+        }
+    }
+
     /// A `false` or a 0 that could be an answer is listed.
     fn drop_padding(&mut self) {
         self.parts.retain(|part| {
@@ -147,6 +165,22 @@ impl Reading<'_> {
                     self.survey.ask(line, question.at_stake(Stake::Tried, Stake::Tried));
                 }
                 (_, _, false) | (Role::Of(Column::Result), Value::Bool(false), _) => return true,
+                (Role::Detail(EXISTED), Value::Bool(false), _)
+                    if self.function.of_store == Some(StoreFunction::Delete) =>
+                {
+                    let finding = format!("`{}` was taken as padding, because it is never true", subject());
+                    let question = OpenQuestion::new(finding, &subject(), IGNORED, &[EXISTED.name()]);
+                    self.survey.ask(line, question.at_stake(Stake::Noted, Stake::None));
+                    self.survey.dismiss(&subject(), line);
+                }
+                // ZooKeeper gives a new key the version 0.
+                (Role::Detail(Detail::Answer("version")), Value::Int(0), _)
+                    if self.function.of_store == Some(StoreFunction::PutIfAbsent) =>
+                {
+                    let finding = format!("`{}` was ignored, because it is always 0", subject());
+                    self.survey.ask(line, OpenQuestion::new(finding, &subject(), IGNORED, &["version"]));
+                    self.survey.dismiss(&subject(), line);
+                }
                 (Role::Detail(Detail::Answer("version")), Value::Int(0), _) if field.place == Place::Top => {
                     let finding = format!("`{}` was ignored, because it is always 0", subject());
                     self.survey.ask(
@@ -264,9 +298,9 @@ impl Reading<'_> {
         let has_value =
             value.is_some_and(|part| part.value != Value::Nil || self.peek(Role::Of(Column::Type)).is_none());
         let is_word = || word.starts_with(char::is_alphabetic) || word.contains(' ');
-        if (has_value || is_write)
-            && (self.renaming.outcome(word).is_some() || is_word() && Answer::named(word).is_some())
-        {
+        let is_renamed = self.renaming.outcome(word).is_some();
+        let is_outcome = is_renamed || is_word() && Answer::named(word).is_some();
+        if is_outcome && (has_value || is_write || is_renamed && is_word() && truth_of(word).is_none()) {
             if is_write {
                 let is_echo = self.peek(Role::Of(Column::Value)).is_some_and(|part| part.value == self.parts[at].value);
                 self.survey.results.add_outcome(&self.function.name, word, is_echo, self.record.line as usize);
@@ -274,6 +308,8 @@ impl Reading<'_> {
                 self.survey.results.add_outcome_of_read(&self.function.name, word, self.record.line as usize);
             }
             self.parts[at].role = Role::Of(Column::Type);
+        } else if is_outcome && self.is(StoreFunction::Get) && self.renaming.new_name(word).is_none() {
+            self.survey.results.add_value_of_read(&self.function.name, word, self.record.line as usize);
         }
     }
 
@@ -293,7 +329,8 @@ impl Reading<'_> {
                 !self.record.has_input || self.field(part).rank == 0 && self.field(part).place == Place::Top
             };
             let takes_keys = self.function.of_store.is_some_and(|function| !function.has_one_key());
-            if result.as_ref().is_none_or(|result| *result == Value::Nil && !takes_keys)
+            let is_padded = self.padding.has_answers_in_result(self.record.function);
+            if result.as_ref().is_none_or(|result| *result == Value::Nil && !takes_keys && !is_padded)
                 && self.peek(Role::Of(Column::Value)).is_some_and(is_beside)
             {
                 result = self.take(Role::Of(Column::Value));
@@ -441,7 +478,8 @@ impl Reading<'_> {
         self.details.add_outcome(answer, function);
         self.take_details(answer);
         let argument = self.details.argument(value);
-        (argument.clone(), self.details.answer(None).unwrap_or(argument), answer)
+        // An answer without parts, because the argument in its place would count as a result.
+        (argument, self.details.answer(None).unwrap_or_else(|| map_of(Vec::new())), answer)
     }
 
     fn written(&mut self, listed: Option<Value>) -> Value {

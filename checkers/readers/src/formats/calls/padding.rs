@@ -9,10 +9,12 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use shakedown_history::Value;
 use shakedown_history::internal::{StoreFunction, is_zero};
 
-use super::record::{Parser, Record};
+use super::record::{Parser, Part, Record};
 use super::role::{Place, Role};
 use crate::formats::column::{Column, has_result};
 use crate::formats::detail::{APPLIED, Detail, EXISTED};
+
+const VERSION: Role = Role::Detail(Detail::Answer("version"));
 
 /// How a field occurs in the records of one function.
 #[derive(Clone, Copy)]
@@ -31,6 +33,8 @@ pub(super) struct Padding {
     doubtful: FxHashSet<(u32, usize)>,
     /// The fields that the records of several functions have, and whether any sets them.
     shared: FxHashMap<u32, bool>,
+    /// The functions that set a result, but never a value.
+    with_only_results: FxHashSet<usize>,
 }
 
 impl Padding {
@@ -50,7 +54,13 @@ impl Padding {
             is_get && one.is_ever_set && matches!(one.role, Role::Of(Column::Value | Column::Result))
         });
 
-        let mut padding = Padding::default();
+        let setting = |column| -> FxHashSet<usize> {
+            let set = uses.iter().flat_map(FxHashMap::values).filter(|one| one.is_ever_set);
+            set.filter(|one| one.role == Role::Of(column)).map(|one| one.function).collect()
+        };
+        let with_only_results = &setting(Column::Result) - &setting(Column::Value);
+
+        let mut padding = Padding { with_only_results, ..Padding::default() };
         for (field, uses) in (0..).zip(&uses).filter(|(_, uses)| uses.len() > 1 && uses.len() == parser.functions.len())
         {
             let functions = |wanted: fn(&Use) -> bool| {
@@ -73,6 +83,9 @@ impl Padding {
                     || one.role == Role::Of(Column::Result) && is_named("result");
                 match one.role {
                     _ if is_explained => {}
+                    VERSION
+                        if shared.setters.contains(&Some(StoreFunction::Get))
+                            && begins_at_zero(records, parser, one) => {}
                     // Where other functions leave the cell empty, a 0 is an answer.
                     Role::Of(Column::Result)
                         if !one.is_always_nil
@@ -99,6 +112,10 @@ impl Padding {
         self.doubtful.contains(&(field, function))
     }
 
+    pub fn has_answers_in_result(&self, function: usize) -> bool {
+        self.with_only_results.contains(&function)
+    }
+
     pub fn is_shared(&self, field: u32) -> bool {
         self.shared.contains_key(&field)
     }
@@ -120,6 +137,19 @@ struct Shared {
     reads_values: bool,
     /// True if some function has a use for it.
     has_meaning: bool,
+}
+
+/// True for the version of a created key, if reads show values with the version 0, as in ZooKeeper.
+fn begins_at_zero(records: &[Record], parser: &Parser, version: &Use) -> bool {
+    let is_of = |function: usize, wanted| parser.functions[function].of_store == Some(wanted);
+    let shows_zero = |read: &Record| {
+        let has_value =
+            |part: &Part| matches!(part.role, Role::Of(Column::Value | Column::Result)) && !is_zero(&part.value);
+        read.parts.iter().any(|part| part.role == VERSION && part.value == Value::Int(0))
+            && read.parts.iter().any(has_value)
+    };
+    is_of(version.function, StoreFunction::PutIfAbsent)
+        && records.iter().any(|record| is_of(record.function, StoreFunction::Get) && shows_zero(record))
 }
 
 fn is_conditional(function: Option<StoreFunction>) -> bool {

@@ -11,14 +11,14 @@ use super::{times, tools};
 use crate::formats::call_arguments;
 use crate::formats::column::{Column, is_function};
 use crate::formats::detail::map_of;
-use crate::formats::ending::EXPECTED;
+use crate::formats::ending::{EXPECTED, telling_part};
 use crate::problem::{Problem, quoted};
 use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::records::outcome::is_error;
 use crate::records::{Cell, Moment, Times};
 use crate::renaming::{RAW_CALL, Renaming, Target};
 use crate::survey::Survey;
-use crate::words::{Answer, is_no_answer, truth_of};
+use crate::words::{Answer, is_no_answer, is_only_no_answer, truth_of};
 
 /// Porcupine needs a time of return, so its users give a pending operation the greatest.
 const NO_RETURN: &str = "9223372036854775807";
@@ -73,7 +73,7 @@ impl Parser {
     /// `span` is given for formats without timestamps.
     pub fn record(&mut self, leaves: &mut Vec<Leaf<'_>>, span: Option<Span>, line: u32) -> Result<Record, Problem> {
         let has_input = leaves.iter().any(|leaf| self.catalogue.is_input(leaf));
-        let (function, whole) = match self.whole(leaves)? {
+        let (function, whole) = match self.whole(leaves, line)? {
             Some((name, whole)) => {
                 self.catalogue.open_request(leaves, &self.renaming);
                 (self.function_named(name, name.to_owned()), Some(Box::new(whole)))
@@ -81,6 +81,10 @@ impl Parser {
             None => (self.open(leaves)?, None),
         };
 
+        if has_input {
+            // Porcupine's operations have this field even if nobody uses it.
+            leaves.retain(|leaf| self.catalogue.fields[leaf.field].path != "Metadata" || !leaf.cell.is_empty());
+        }
         if has_input && whole.as_ref().is_none_or(|whole| whole.1 == Value::Nil) {
             leaves.retain(|leaf| leaf.role != Role::Of(Column::End) || leaf.cell.text() != NO_RETURN);
         }
@@ -140,7 +144,7 @@ impl Parser {
     }
 
     /// Takes the leaves that are not taken apart: for the user's own model, of etcd and of Chronos.
-    fn whole(&mut self, leaves: &mut Vec<Leaf<'_>>) -> Result<Option<(&'static str, WholeCall)>, Problem> {
+    fn whole(&mut self, leaves: &mut Vec<Leaf<'_>>, line: u32) -> Result<Option<(&'static str, WholeCall)>, Problem> {
         let has = |role| leaves.iter().any(|leaf| leaf.role == role);
         let input =
             leaves.iter().find(|leaf| self.catalogue.is_input(leaf)).filter(|_| !has(Role::Of(Column::Function)));
@@ -156,7 +160,7 @@ impl Parser {
             }));
         }
         if is_raw {
-            return self.raw(leaves).map(|whole| Some((RAW_CALL, whole)));
+            return self.raw(leaves, line).map(|whole| Some((RAW_CALL, whole)));
         }
         if [Role::Snapshot, Role::Commit, Role::Steps].into_iter().all(has) {
             let steps = tools::of_chronos(&self.take_value(leaves, Role::Steps)?)?;
@@ -168,7 +172,7 @@ impl Parser {
     }
 
     /// A flat record is both the input and the output. The model judges every outcome but a timeout and `fail`.
-    fn raw(&self, leaves: &mut Vec<Leaf<'_>>) -> Result<WholeCall, Problem> {
+    fn raw(&mut self, leaves: &mut Vec<Leaf<'_>>, line: u32) -> Result<WholeCall, Problem> {
         let [status, error] = [Column::Type, Column::Error]
             .map(|column| self.filled(leaves, Role::Of(column)).map(|leaf| leaf.cell.text().into_owned()));
         let status = status.as_deref().map(|word| self.renaming.of(word));
@@ -179,6 +183,16 @@ impl Parser {
             words if words.into_iter().flatten().any(is_no_answer) => EventType::Info,
             _ => EventType::Ok,
         };
+        match (outcome, error) {
+            (EventType::Info, Some(error)) if is_no_answer(error) && !is_only_no_answer(error) => {
+                let finding =
+                    format!("the error `{error:.80}` was taken as no answer, but it may be one for your model");
+                let question = OpenQuestion::new(finding, telling_part(error), "info", &["ok"]);
+                self.survey.ask(line as usize, question.at_stake(Stake::Open, Stake::None));
+            }
+            (EventType::Info, None) => self.doubt_type(leaves, line),
+            _ => {}
+        }
 
         let client = self.catalogue.best(leaves, Role::Of(Column::Process));
         let ours: Vec<usize> =
@@ -190,6 +204,21 @@ impl Parser {
         }
         let record = map_of(fields);
         Ok((record.clone(), record, outcome))
+    }
+
+    /// A field such as `type` may belong to the user's model. Unless the user confirms it, it must not hide an answer.
+    fn doubt_type(&mut self, leaves: &[Leaf<'_>], line: u32) {
+        let Some(leaf) = self.filled(leaves, Role::Of(Column::Type)) else { return };
+        let field = &self.catalogue.fields[leaf.field];
+        if !names_outcome(&field.name) && self.filled(leaves, Role::Of(Column::End)).is_some() {
+            let finding = format!(
+                "`{}` was taken as the outcome, so your model gets no answer where it is `{:.40}`",
+                field.path,
+                leaf.cell.text()
+            );
+            let question = OpenQuestion::new(finding, &field.path, "status", &[]);
+            self.survey.ask(line as usize, question.at_stake(Stake::Open, Stake::None));
+        }
     }
 
     /// Opens the request and the reply, and gives each leaf its role. Returns the function.
@@ -305,9 +334,11 @@ impl Parser {
 
         for leaf in leaves.iter_mut().filter(|leaf| is_status(leaf) && answer(leaf).is_none()) {
             let field = &self.catalogue.fields[leaf.field];
-            let is_certain = ["status", "outcome"].iter().any(|name| field.name.eq_ignore_ascii_case(name));
+            let is_certain = names_outcome(&field.name);
             if is_certain || stated.is_none() && !is_nested {
-                return Err(format!("found `{}` in `{}`: expected {EXPECTED}", leaf.cell.text(), field.path).into());
+                let problem =
+                    Problem::from(format!("found `{}` in `{}`: expected {EXPECTED}", leaf.cell.text(), field.path));
+                return Err(if is_certain { problem } else { problem.or_rename([(&field.path, IGNORED)]) });
             }
             leaf.role = Role::None;
         }
@@ -351,6 +382,11 @@ impl Parser {
             problem.or_rename([(&self.catalogue.fields[leaf.field].path, new)])
         })
     }
+}
+
+/// False for `type`, `event` and `phase`, which have other uses.
+fn names_outcome(name: &str) -> bool {
+    ["status", "outcome"].iter().any(|known| name.eq_ignore_ascii_case(known))
 }
 
 fn part(leaf: &Leaf<'_>) -> Result<Part, String> {

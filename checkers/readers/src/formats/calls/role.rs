@@ -99,3 +99,8 @@ impl Role {
         }
     }
 }
+
+/// True if a field at the top of a record has no use but that of an id.
+pub(crate) fn may_be_id(name: &str) -> bool {
+    matches!(Role::of(name, Place::Top), Role::None | Role::Id | Role::Of(Column::Process))
+}

@@ -14,9 +14,9 @@ use crate::edn::number::number;
 use crate::edn::token::{Bracket, Token};
 use crate::edn::value::{Depth, Forms, unescape};
 use crate::problem::Problem;
-use crate::question::{IGNORED, OpenQuestion, Stake};
+use crate::question::{IGNORED, KEY_PART, OpenQuestion, Stake};
 use crate::records::moment;
-use crate::survey::{Context, Standing};
+use crate::survey::{Context, Standing, Texts};
 use crate::words::Answer;
 
 /// The fields of an event.
@@ -28,6 +28,7 @@ enum Field {
     Type,
     F,
     Key,
+    KeyPart,
     Value,
     Error,
     Final,
@@ -36,6 +37,14 @@ enum Field {
 }
 
 impl Field {
+    /// The user may give it any name that JSON has for it.
+    fn renamed(new: &str) -> Option<Field> {
+        match new {
+            "arguments" => Some(Field::Value),
+            _ => Field::named(Column::named(new).map_or(new, |column| column.name())),
+        }
+    }
+
     fn named(name: &str) -> Option<Field> {
         Some(match name {
             "index" => Field::Index,
@@ -44,6 +53,7 @@ impl Field {
             "type" => Field::Type,
             "f" => Field::F,
             "key" => Field::Key,
+            KEY_PART => Field::KeyPart,
             "value" => Field::Value,
             "error" => Field::Error,
             "node" => Field::Node,
@@ -62,12 +72,13 @@ fn account(unused: &[(&str, &str)], event: &BatchedEvent, batch: &mut Batch) {
         at: event.at as usize,
         function: batch.renaming.of(batch.names.get(event.function)),
         event_type: event.event_type,
-        texts: &Default::default,
+        texts: &|| texts_of(event, &batch.lists, &batch.names),
         states_outcome: true,
         lacks_time: false,
     };
 
-    for (name, content) in unused {
+    for (name, written) in unused {
+        let content = if *written == "nil" { "" } else { written.trim_start_matches(':').trim_matches('"') };
         let standing = match batch.renaming.of(name) {
             new if new == "ignored" || !is_of_operation => Standing::Dismissed,
             new if (new == "result" || Detail::named(new).is_some())
@@ -75,7 +86,7 @@ fn account(unused: &[(&str, &str)], event: &BatchedEvent, batch: &mut Batch) {
             {
                 Standing::Beside
             }
-            _ if content.starts_with(['{', '[', '(', '#']) => Standing::Dismissed,
+            _ if written.starts_with(['{', '[', '(', '#']) => Standing::Dismissed,
             _ => Standing::OfJepsen,
         };
         if standing == Standing::OfJepsen && changes_write(name, content, &context) {
@@ -84,14 +95,52 @@ fn account(unused: &[(&str, &str)], event: &BatchedEvent, batch: &mut Batch) {
             let question = OpenQuestion::new(finding, name, IGNORED, &[]);
             batch.survey.ask(context.at, question.at_stake(Stake::Open, Stake::Open));
         }
-        batch.survey.add(name, standing, if *content == "nil" { "" } else { content }, &context);
+        batch.survey.add(name, standing, content, &context);
     }
+}
+
+/// A read that failed with `:error :not-found` has seen a missing key. Jepsen does not judge it, so only the user can
+/// make it count.
+fn account_for_absence(event: &mut BatchedEvent, batch: &mut Batch) {
+    let (EventType::Fail, Some(Value::Text(error))) = (event.event_type, event.error.as_deref()) else { return };
+    let function = batch.renaming.of(batch.names.get(event.function));
+    if StoreFunction::named(function) != Some(StoreFunction::Get) {
+        return;
+    }
+
+    match batch.renaming.error(error).map(Answer::named) {
+        Some(Some(Answer::NotFound)) => {
+            event.event_type = EventType::Ok;
+            event.error = None;
+        }
+        None if Answer::named(error) == Some(Answer::NotFound) => {
+            let finding =
+                format!("a {function} that failed with `{error:.80}` was not judged, but it may have found no key");
+            let question = OpenQuestion::new(finding, error, "fail", &["not-found"]);
+            batch.survey.ask(event.at as usize, question.at_stake(Stake::Tried, Stake::None));
+        }
+        _ => {}
+    }
+}
+
+fn texts_of(event: &BatchedEvent, lists: &Lists, names: &Names) -> Texts {
+    let text = |value| match lists.item(value).to_value() {
+        Value::Nil => String::new(),
+        Value::Text(text) => text.to_string(),
+        other => other.to_string(),
+    };
+    let process = match event.process {
+        ParsedProcess::Client(number) => number.to_string(),
+        ParsedProcess::Named(name) => names.get(name).to_owned(),
+        ParsedProcess::Missing => String::new(),
+    };
+    Texts { process, key: event.key.map(text).unwrap_or_default(), value: text(event.value) }
 }
 
 /// True for the amount of an increment, and for a failure beside `:ok`.
 fn changes_write(name: &str, content: &str, event: &Context<'_>) -> bool {
     let fails = || {
-        let answer = Answer::named(content.trim_matches([':', '"']));
+        let answer = Answer::named(content);
         event.event_type == EventType::Ok && matches!(answer, Some(Answer::Failed | Answer::NotApplied))
     };
     match name.trim_end_matches('?') {
@@ -138,13 +187,12 @@ impl<'a> Forms<'a> {
         let (mut function, mut key, mut value, mut error) = (None, None, None, None);
         let (mut tuple, mut in_seconds, mut is_final, mut rebalances) = (None, false, false, None);
         let (mut node, mut known) = (None, 0_u16);
+        let mut key_parts = Vec::new();
         let mut unused = Vec::new();
         while let Some((key_at, name)) = self.item(Bracket::Curly, depth)? {
             let field = match name {
                 Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => {
-                    let renamed =
-                        renaming.new_name(name).map(|new| Column::named(new).map_or(new, |column| column.name()));
-                    Field::named(renamed.unwrap_or(name))
+                    renaming.new_name(name).map_or_else(|| Field::named(name), Field::renamed)
                 }
                 _ => {
                     self.skip(key_at, name, depth)?;
@@ -159,9 +207,15 @@ impl<'a> Forms<'a> {
                 }
                 continue;
             };
-            if known & (1 << field as u8) != 0 {
+            // After `--rename by=value`, an event has that field beside `:value nil`.
+            if field == Field::Value && token == Token::Nil && !renaming.is_empty() {
+                continue;
+            }
+            if known & (1 << field as u8) != 0 && field != Field::KeyPart {
                 let name = self.tokens.text(key_at, at).trim_end();
-                return Err(Problem::new(key_at, format_args!("found {name} twice in an event: expected it once")));
+                let problem =
+                    if renaming.is_empty() { "twice" } else { "beside a field with the same name or meaning" };
+                return Err(Problem::new(key_at, format_args!("found {name} {problem} in an event: expected it once")));
             }
             known |= 1 << field as u8;
             match field {
@@ -185,6 +239,9 @@ impl<'a> Forms<'a> {
                     }
                 },
                 Field::Key => key = Some(self.value(at, token, depth)?),
+                Field::KeyPart => {
+                    key_parts.push((self.tokens.text(key_at, at).trim_end(), self.value(at, token, depth)?))
+                }
                 Field::Value => {
                     tuple = matches!(token, Token::Tag(tag) if TUPLES.contains(&tag)).then_some(at);
                     value = Some(self.batched(at, token, depth, lists)?);
@@ -212,9 +269,10 @@ impl<'a> Forms<'a> {
             let tuple_value = tuple_value.to_value();
             (key, value) = (Some(tuple_key.to_value()), lists.take(tuple_value));
         }
+        let key = with_parts(key, key_parts).map_err(|problem| Problem::new(begin, problem))?;
         let missing =
             |name| Problem::new(begin, format_args!("found no {name}: expected a map with :process, :type and :f"));
-        let event = BatchedEvent {
+        let mut event = BatchedEvent {
             at: begin as u32,
             index,
             time,
@@ -230,6 +288,7 @@ impl<'a> Forms<'a> {
             is_final,
             node,
         };
+        account_for_absence(&mut event, batch);
         account(&unused, &event, batch);
         Ok(event)
     }
@@ -271,6 +330,16 @@ impl<'a> Forms<'a> {
             }
             _ => token.kind().to_owned(),
         }
+    }
+}
+
+/// Extends a key by the fields that were renamed to `key-part`. Maps have no order, so their names decide.
+fn with_parts(key: Option<Value>, mut parts: Vec<(&str, Value)>) -> Result<Option<Value>, String> {
+    parts.sort_by_key(|(name, _)| *name);
+    match (key, parts.first()) {
+        // The key may stand in a pair, which only the whole history shows.
+        (None, Some((name, _))) => Err(format!("found {name} as a part of the key: expected :key beside it")),
+        (key, _) => Ok(key.map(|key| parts.into_iter().fold(key, |key, (_, part)| Value::pair(part, key)))),
     }
 }
 

@@ -53,6 +53,7 @@ impl Check<'_> {
         let refused =
             if self.request.is_strict { doubts::unused(result.reading.account.as_ref(), reader) } else { Vec::new() };
         if settlement.is_open() && !reader.skips_unreadable {
+            settlement.try_confirmation(result.status(), &trial);
             return Err(settlement.error(self.file, &result.in_a_sentence(), &refused));
         }
         if self.request.is_strict {

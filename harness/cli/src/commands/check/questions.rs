@@ -23,6 +23,8 @@ pub(super) struct Settlement<'q> {
     /// The questions on which the verdict depends, each with a sentence.
     open: Vec<(&'q OpenQuestion, String)>,
     pub notes: Vec<String>,
+    /// The status with the confirmation, if that differs.
+    confirmed: Option<Status>,
 }
 
 impl<'q> Settlement<'q> {
@@ -31,10 +33,16 @@ impl<'q> Settlement<'q> {
         let mut settlement = Settlement::default();
         settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));
 
+        if !matches!(status, Status::Held | Status::Broken) {
+            // Such a field may hold what was missing for a verdict.
+            let unused = questions.iter().filter(|one| one.for_valid == Stake::Open && one.for_invalid < Stake::Open);
+            settlement.notes.extend(unused.map(with_choices));
+        }
+
         let Some(trial) = trial else {
             for question in with_stake(Stake::Tried) {
                 let sentence = format!("{}; only a file or a short pipe can be judged twice", with_choices(question));
-                if status == Status::Held && is_about_answer(question) {
+                if status == Status::Held && question.is_about_answer() {
                     settlement.open.push((question, sentence));
                 } else {
                     settlement.notes.push(sentence);
@@ -79,8 +87,24 @@ impl<'q> Settlement<'q> {
             }
         }
 
-        settlement.notes.extend(with_stake(Stake::Noted).take(MOST_NOTED).filter_map(change));
+        for (nth, question) in with_stake(Stake::Noted).enumerate() {
+            let changed = if nth < MOST_NOTED { change(question) } else { None };
+            // A field that would rule out a pass is always named with a violation.
+            let named = (question.for_valid == Stake::Open).then(|| question.finding.clone());
+            settlement.notes.extend(changed.or(named));
+        }
         settlement
+    }
+
+    /// Warns if the names that confirm the reading would change it: a field may be unused only in some records.
+    pub fn try_confirmation(&mut self, status: Status, trial: Trial<'_>) {
+        if matches!(status, Status::Held | Status::Broken) {
+            self.confirmed = trial(&self.confirmation()).filter(|other| *other != status);
+        }
+    }
+
+    fn confirmation(&self) -> Vec<(String, String)> {
+        self.open.iter().map(|(question, _)| pair(question, question.assumed)).collect()
     }
 
     pub fn is_open(&self) -> bool {
@@ -97,7 +121,7 @@ impl<'q> Settlement<'q> {
     /// One message with all open questions. `outcome` says what the file gave as it was read, and `refused` has
     /// the fields that `--strict` refuses.
     pub fn error(&self, file: &Path, outcome: &str, refused: &Names) -> CliError {
-        let mut confirmation: Vec<_> = self.open.iter().map(|(question, _)| pair(question, question.assumed)).collect();
+        let mut confirmation = self.confirmation();
 
         let mut lines =
             vec![format!("{}: the verdict depends on {}", file.display(), plural(self.open.len(), "open question"))];
@@ -110,7 +134,11 @@ impl<'q> Settlement<'q> {
         }
         lines
             .push(format!("As it was read: {}", visible(outcome.trim_start_matches(&format!("{}: ", file.display())))));
-        lines.push(format!("If it was read correctly: {}", visible(&option(&confirmation))));
+        let option = visible(&option(&confirmation));
+        lines.push(match self.confirmed {
+            Some(other) => format!("Some records had a use for these names: it reads as {} with {option}", word(other)),
+            None => format!("If it was read correctly: {option}"),
+        });
         lines.push(
             "Otherwise give other names, such as key, value, result, status, error, if_value or previous".to_owned(),
         );
@@ -127,11 +155,6 @@ fn stake(question: &OpenQuestion, status: Status) -> Stake {
         _ if question.for_invalid == Stake::Open => Stake::Open,
         _ => Stake::None,
     }
-}
-
-/// False for a field that was ignored, such as the name of a host.
-fn is_about_answer(question: &OpenQuestion) -> bool {
-    question.assumed != "ignored" || question.is_about_result()
 }
 
 fn pair(question: &OpenQuestion, new: &str) -> (String, String) {

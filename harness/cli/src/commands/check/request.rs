@@ -140,7 +140,7 @@ impl CheckRequest {
 
     /// The same request under the model `store`, if a history needs that.
     pub fn for_store(&self, history: &History, account: &Account) -> Option<CheckRequest> {
-        stores::is_needed(history, account, self.subject, self.consistency, self.initial.is_some()).then(|| {
+        stores::is_needed(history, account, self.subject, self.consistency, self.initial.as_ref()).then(|| {
             let namesakes = account.beyond_plain().namesakes.iter().map(|field| (field.clone(), "ignored".to_owned()));
             CheckRequest {
                 subject: Some(SubjectSpec::Objects(ModelSpec::store())),

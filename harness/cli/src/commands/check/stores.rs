@@ -20,7 +20,7 @@ pub(super) fn is_needed(
     account: &Account,
     asked: Option<SubjectSpec>,
     consistency: Option<Consistency>,
-    has_initial: bool,
+    initial: Option<&Value>,
 ) -> bool {
     use StoreFunction::{Append, Cas, Decrement, Delete, Get, Increment, Put};
     let linearizable = Consistency::Level(Level::Linearizable);
@@ -36,9 +36,14 @@ pub(super) fn is_needed(
     let needs_empty_text = || {
         !is_of_string_kv
             && reads_empty_text(history)
-            && (!are_strings || !has_initial && has_only_text_for_nil(history))
+            && (!are_strings || initial.is_none() && has_only_text_for_nil(history))
     };
-    let fits_no_other = asked.is_none() && (!are_plain || needs_empty_text());
+    let has = |function| functions.contains(&function);
+    let appends_under_other_names = has(Append) && has(Put) && !is_of_string_kv;
+    // A register returns to nil when it is deleted, and a key of a store to its initial value.
+    let deletes_to_initial = || has(Delete) && initial.is_some_and(|initial| stands_for_nil(initial, history));
+    let fits_no_other =
+        asked.is_none() && (!are_plain || appends_under_other_names || deletes_to_initial() || needs_empty_text());
     if !(has_more || fits_no_other) || consistency.is_some_and(|asked| asked != linearizable) {
         return false;
     }
@@ -106,10 +111,23 @@ fn has_only_text_for_nil(history: &History) -> bool {
         one.key_id() == first.key_id() && one.outcome() == Outcome::Ok && one.completed() < first.invoked()
     };
 
-    history.operations().all(|one| match StoreFunction::named(one.function()) {
-        Some(StoreFunction::Get) => one.outcome() != Outcome::Ok || *one.result() != Value::Nil,
-        _ => *one.argument() != empty && !precedes(one),
-    })
+    let mut writes = history.operations().filter(|one| !is_get(one));
+    !reads_nil(history) && writes.all(|one| *one.argument() != empty && !precedes(one))
+}
+
+/// True for a number such as 0 or -1 that nobody writes, if no read returns nil.
+fn stands_for_nil(value: &Value, history: &History) -> bool {
+    let writes =
+        |one: Operation<'_>| !is_get(&one) && one.argument().as_pair().map_or(one.argument(), |(_, new)| new) == value;
+    matches!(value, Value::Int(..=0)) && !history.operations().any(writes) && !reads_nil(history)
+}
+
+fn reads_nil(history: &History) -> bool {
+    history.operations().any(|one| is_get(&one) && one.outcome() == Outcome::Ok && *one.result() == Value::Nil)
+}
+
+fn is_get(operation: &Operation<'_>) -> bool {
+    StoreFunction::named(operation.function()) == Some(StoreFunction::Get)
 }
 
 /// The arguments and results that a check of objects has not used.
@@ -125,7 +143,8 @@ pub(super) fn unused_parts(account: &Account, history: &History, checked: &Quest
     let results = beyond.results.iter().filter(|(_, are_truths)| !is_used(*are_truths)).map(|(question, _)| question);
 
     // Reads of registers with versions have their key in the argument: `[key [nil nil]]`.
+    let is_key = |question: &OpenQuestion| question.is_about_argument() && checked.has_versions(history);
     let others = beyond.unjudged.iter();
-    let others = others.filter(|one| !one.used_by.contains(&checked.subject.name()) && !checked.has_versions(history));
+    let others = others.filter(|one| !one.used_by.contains(&checked.subject.name()) && !is_key(&one.question));
     results.chain(others.map(|one| &one.question)).cloned().collect()
 }

@@ -1,0 +1,93 @@
+//! Zeros that a recorder leaves out, or writes in the place of nothing.
+
+use super::verdicts;
+use super::written::{in_json, in_layouts, layouts, operations, said};
+
+fn nested(history: &str) -> String {
+    let [nested, ..] = layouts(&operations(history, &mut str::to_owned));
+    nested
+}
+
+#[test]
+fn an_omitted_flag_may_be_false() {
+    for flag in ["swapped", "ok", "result"] {
+        let history = |expected, read| {
+            format!(
+                "put key=x value=a >; cas key=x expected=a value=b > {flag}=true; \
+                 cas key=x expected={expected} value=c >; get key=x > result={read}"
+            )
+        };
+        let files = [&*nested(&history("a", "b")), &*nested(&history("b", "c"))];
+
+        for file in files {
+            assert!(said(file, &[]).contains(&format!("lacks the `Output.{flag}` that others have")));
+        }
+        assert_eq!(verdicts(&["--rename", "omitted=zero"], &files), ["valid", "invalid"], "{flag}");
+        assert_eq!(verdicts(&["--rename", "omitted=ignored"], &files), ["invalid", "valid"], "{flag}");
+        assert_eq!(verdicts(&["--rename", "omitted=info"], &files), ["valid"; 2], "{flag}");
+    }
+}
+
+#[test]
+fn an_omitted_flag_does_not_hide_a_lost_write() {
+    assert_eq!(in_json("put value=a > ok=true; put value=b >; get > result=a", &[]), ["refused", "invalid"]);
+
+    let created = "put key=x value=a if_value=null > applied=true; put key=x value=b >; get key=x > result=a";
+    assert_eq!(in_json(created, &[]), ["invalid"; 2]);
+}
+
+#[test]
+fn only_writes_without_a_condition_may_show_the_flag() {
+    let history = |key| format!("put key=x value=a > applied=true; put key={key} value=b if_absent=true >");
+    let confirmed = ["--rename", "omitted=zero"];
+    assert_eq!(in_json(&history("x"), &confirmed), ["valid"; 2]);
+    assert_eq!(in_json(&history("y"), &confirmed), ["invalid"; 2]);
+}
+
+#[test]
+fn a_write_without_a_condition_needs_no_flag() {
+    let history = "put key=x value=a if_absent=true > applied=true; put key=x value=b >; get key=x > result=b";
+    assert_eq!(in_layouts(history, &[]), ["valid"; 4]);
+}
+
+#[test]
+fn an_omitted_previous_value_is_not_the_argument() {
+    let history = "put key=x value=a >; put key=x value=b > result=a; get key=x > result=b";
+    assert_eq!(verdicts(&["--rename", "put:result=previous"], &[&nested(history)]), ["valid"]);
+}
+
+#[test]
+fn an_output_without_a_return_is_a_question() {
+    let file = nested("put value=a >; get > result=a; get > result=b").replace(r#""Return":35"#, r#""Return":null"#);
+    assert!(said(&file, &[]).contains("no time of return"));
+    assert_eq!(verdicts(&["--rename", "no-end=info"], &[&file]), ["valid"]);
+}
+
+#[test]
+fn a_new_key_may_have_the_version_0() {
+    let history = "put-if-absent key=x value=a > version=0; get key=x > result=a version=0; \
+                   put key=x value=b if_version=0 > version=1; get key=x > result=b version=1";
+    assert_eq!(in_json(history, &[]), ["valid"; 2]);
+}
+
+#[test]
+fn a_deleted_key_may_read_as_a_number() {
+    let file = nested("put key=x value=7 >; delete key=x >; get key=x > result=-1");
+    assert!(said(&file, &[]).contains("valid if a missing key reads as -1: --initial -1"));
+    assert_eq!(verdicts(&["--initial", "-1"], &[&file]), ["valid"]);
+
+    let lost = nested("put key=x value=0 >; delete key=x >; get key=x > result=0");
+    assert_eq!(verdicts(&["--initial", "0"], &[&lost]), ["invalid"]);
+}
+
+#[test]
+fn the_padded_value_of_a_read_is_not_its_answer() {
+    let rows = "client,start,end,op,key,value,result\n0,1,2,get,x,0,\n0,3,4,put,x,7,\n1,5,6,get,x,0,7\n";
+    assert_eq!(verdicts(&[], &[rows]), ["valid"]);
+}
+
+#[test]
+fn an_empty_stack_may_answer_with_a_number() {
+    let file = nested("pop > result=-1; push value=4 >; pop > result=4");
+    assert!(said(&file, &[]).contains("valid if -1 means empty"));
+}
