@@ -105,7 +105,7 @@ pub(crate) fn plain(name: &str) -> String {
 /// The name that the model `store` has for one of its counters. The argument must be [`plain`].
 pub(crate) fn counter_of_store(name: &str) -> Option<&'static str> {
     match name {
-        "version" | "ver" => Some("version"),
+        "version" => Some("version"),
         "modrevision" => Some("mod_revision"),
         "revision" | "rev" => Some("revision"),
         _ => None,
@@ -128,7 +128,7 @@ pub(crate) fn mentions_absence(error: &str) -> bool {
 /// Like [`is_no_answer`], but false for a refusal that only mentions a timeout. A key in a URL or in quotes may be any
 /// word.
 pub(crate) fn is_only_no_answer(error: &str) -> bool {
-    const REFUSALS: &str = "invalidargument denied forbidden unauthorized mustbe quota retryafter";
+    const REFUSALS: &str = "invalidargument denied forbidden unauthorized mustbe quotaexceeded retryafter";
     is_no_answer(error) && !has_word_beginning(error.split(['"', '/']).next().unwrap_or(error), REFUSALS)
 }
 

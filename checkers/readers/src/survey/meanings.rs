@@ -200,6 +200,13 @@ impl UnusedField {
         fits.then(|| question.at_stake(Stake::Open, Stake::None))
     }
 
+    pub(super) fn as_version(&self) -> Option<OpenQuestion> {
+        let fits = plain(&self.name) == "ver" && self.is_counter() && self.varies();
+        fits.then(|| {
+            self.question("it may be the version of its key", &["version"]).at_stake(Stake::Tried, Stake::None)
+        })
+    }
+
     /// A text that every record has may still show that a failure was only a timeout.
     pub(super) fn as_error(&self) -> Option<OpenQuestion> {
         let is_of_answer =

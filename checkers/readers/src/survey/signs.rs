@@ -76,6 +76,7 @@ impl Survey {
                     .or_else(|| field.as_named_outcome())
                     .or_else(|| field.as_error())
                     .or_else(|| field.as_counter_of_writes())
+                    .or_else(|| field.as_version())
                     .or_else(|| field.as_part_of_lock(functions))
                     .or_else(|| field.as_time())
                     .or_else(|| field.as_tag())

@@ -312,3 +312,18 @@ fn a_confirmation_that_would_change_the_verdict_says_so() {
         "{said}"
     );
 }
+
+#[test]
+fn a_stored_word_is_no_outcome_beside_a_status() {
+    let history =
+        "put value=rejected > status=served; put value=b > status=served; get > result=rejected status=served";
+    assert_eq!(in_layouts(history, &["--rename", "rejected=fail,served=ok"]), ["invalid"; 4]);
+}
+
+#[test]
+fn a_short_name_for_a_version_is_tried() {
+    let file = flat(
+        "put key=x value=a > ver=1; put key=x value=b > ver=2; put key=x value=c > ver=1; get key=x > result=c ver=3",
+    );
+    assert!(said(&file, &[]).contains("reads as invalid with --rename ver=version"));
+}

@@ -73,7 +73,7 @@ fn a_new_key_may_have_the_version_0() {
 #[test]
 fn a_deleted_key_may_read_as_a_number() {
     let file = nested("put key=x value=7 >; delete key=x >; get key=x > result=-1");
-    assert!(said(&file, &[]).contains("valid if a missing key reads as -1: --initial -1"));
+    assert!(said(&file, &[]).contains("--model store --initial -1"));
     assert_eq!(verdicts(&["--initial", "-1"], &[&file]), ["valid"]);
 
     let lost = nested("put key=x value=0 >; delete key=x >; get key=x > result=0");
@@ -84,6 +84,10 @@ fn a_deleted_key_may_read_as_a_number() {
 fn the_padded_value_of_a_read_is_not_its_answer() {
     let rows = "client,start,end,op,key,value,result\n0,1,2,get,x,0,\n0,3,4,put,x,7,\n1,5,6,get,x,0,7\n";
     assert_eq!(verdicts(&[], &[rows]), ["valid"]);
+
+    let with_outcomes =
+        "client,start,end,op,key,value,result\n0,1,2,put,x,0,\n0,3,4,get,x,0,\n0,5,6,get,y,,not_found\n";
+    assert_eq!(verdicts(&[], &[with_outcomes]), ["valid"]);
 }
 
 #[test]

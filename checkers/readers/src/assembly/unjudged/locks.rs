@@ -12,7 +12,8 @@ const WITH_TOKENS: &[&str] = &["fenced-mutex", "reentrant-fenced-mutex"];
 const WITH_ONE_HOLDER: &[&str] = &["mutex", "owner-mutex", "reentrant-mutex", "fenced-mutex", "reentrant-fenced-mutex"];
 const WITH_PERMITS: &[&str] = &["semaphore"];
 
-/// Results that occur only once, or are all the same word, are ids of leases or acknowledgements.
+/// Results that occur only once, or are all the same word, are ids of leases or acknowledgements. Only for a
+/// semaphore may such numbers be permits.
 pub(super) fn about_grants<'h>(acquires: impl Iterator<Item = Operation<'h>>) -> Option<Unjudged> {
     let answered: Vec<_> = acquires.filter(|one| one.result_id() != one.argument_id()).collect();
     let varies = answered.iter().any(|one| one.result_id() != answered[0].result_id());

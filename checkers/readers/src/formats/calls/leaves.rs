@@ -118,7 +118,9 @@ impl Catalogue {
                 }
                 _ if has_request || !has_result(function) => true,
                 _ if roles().any(|role| role == Role::None) => false,
-                _ => has_value || has_result_inside() || roles().any(|role| role == Role::Of(Column::Error)),
+                // Rust's `Result`.
+                _ if matches!(inner, [only] if only.name == "Err") => true,
+                _ => has_value || has_result_inside(),
             };
             (field.role == Role::Of(Column::Result) && field.place == Place::Top && is_reply()).then_some(Place::Reply)
         });

@@ -300,11 +300,13 @@ impl Reading<'_> {
         let is_word = || word.starts_with(char::is_alphabetic) || word.contains(' ');
         let is_renamed = self.renaming.outcome(word).is_some();
         let is_outcome = is_renamed || is_word() && Answer::named(word).is_some();
-        if is_outcome && (has_value || is_write || is_renamed && is_word() && truth_of(word).is_none()) {
+        let has_status = [Column::Type, Column::Success].iter().any(|column| self.peek(Role::Of(*column)).is_some());
+        let is_only_outcome = is_renamed && !has_value && !has_status && is_word() && truth_of(word).is_none();
+        if is_outcome && (has_value || is_write || is_only_outcome) {
             if is_write {
                 let is_echo = self.peek(Role::Of(Column::Value)).is_some_and(|part| part.value == self.parts[at].value);
                 self.survey.results.add_outcome(&self.function.name, word, is_echo, self.record.line as usize);
-            } else if value.is_some_and(|part| part.value == Value::Nil) {
+            } else if is_only_outcome || value.is_some_and(|part| part.value == Value::Nil) {
                 self.survey.results.add_outcome_of_read(&self.function.name, word, self.record.line as usize);
             }
             self.parts[at].role = Role::Of(Column::Type);

@@ -13,6 +13,7 @@ use super::record::{Parser, Part, Record};
 use super::role::{Place, Role};
 use crate::formats::column::{Column, has_result};
 use crate::formats::detail::{APPLIED, Detail, EXISTED};
+use crate::words::Answer;
 
 const VERSION: Role = Role::Detail(Detail::Answer("version"));
 
@@ -33,7 +34,7 @@ pub(super) struct Padding {
     doubtful: FxHashSet<(u32, usize)>,
     /// The fields that the records of several functions have, and whether any sets them.
     shared: FxHashMap<u32, bool>,
-    /// The functions that set a result, but never a value.
+    /// The functions whose value only pads their result.
     with_only_results: FxHashSet<usize>,
 }
 
@@ -54,13 +55,7 @@ impl Padding {
             is_get && one.is_ever_set && matches!(one.role, Role::Of(Column::Value | Column::Result))
         });
 
-        let setting = |column| -> FxHashSet<usize> {
-            let set = uses.iter().flat_map(FxHashMap::values).filter(|one| one.is_ever_set);
-            set.filter(|one| one.role == Role::Of(column)).map(|one| one.function).collect()
-        };
-        let with_only_results = &setting(Column::Result) - &setting(Column::Value);
-
-        let mut padding = Padding { with_only_results, ..Padding::default() };
+        let mut padding = Padding { with_only_results: with_only_results(records, parser), ..Padding::default() };
         for (field, uses) in (0..).zip(&uses).filter(|(_, uses)| uses.len() > 1 && uses.len() == parser.functions.len())
         {
             let functions = |wanted: fn(&Use) -> bool| {
@@ -137,6 +132,33 @@ struct Shared {
     reads_values: bool,
     /// True if some function has a use for it.
     has_meaning: bool,
+}
+
+/// The functions whose value is always zero, and stands beside each answer in the result. A word may be an outcome
+/// instead of an answer.
+fn with_only_results(records: &[Record], parser: &Parser) -> FxHashSet<usize> {
+    let is_answer = |result: &Value| match result {
+        Value::Text(word) => {
+            !word.is_empty() && **word != *"empty" && Answer::named(parser.renaming.of(word)).is_none()
+        }
+        other => !is_zero(other),
+    };
+
+    let mut is_padded = vec![None; parser.functions.len()];
+    for Record { function, parts, .. } in records {
+        let is_padded = &mut is_padded[*function];
+        if *is_padded == Some(false) {
+            continue;
+        }
+
+        let of = |column| parts.iter().filter(move |part| part.role == Role::Of(column)).map(|part| &part.value);
+        if !of(Column::Value).all(is_zero) {
+            *is_padded = Some(false);
+        } else if of(Column::Result).any(is_answer) {
+            *is_padded = Some(of(Column::Value).any(|zero| *zero != Value::Nil));
+        }
+    }
+    (0..is_padded.len()).filter(|function| is_padded[*function] == Some(true)).collect()
 }
 
 /// True for the version of a created key, if reads show values with the version 0, as in ZooKeeper.

@@ -36,7 +36,9 @@ fn without_sentinel(read: Operation<'_>) -> Option<(String, History)> {
 
     let has_delete = || history.operations().any(|one| one.function() == "write" && *one.argument() == Value::Nil);
     let hint = match read.function() {
-        "read" if has_delete() => format!("a missing key reads as {number}: --initial {number}"),
+        "read" if has_delete() => format!(
+            "a missing key reads as {number}: record that as null, or check deletes with --model store --initial {number}"
+        ),
         "dequeue" | "pop" => format!("{number} means empty: record that answer as null"),
         _ => return None,
     };

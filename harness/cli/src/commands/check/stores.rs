@@ -1,6 +1,7 @@
 //! Recognises histories that need the model `store`. All others keep the faster models of registers, strings and
 //! counters.
 
+use std::collections::HashSet;
 use std::path::Path;
 
 use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
@@ -115,11 +116,24 @@ fn has_only_text_for_nil(history: &History) -> bool {
     !reads_nil(history) && writes.all(|one| *one.argument() != empty && !precedes(one))
 }
 
-/// True for a number such as 0 or -1 that nobody writes, if no read returns nil.
+/// True for a number such as 0 or -1 that nobody writes, if a deleted key reads as it, and none as nil.
 fn stands_for_nil(value: &Value, history: &History) -> bool {
     let writes =
         |one: Operation<'_>| !is_get(&one) && one.argument().as_pair().map_or(one.argument(), |(_, new)| new) == value;
-    matches!(value, Value::Int(..=0)) && !history.operations().any(writes) && !reads_nil(history)
+    matches!(value, Value::Int(..=0))
+        && !history.operations().any(writes)
+        && !reads_nil(history)
+        && follows_delete(value, history)
+}
+
+fn follows_delete(result: &Value, history: &History) -> bool {
+    let mut deleted = HashSet::new();
+    history.operations().any(|one| {
+        if StoreFunction::named(one.function()) == Some(StoreFunction::Delete) {
+            deleted.insert(one.key_id());
+        }
+        is_get(&one) && one.result() == result && deleted.contains(&one.key_id())
+    })
 }
 
 fn reads_nil(history: &History) -> bool {
