@@ -11,6 +11,7 @@
 mod event;
 mod plain;
 mod sequence;
+mod unused;
 
 use super::batch::{Batch, BatchedEvent};
 use crate::edn::value::{Depth, Forms};

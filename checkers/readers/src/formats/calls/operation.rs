@@ -1,5 +1,7 @@
 //! Interprets the arguments and results of a record. Each part is taken at most once, and the rest goes to the survey.
 
+mod dropped;
+
 use std::borrow::Cow;
 
 use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
@@ -13,7 +15,7 @@ use crate::formats::call_arguments::split;
 use crate::formats::column::{Column, has_result};
 use crate::formats::detail::{APPLIED, Detail, Details, EXISTED, IF_VALUE, RESULT, map_of, returns_data, truth_in};
 use crate::formats::ending::{Ending, doubt_refusal, may_have_condition};
-use crate::question::{IGNORED, NO_ANSWER, NO_END, OpenQuestion, Stake};
+use crate::question::{NO_ANSWER, OpenQuestion};
 use crate::records::outcome::is_error;
 use crate::renaming::{Renaming, Target};
 use crate::survey::{Context, Standing, Survey, Texts};
@@ -117,87 +119,6 @@ impl Reading<'_> {
 
     fn is_store(&self) -> bool {
         self.renaming.target == Target::Store
-    }
-
-    /// Without an end, the outcome is unknown and the answer is not judged. `output` is that for the user's own model.
-    fn doubt_answer_without_end(&mut self, output: Option<&Value>) {
-        let is_set = |role| self.peek(role).is_some_and(|part| !is_zero(&part.value));
-        let has_answer = match output {
-            Some(output) => self.renaming.target == Target::Raw && !is_zero(output),
-            None => has_result(&self.function.name) && is_set(Role::Of(Column::Result)),
-        };
-        let is_explained = [Role::Of(Column::Error), Role::Of(Column::Type), Role::Unknown].into_iter().any(is_set);
-
-        if self.record.has_input && has_answer && !is_explained && self.renaming.new_name(NO_END).is_none() {
-            let finding = "an output was ignored, because its operation has no time of return".to_owned();
-            self.ask(OpenQuestion::new(finding, NO_END, "info", &[]).at_stake(Stake::Open, Stake::None));
-        }
-    }
-
-    /// A `false` or a 0 that could be an answer is listed.
-    fn drop_padding(&mut self) {
-        self.parts.retain(|part| {
-            let is_padding = self.padding.is_unused(part.field, self.record.function);
-            let field = &self.fields[part.field as usize];
-            let subject = || format!("{}:{}", self.function.name, field.path);
-            let line = self.record.line as usize;
-
-            match (part.role, &part.value, is_padding) {
-                (Role::Detail(EXISTED), _, false)
-                    if self.padding.is_never_set(part.field) && self.renaming.new_name(&subject()).is_none() =>
-                {
-                    let finding = format!("`{}` was taken as an answer, but it is never true", subject());
-                    self.survey.ask(line, OpenQuestion::new(finding, &subject(), EXISTED.name(), &[IGNORED]));
-                }
-                (Role::Of(Column::Result), Value::Bool(false), true)
-                    if matches!(self.function.of_store, Some(StoreFunction::Put | StoreFunction::Append)) =>
-                {
-                    let finding = format!("`{}` was taken to refuse each write, but it may be padding", subject());
-                    let question = OpenQuestion::new(finding, &subject(), RESULT.name(), &[IGNORED]);
-                    self.survey.ask(line, question.at_stake(Stake::Open, Stake::Tried));
-                    return true;
-                }
-                (Role::Of(Column::Success), Value::Bool(false), false)
-                    if self.padding.is_doubtful(part.field, self.record.function) =>
-                {
-                    let finding = format!("`{}` was taken to fail each write, but it may be padding", subject());
-                    let question = OpenQuestion::new(finding, &subject(), Column::Success.name(), &[IGNORED]);
-                    self.survey.ask(line, question.at_stake(Stake::Tried, Stake::Tried));
-                }
-                (_, _, false) | (Role::Of(Column::Result), Value::Bool(false), _) => return true,
-                (Role::Detail(EXISTED), Value::Bool(false), _)
-                    if self.function.of_store == Some(StoreFunction::Delete) =>
-                {
-                    let finding = format!("`{}` was taken as padding, because it is never true", subject());
-                    let question = OpenQuestion::new(finding, &subject(), IGNORED, &[EXISTED.name()]);
-                    self.survey.ask(line, question.at_stake(Stake::Noted, Stake::None));
-                    self.survey.dismiss(&subject(), line);
-                }
-                // ZooKeeper gives a new key the version 0.
-                (Role::Detail(Detail::Answer("version")), Value::Int(0), _)
-                    if self.function.of_store == Some(StoreFunction::PutIfAbsent) =>
-                {
-                    let finding = format!("`{}` was ignored, because it is always 0", subject());
-                    self.survey.ask(line, OpenQuestion::new(finding, &subject(), IGNORED, &["version"]));
-                    self.survey.dismiss(&subject(), line);
-                }
-                (Role::Detail(Detail::Answer("version")), Value::Int(0), _) if field.place == Place::Top => {
-                    let finding = format!("`{}` was ignored, because it is always 0", subject());
-                    self.survey.ask(
-                        line,
-                        OpenQuestion::new(finding, &subject(), IGNORED, &["if_version"])
-                            .at_stake(Stake::Tried, Stake::None),
-                    );
-                    self.survey.dismiss(&subject(), line);
-                }
-                (Role::None, ..) => {}
-                (_, Value::Bool(false), _) | (Role::Detail(Detail::Answer(_)), Value::Int(0), _) => {
-                    self.survey.dismiss(&subject(), line)
-                }
-                _ => {}
-            }
-            !is_padding
-        });
     }
 
     fn operation(&mut self) -> Operation {
