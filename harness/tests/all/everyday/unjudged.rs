@@ -307,10 +307,7 @@ fn a_confirmation_that_would_change_the_verdict_says_so() {
                    read key=x > type=read_ok value=a";
     let [nested, ..] = layouts(&operations(history, &mut str::to_owned));
     let said = said(&nested, &[]);
-    assert!(
-        said.contains("As it was read: valid") && said.contains("a use for these names: it reads as invalid"),
-        "{said}"
-    );
+    assert!(said.contains("As it was read: valid") && said.contains("with them it reads as invalid"), "{said}");
 }
 
 #[test]

@@ -136,7 +136,7 @@ impl<'q> Settlement<'q> {
             .push(format!("As it was read: {}", visible(outcome.trim_start_matches(&format!("{}: ", file.display())))));
         let option = visible(&option(&confirmation));
         lines.push(match self.confirmed {
-            Some(other) => format!("Some records had a use for these names: it reads as {} with {option}", word(other)),
+            Some(other) => format!("Check these answers, because with them it reads as {}: {option}", word(other)),
             None => format!("If it was read correctly: {option}"),
         });
         lines.push(
