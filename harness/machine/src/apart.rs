@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Sender};
 use std::thread;
+use std::time::{Duration, Instant};
 
 thread_local! {
     /// Tells the caller of [`apart`] why this thread is stuck.
@@ -75,11 +76,27 @@ pub fn apart<T: Send>(run: impl FnOnce() -> T + Send) -> Result<T, String> {
 /// simulation must have stopped.
 #[allow(dead_code, reason = "only platforms with interception notice that a simulation is stuck")]
 pub(crate) fn abandon(why: &str) {
-    let is_alone = BORROWER.with_borrow(|own| own.iter().all(|own| own.free_threads.load(Ordering::Acquire) == 0));
-    if is_alone && let Some(caller) = CALLER.take() {
+    if let Some(caller) = CALLER.take()
+        && becomes_alone()
+    {
         _ = caller.send(why.to_owned());
         loop {
             thread::park();
         }
     }
+}
+
+/// Waits for the threads outside the simulation to end. One that has done its work, such as a thread of a scope, still
+/// counts until its thread-local values are dropped.
+fn becomes_alone() -> bool {
+    const PATIENCE: Duration = Duration::from_secs(2);
+    let begun = Instant::now();
+
+    while BORROWER.with_borrow(|own| own.iter().any(|own| own.free_threads.load(Ordering::Acquire) > 0)) {
+        if begun.elapsed() > PATIENCE {
+            return false;
+        }
+        thread::sleep(Duration::from_millis(1));
+    }
+    true
 }
