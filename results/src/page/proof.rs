@@ -18,7 +18,8 @@ use crate::trace::TraceLine;
 const LAST_WORDS: usize = 7;
 const CURVES: &str = "Blue: answers, attempts and medians. Dashed: the 99th percentile. Dotted: requests per second. The last \
                       curve is the latency of answered requests.";
-const UNTIMED: &str = "The history contains no times beyond ticks, so its events are shown a millisecond apart.";
+const UNTIMED: &str =
+    "The history contains no times of a millisecond or more, so its events are shown a millisecond apart.";
 
 #[derive(Default)]
 pub struct AnomalyProof {
