@@ -200,6 +200,7 @@ impl UnusedField {
         fits.then(|| question.at_stake(Stake::Open, Stake::None))
     }
 
+    /// Programs and documents have a `ver` too, so the store does not take it without a renaming.
     pub(super) fn as_version(&self) -> Option<OpenQuestion> {
         let fits = plain(&self.name) == "ver" && self.is_counter() && self.varies();
         fits.then(|| {
