@@ -83,6 +83,7 @@
 //! | `systems` | the built-in systems, as `catalogue::pairings` |
 //! | `command-line` | the `shakedown` binary |
 
+mod compat;
 pub mod prelude;
 
 /// Pairs a system with a workload that its clients serve: draws plans for the pair, runs them and judges them.
@@ -114,9 +115,6 @@ pub use shakedown_engine::{
 };
 pub use shakedown_machine::Unsimulated;
 pub use shakedown_results::{self as results, RunRecord};
-/// The name of [`system`] in version 0.1.
-#[doc(hidden)]
-pub use shakedown_system as door;
 pub use shakedown_system::{
     self as system, Client, Defect, FaultName, Glossary, Invariant, Meaning, Mode, Node, Observation, System,
     SystemWithModes, Violation, limit,
@@ -129,19 +127,5 @@ pub use shakedown_workloads::{
 };
 pub use {serde_json, tokio, tracing};
 
-// Earlier names.
 #[doc(hidden)]
-pub use {shakedown_system::Family, shakedown_workloads::Look};
-
-// Internals that release 0.2.0 offered without documentation.
-#[cfg(feature = "systems")]
-#[doc(hidden)]
-pub use shakedown_built_in::explore;
-#[cfg(feature = "command-line")]
-#[doc(hidden)]
-pub use shakedown_cli::{self as cli, compare, turning};
-#[doc(hidden)]
-pub use shakedown_engine::{
-    campaign, capture, chance, clients, determinism, experiments, explain, judge, nemesis, runner, shrink, simulation,
-    untyped,
-};
+pub use compat::*;

@@ -31,9 +31,9 @@ mod story;
 pub mod world;
 
 use shakedown_checkers::Claim;
-use shakedown_engine::catalogue::{JudgedRun, pair_in};
-use shakedown_engine::runner::MILLISECOND;
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::run::catalogue::{JudgedRun, pair_in};
+use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::search::Scenario;
 use shakedown_results::VerdictWord;
 use shakedown_system::explored::Explored;
 use shakedown_system::{ModeInfo, System, SystemInfo, SystemWithModes};

@@ -41,7 +41,7 @@ use std::fmt;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 use shakedown_results::VerdictWord;
 
 use self::list::unknown;

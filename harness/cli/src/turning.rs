@@ -11,11 +11,11 @@
 
 use rand::RngExt;
 use shakedown_checkers::parallel;
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::chance::Seed;
+use shakedown_engine::failure::shrink::{Failure, Invoked, invocations};
 use shakedown_engine::plan::{Branch, Moment, Plan};
-use shakedown_engine::runner::MILLISECOND;
-use shakedown_engine::shrink::{Failure, Invoked, invocations};
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::simulation::chance::Seed;
 use shakedown_results::{Fork, TurningPoint};
 
 /// The number of variants to run.

@@ -1,10 +1,10 @@
 //! One mode in a comparison: the runs that it needs, and its results.
 
 use shakedown_checkers::{Claim, Level};
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::PlanError;
-use shakedown_engine::runner::MILLISECOND;
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::search::Scenario;
 use shakedown_results::comparison::{Figure, MeasuredMode, ModeRecord, OrderCounts, Section, Situation};
 use shakedown_system::{Consensus, Constant, Design, Mechanism, ModeInfo};
 

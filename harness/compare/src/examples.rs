@@ -18,9 +18,9 @@ mod trial;
 
 use std::collections::BTreeMap;
 
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::PlanError;
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::search::Scenario;
 use shakedown_results::VerdictWord;
 use shakedown_results::comparison::{ExampleRecord, ModeRecord};
 

@@ -5,7 +5,7 @@
 use std::sync::LazyLock;
 
 use shakedown_checkers::{Claim, Level};
-use shakedown_engine::catalogue::Pairing;
+use shakedown_engine::run::catalogue::Pairing;
 use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord};
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, SystemInfo};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use shakedown_checkers::{History, Outcome};
-use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_results::comparison::OrderCounts;
 use shakedown_workloads::saga::{shows_compensation, shows_half_done};
 

@@ -2,12 +2,11 @@
 
 use std::ops::Range;
 
-use shakedown_engine::catalogue::{Pairing, Replanned};
-use shakedown_engine::chance::Seed;
 use shakedown_engine::faults::{ClockDrift, ClockJump, EmptyCache, FaultKind};
 use shakedown_engine::plan::{Deployment, Fault, Moment, Plan, PlanError};
-use shakedown_engine::scenario::Scenario;
-use shakedown_engine::scenario::rollouts;
+use shakedown_engine::run::catalogue::{Pairing, Replanned};
+use shakedown_engine::search::{Scenario, rollouts};
+use shakedown_engine::simulation::chance::Seed;
 use shakedown_processes::Origin;
 use shakedown_system::{ComparedUnder, Design, Mechanism, ModeInfo};
 use shakedown_workloads::OpenLoad;

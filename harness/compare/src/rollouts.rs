@@ -1,7 +1,7 @@
 //! Measures how a rollout affects clients.
 
-use shakedown_engine::catalogue::JudgedRun;
-use shakedown_engine::scenario::Rollout;
+use shakedown_engine::run::catalogue::JudgedRun;
+use shakedown_engine::search::Rollout;
 use shakedown_results::comparison::RolloutRecord;
 
 use super::sample::answered;

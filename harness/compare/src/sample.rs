@@ -3,12 +3,11 @@
 use std::ops::Range;
 
 use shakedown_checkers::freshness::Writes;
-use shakedown_checkers::read_rounds;
-use shakedown_checkers::{Operation, Outcome, Value};
-use shakedown_engine::catalogue::JudgedRun;
+use shakedown_checkers::{Operation, Outcome, Value, read_rounds};
 use shakedown_engine::faults::FaultKind;
 use shakedown_engine::plan::{Deployment, Plan};
-use shakedown_engine::runner::{Execution, MILLISECOND};
+use shakedown_engine::run::catalogue::JudgedRun;
+use shakedown_engine::run::runner::{Execution, MILLISECOND};
 use shakedown_results::RunRecord;
 use shakedown_system::Mechanism;
 use shakedown_workloads::saga;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::runner::MILLISECOND;
-use shakedown_engine::scenario::Rollout;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::search::Rollout;
 use shakedown_results::comparison::{ModeRecord, ServiceRecord, TimelineRecord};
 use shakedown_results::spans::SpanKind;
 use shakedown_results::{VerdictWord, worth};

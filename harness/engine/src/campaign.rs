@@ -1,5 +1,7 @@
 //! Runs many plans on all cores. The results are ordered by job, so that they do not depend on the number of threads.
 
+pub mod determinism;
+
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -11,11 +13,11 @@ use shakedown_results::directory::WriteError;
 use shakedown_results::replay::ReplayCommand;
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 
-use crate::catalogue::{JudgedRun, Pairing};
-use crate::determinism::Recorded;
+use crate::campaign::determinism::Recorded;
 use crate::plan::Plan;
-use crate::scenario::Scenario;
-use crate::simulation::machine;
+use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::search::Scenario;
+use crate::simulation::host::machine;
 
 #[derive(Clone, Copy)]
 pub struct Job<'a> {

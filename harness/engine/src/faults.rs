@@ -5,35 +5,25 @@
 //!   Scenario ──draw──► fault ──plan.json──► check ──► nemesis ──begin──► a rule for messages, stopped processes …
 //! ```
 //!
-//! To add a fault, write a file like `graceful_stop.rs`, and name it in the list at the end of this one.
+//! To add a fault, write a file like `process/graceful_stop.rs`, and name it in the list at the end of this one.
 
 mod clients;
 mod clock;
 mod cluster;
-mod delay;
 mod disk;
 mod draw;
 mod effect;
 mod family;
-mod flapping;
-mod graceful_stop;
 mod host_set;
 mod impact;
 mod kind;
-mod late_message;
 mod lists;
-mod loss;
-mod messages;
-mod one_way;
+pub mod network;
 mod operator;
-mod partition;
-mod pause;
-mod process;
+pub mod process;
 mod real;
 mod released;
-mod ring;
-mod rollout;
-mod twin;
+pub(crate) mod suggestions;
 
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -46,28 +36,28 @@ use kind::Properties;
 pub use clients::{Burst, Churn};
 pub use clock::{ClockDrift, ClockFreeze, ClockJump, ClockStrobe};
 pub use cluster::{Cluster, THERE, is_of_clients};
-pub use delay::Delay;
 pub use disk::{DiskFull, FailingSync, LostEntry, LyingSync, Misread, Rot, SlowSync};
 pub use draw::{Draw, Focus, largest_minority, one_of};
 pub use effect::{ClockFault, DiskLoss, Effect, LinkRule, Release};
-pub use flapping::Flapping;
-pub(crate) use graceful_stop::GracefulStop;
 pub use host_set::HostSet;
 pub(crate) use impact::Impact;
 pub use kind::Group;
 #[doc(hidden)]
 pub use kind::{Need, Runner, Tag};
-pub use late_message::LateMessage;
-pub use loss::Loss;
-pub use messages::{Corrupt, Duplicate, Reorder, Reset, SlowLink, Stall, Way};
-pub use one_way::OneWay;
+pub use network::delay::Delay;
+pub use network::flapping::Flapping;
+pub use network::late_message::LateMessage;
+pub use network::loss::Loss;
+pub use network::messages::{Corrupt, Duplicate, Reorder, Reset, SlowLink, Stall, Way};
+pub use network::one_way::OneWay;
+pub use network::partition::Partition;
+pub use network::ring::{Bridge, Ring};
 pub use operator::{Compact, EmptyCache, Reconfigure, Remove, Snapshot, Transfer};
-pub use partition::Partition;
-pub use pause::{Pause, SlowNode};
-pub use process::{Crash, CrashLoop, Kill, PowerLoss, RollingRestart, Wipe};
-pub use ring::{Bridge, Ring};
-pub use rollout::{Flag, Rollback, Upgrade};
-pub use twin::Twin;
+pub(crate) use process::GracefulStop;
+pub use process::pause::{Pause, SlowNode};
+pub use process::rollout::{Flag, Rollback, Upgrade};
+pub use process::stop::{Crash, CrashLoop, Kill, PowerLoss, RollingRestart, Wipe};
+pub use process::twin::Twin;
 
 #[doc(inline)]
 pub use crate::simulation::{
@@ -91,7 +81,7 @@ lists::families! {
     }
     // Each of these is a `Refinement` of a released fault.
     refined {
-        graceful_stop::GracefulStop
+        process::GracefulStop
         real::Truncate real::PauseClients real::OwnCommand
     }
 }
@@ -101,7 +91,7 @@ mod tests {
     use shakedown_system::FaultName;
 
     use super::*;
-    use crate::chance::Seed;
+    use crate::simulation::chance::Seed;
 
     fn example(kind: Kind) -> AnyFault {
         let nodes = &["n1", "n2", "n3"].map(str::to_owned);

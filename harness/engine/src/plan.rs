@@ -9,10 +9,12 @@ mod ending;
 mod harsh;
 mod regions;
 mod search;
+mod server_build;
 mod settings;
 mod simulation;
+#[doc(hidden)]
+pub mod spec;
 mod stretch;
-mod suggestions;
 #[doc(hidden)]
 mod terms;
 mod validation;
@@ -29,20 +31,23 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::faults::HALVES;
 
 pub use crate::faults::FaultKind;
-pub(crate) use deployment::MOST_REGIONS;
+pub use crate::faults::suggestions::offered;
+#[doc(hidden)]
+pub use crate::faults::suggestions::{FEW_NAMES, nearest_names};
+#[doc(inline)]
+pub use crate::simulation::host::MOST_NODES;
 pub use deployment::{Deployment, Region};
 pub(crate) use harsh::Harsh;
 pub use regions::{Regions, RegionsError};
 pub(crate) use search::{Hold, SearchSetting, Trigger};
+#[doc(hidden)]
+pub use server_build::ServerBuild;
 pub(crate) use settings::Setting;
 pub use simulation::{Network, Simulation};
-pub use suggestions::offered;
-#[doc(hidden)]
-pub use suggestions::{FEW_NAMES, nearest_names};
 #[doc(hidden)]
 pub use terms::{EqualTerms, MOST_RETRIES, NextNode, Policy, Slowdown};
 pub(crate) use validation::invalid_at;
-pub use validation::{MOST_NODES, refusal};
+pub use validation::refusal;
 
 /// The schema of a [`Plan`].
 pub const PLAN_SCHEMA: &str = "shakedown/plan/2";

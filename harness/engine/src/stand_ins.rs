@@ -1,7 +1,12 @@
 //! Dependencies of the service under test, such as an object store or a cache. Each runs as a node with its own faults.
 
+#[cfg(unix)]
+#[doc(hidden)]
+pub mod installed;
 #[doc(hidden)]
 mod listener;
+#[doc(hidden)]
+pub mod migrations;
 mod servers;
 
 use std::sync::Arc;
@@ -12,7 +17,7 @@ use shakedown_system::{Client, Command, Failure, Glossary, Invariant, Local, Nod
 pub use listener::{Listener, Stream};
 pub(crate) use servers::{STUCK, Servers};
 #[doc(hidden)]
-pub use servers::{ServerBuild, ServerEvent};
+pub use {crate::plan::ServerBuild, servers::ServerEvent};
 
 /// A dependency of the service under test. Add it with [`Test::with`](crate::Test::with).
 ///

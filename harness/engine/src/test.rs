@@ -25,11 +25,11 @@ use shakedown_results::Place;
 use shakedown_system::{FaultName, System};
 use shakedown_workloads::{Invoke, Workload};
 
-use crate::catalogue::{Conditions, Deployed, Pairing, pair_with};
-use crate::kept::Accepting;
+use crate::failure::kept::Accepting;
 use crate::plan::{Regions, invalid_at};
-use crate::scenario::{Rollout, Scenario};
-use crate::simulation::machine::Schedules;
+use crate::run::catalogue::{Conditions, Deployed, Pairing, pair_with};
+use crate::search::{Rollout, Scenario};
+use crate::simulation::host::machine::Schedules;
 use crate::stand_ins::{Servers, StandIn, Surrounded};
 
 pub use claims::{ClaimFor, Recovers};

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use clap::Args;
-use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::plan::Plan;
-use shakedown_engine::shell::quoted;
-use shakedown_engine::spec::{Origin, RunSpec};
+use shakedown_engine::plan::spec::{Origin, RunSpec};
+use shakedown_engine::run::catalogue::Pairing;
+use shakedown_history::internal::quoted;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::definition::Definition;

@@ -10,10 +10,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shakedown_engine::clients::{self, Inspector, Phase, Task};
-use shakedown_engine::nemesis::Action;
 use shakedown_engine::plan::PlanError;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::clients::{self, Inspector, Phase, Task};
+use shakedown_engine::run::nemesis::Action;
 use shakedown_results::visible;
 use shakedown_system::Local;
 use tokio::task::{JoinHandle, spawn_local};

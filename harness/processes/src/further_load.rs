@@ -4,9 +4,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use shakedown_engine::clients::{self, InvokedStep};
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, Step};
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::run::clients::{self, InvokedStep};
 
 use crate::session::Clients;
 

@@ -30,14 +30,14 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::faults::{Kind, Runner};
-use shakedown_engine::judge::judge_by;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{PLAN_SCHEMA, Plan, PlanError};
-use shakedown_engine::reproduce::{Repetitions, Reproducer};
-use shakedown_engine::scenario::Scenario;
-use shakedown_engine::shell::quoted;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::judge::judge_by;
+use shakedown_engine::run::reproduce::{Repetitions, Reproducer};
+use shakedown_engine::search::Scenario;
+use shakedown_history::internal::quoted;
 use shakedown_results::cause::wrong_operation;
 use shakedown_results::diagram::Diagram;
 use shakedown_results::record::ONLY_MODE;
@@ -268,8 +268,8 @@ impl Pairing for Maelstrom {
         self.workload.summary()
     }
 
-    fn reproducer(&self) -> &dyn Reproducer {
-        &Sampling::MAELSTROM
+    fn sampler(&self) -> Option<&dyn Reproducer> {
+        Some(&Sampling::MAELSTROM)
     }
 
     fn draw(&self, _: &Scenario, seed: u64) -> Result<Plan, PlanError> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use shakedown_engine::faults::Kind;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
 
 use crate::definition::Definition;
 use crate::further_load::FurtherLoad;

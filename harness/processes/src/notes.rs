@@ -1,9 +1,9 @@
 //! Names the settings that a real run can't follow as they were given.
 
 use shakedown_engine::faults::Kind;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Deployment, Plan, Simulation};
-use shakedown_engine::scenario::Scenario;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::search::Scenario;
 use shakedown_results::plural;
 
 use crate::definition::Definition;

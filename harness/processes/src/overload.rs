@@ -7,7 +7,7 @@ mod shortfall;
 mod tests;
 
 use shakedown_engine::plan::Plan;
-use shakedown_engine::runner::Execution;
+use shakedown_engine::run::runner::Execution;
 use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
 
 use crate::pairing::Ran;

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use shakedown_checkers::{Claim, Rule, read_rounds};
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::ending::{FinalState, NO_RECOVERY};
 use shakedown_engine::faults::{Group, Kind, Runner};
-use shakedown_engine::judge::{judge_by, judged_claims};
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, PlanError};
-use shakedown_engine::reproduce::Reproducer;
-use shakedown_engine::runner::Execution;
-use shakedown_engine::scenario::Scenario;
-use shakedown_engine::shell::quoted;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::ending::{FinalState, NO_RECOVERY};
+use shakedown_engine::run::judge::{judge_by, judged_claims};
+use shakedown_engine::run::reproduce::Reproducer;
+use shakedown_engine::run::runner::Execution;
+use shakedown_engine::search::Scenario;
+use shakedown_history::internal::quoted;
 use shakedown_results::real::RealRun;
 use shakedown_results::traffic::Traffic;
 use shakedown_results::{RunRecord, VerdictWord};
@@ -22,7 +22,6 @@ use shakedown_system::{Constant, Design, ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Bank, Check, Counter, Kv, ListAppend, Registers, RwRegister, Set, Workload, interned};
 
-use crate::cluster;
 use crate::definition::{Definition, position};
 use crate::further_load::FurtherLoad;
 use crate::overload::{self, Load};
@@ -32,7 +31,7 @@ use crate::served::{Lock, Own, Queue};
 use crate::session::{Clients, Served};
 use crate::terms::{RECOVERS, Recovery, Terms};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
-use crate::{notes, plans};
+use crate::{cluster, notes, plans};
 
 /// The figure that counts the exits after which a server's policy has started it again.
 pub const RESTARTS: &str = "real-restarts";
@@ -188,8 +187,8 @@ impl<W: Served> Pairing for RealPair<W> {
         }
     }
 
-    fn reproducer(&self) -> &dyn Reproducer {
-        &Sampling::SERVERS
+    fn sampler(&self) -> Option<&dyn Reproducer> {
+        Some(&Sampling::SERVERS)
     }
 
     fn real_options(&self) -> Option<String> {

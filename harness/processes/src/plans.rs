@@ -4,13 +4,13 @@
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_engine::chance::Seed;
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Group, Kind, Need, largest_minority};
-use shakedown_engine::plan::{ClientPlan, Moment, Plan, Simulation};
-use shakedown_engine::scenario::Scenario;
 #[doc(inline)]
-pub use shakedown_engine::spec::Origin;
-use shakedown_engine::spec::{FaultSpec, Waits};
+pub use shakedown_engine::plan::spec::Origin;
+use shakedown_engine::plan::spec::{FaultSpec, Waits};
+use shakedown_engine::plan::{ClientPlan, Moment, Plan, Simulation};
+use shakedown_engine::search::Scenario;
+use shakedown_engine::simulation::chance::Seed;
 use shakedown_system::ModeInfo;
 
 use crate::cluster::{missing_namespaces, missing_sync_filter};

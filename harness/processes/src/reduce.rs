@@ -14,10 +14,9 @@ mod tests;
 use std::collections::BTreeSet;
 
 use shakedown_checkers::parallel;
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
-use shakedown_engine::reproduce::{Reduction, Repetitions, RunError};
-use shakedown_engine::shrink::Effort;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, RunError};
 use shakedown_results::{RunRecord, ShrunkRecord};
 
 use crate::repeat::{Sampling, reported};

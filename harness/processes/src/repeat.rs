@@ -1,10 +1,9 @@
 //! Replays and reduces real runs. One plan gives different runs, so both count how often it fails.
 
 use shakedown_checkers::parallel;
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::{Plan, PlanError};
-use shakedown_engine::reproduce::{Reduction, Repetitions, Replay, Reproducer, RunError};
-use shakedown_engine::shrink::Effort;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, Replay, Reproducer, RunError};
 use shakedown_results::{RunRecord, VerdictWord};
 
 use crate::reduce::reduce;
@@ -75,10 +74,6 @@ impl Sampling {
 }
 
 impl Reproducer for Sampling {
-    fn is_exact(&self) -> bool {
-        false
-    }
-
     fn usual_jobs(&self) -> usize {
         self.jobs.unwrap_or_else(parallel::cores)
     }

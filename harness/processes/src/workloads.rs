@@ -17,8 +17,8 @@ use rand::Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Level, Value};
-use shakedown_engine::clients::ClientRun;
-use shakedown_engine::simulation::host_context::current_operation;
+use shakedown_engine::run::clients::ClientRun;
+use shakedown_engine::simulation::host::host_context::current_operation;
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::Step;
 use shakedown_workloads::{
@@ -317,7 +317,7 @@ impl Served for MaelstromWorkload {
 mod tests {
     use std::collections::BTreeSet;
 
-    use shakedown_engine::chance::Seed;
+    use shakedown_engine::simulation::chance::Seed;
 
     use super::*;
 

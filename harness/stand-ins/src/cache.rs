@@ -10,7 +10,7 @@ use std::rc::Rc;
 use redis_protocol::resp2::decode::decode;
 use redis_protocol::resp2::encode::encode;
 use redis_protocol::resp2::types::{OwnedFrame as Frame, Resp2Frame};
-use shakedown_engine::fs::{File, OpenOptions};
+use shakedown_engine::simulation::disk::fs::{File, OpenOptions};
 use shakedown_engine::stand_ins::{Listener, StandIn, Stream};
 use shakedown_system::{Failure, Local, Node};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -15,7 +15,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use shakedown_engine::fs::{self, File};
+use shakedown_engine::simulation::disk::fs::{self, File};
 use shakedown_engine::stand_ins::{Listener, StandIn};
 use shakedown_system::{Failure, Local, Node};
 use tokio::io::AsyncWriteExt;

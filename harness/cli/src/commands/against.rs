@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use shakedown_checkers::parallel;
 use shakedown_engine::campaign::cause;
-use shakedown_engine::kept::{Finding, KeptFailure, Trial};
+use shakedown_engine::failure::kept::{Finding, KeptFailure, Trial};
 use shakedown_engine::plan::Plan;
 use shakedown_processes::Programs;
 use shakedown_results::journal::{EARLIER_SUMMARY, Journal, SUMMARY};

@@ -18,8 +18,8 @@ use shakedown_checkers::parallel;
 use shakedown_compare::contestant::Contestant;
 use shakedown_compare::guarantees;
 use shakedown_compare::load::MOST_REQUESTS;
-use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::plan::offered;
+use shakedown_engine::run::catalogue::Pairing;
 use shakedown_results::comparison::{Report, Study, Sweep, SweepPoint};
 use shakedown_results::directory;
 

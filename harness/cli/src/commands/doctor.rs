@@ -5,10 +5,10 @@ use std::process::Command;
 
 use clap::{Arg, Args};
 use serde_json::json;
-use shakedown_engine::catalogue::{Deployed, JudgedRun, Pairing};
-use shakedown_engine::determinism::{self, Diagnosis, Recorded};
+use shakedown_engine::campaign::determinism::{self, Diagnosis, Recorded};
 use shakedown_engine::plan::Network;
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::run::catalogue::{Deployed, JudgedRun, Pairing};
+use shakedown_engine::search::Scenario;
 
 use super::selection::{ScenarioArguments, wanted};
 use super::{CliError, Status, print};

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::Args;
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 use toml_edit::InlineTable;
 
 use super::ci::git_url;

@@ -6,8 +6,8 @@ use clap::Args;
 use serde_json::json;
 use shakedown_checkers::parallel;
 use shakedown_engine::campaign::Job;
-use shakedown_engine::kept::{FOLDER, Keeper};
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::failure::kept::{FOLDER, Keeper};
+use shakedown_engine::search::Scenario;
 use shakedown_processes::Programs;
 
 use super::replay::{Found, find};

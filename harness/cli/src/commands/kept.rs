@@ -4,11 +4,11 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use shakedown_engine::campaign;
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::kept::{Accepting, FOLDER, KeptError, KeptFile};
+use shakedown_engine::failure::kept::{Accepting, FOLDER, KeptError, KeptFile};
 use shakedown_engine::plan::Plan;
-use shakedown_engine::shrink::Effort;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::Effort;
 use shakedown_processes::Programs;
 use shakedown_results::journal::{CampaignRecord, Journal};
 use shakedown_results::kept::KeptResult;

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use clap::{Args, Subcommand};
 use serde_json::Value as Json;
 use shakedown_checkers::parallel;
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 use shakedown_processes::maelstrom::{Maelstrom, Options, Tested, link_latest};
 use shakedown_results::worth::Worth;
 use shakedown_results::{Outcomes, RunRecord, VerdictWord, plural};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::ArgPredicate;
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 use shakedown_processes::{LANGUAGES, starter_files, starter_model, starter_service};
 
 use super::{CliError, Status, print_line, program};

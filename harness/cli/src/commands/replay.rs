@@ -7,11 +7,11 @@ use serde_json::json;
 use shakedown_checkers::history::write_json_lines;
 use shakedown_checkers::parallel;
 use shakedown_engine::campaign;
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
-use shakedown_engine::explain::investigate;
-use shakedown_engine::kept::{Accepting, KeptFile, fails_nearby};
+use shakedown_engine::failure::explain::investigate;
+use shakedown_engine::failure::kept::{Accepting, KeptFile, fails_nearby};
 use shakedown_engine::plan::{Moment, Plan};
-use shakedown_engine::reproduce::{Repetitions, Replay, RunError};
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::{Repetitions, Replay, RunError};
 use shakedown_processes::Programs;
 use shakedown_results::directory::{self, write_lines};
 use shakedown_results::record::reduced_name;
@@ -284,7 +284,7 @@ fn compare(folder: &Path, judged: &JudgedRun) -> Result<Option<String>, CliError
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shakedown_engine::scenario::Scenario;
+    use shakedown_engine::search::Scenario;
 
     #[test]
     fn the_run_of_another_plan_is_not_replaced() {

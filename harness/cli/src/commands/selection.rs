@@ -5,10 +5,10 @@ mod placement;
 use std::collections::BTreeSet;
 
 use clap::Args;
-use shakedown_engine::catalogue::{Deployed, Pairing};
 use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::plan::{MOST_NODES, Network};
-use shakedown_engine::scenario::{Rollout, Scenario, is_damaging};
+use shakedown_engine::run::catalogue::{Deployed, Pairing};
+use shakedown_engine::search::{Rollout, Scenario, is_damaging};
 use shakedown_processes::{Definition, INCLUDED, Origin};
 use shakedown_results::plural;
 use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};

@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 use shakedown_engine::campaign;
-use shakedown_engine::catalogue::JudgedRun;
-use shakedown_engine::reproduce::{Reduction, Repetitions};
-use shakedown_engine::shrink::Effort;
+use shakedown_engine::run::catalogue::JudgedRun;
+use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions};
 use shakedown_processes::Programs;
 use shakedown_results::{RunRecord, VerdictWord, directory};
 

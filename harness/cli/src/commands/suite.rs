@@ -13,13 +13,12 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use serde::Deserialize;
-use shakedown_engine::catalogue::Pairing;
+use shakedown_engine::run::catalogue::Pairing;
 use shakedown_results::Place;
 use toml::Spanned;
 
 use super::CliError;
-use super::selection::ScenarioArguments;
-use super::selection::{Selected, wanted};
+use super::selection::{ScenarioArguments, Selected, wanted};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

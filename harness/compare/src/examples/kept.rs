@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use shakedown_engine::plan::{Branch, ClientPlan, Fault, Plan, Step};
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::search::Scenario;
 
 use super::trial::Trial;
 

@@ -4,11 +4,11 @@
 
 use rand::RngExt;
 use serde_json::json;
-use shakedown_engine::catalogue::Pairing;
-use shakedown_engine::chance::Seed;
 use shakedown_engine::faults::{ClockDrift, ClockJump, FaultKind, HALVES, Partition, Pause};
 use shakedown_engine::plan::{Fault, Moment, Plan};
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::run::catalogue::Pairing;
+use shakedown_engine::search::Scenario;
+use shakedown_engine::simulation::chance::Seed;
 use shakedown_system::ComparedUnder;
 
 use super::trial::{REGISTERS, Trial};

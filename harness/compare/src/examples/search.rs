@@ -1,11 +1,11 @@
 //! Searches for runs that break a guarantee, with the plainest faults first, and reduces them.
 
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::failure::shrink::{self, shrink};
 use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::{Plan, PlanError};
-use shakedown_engine::scenario::Scenario;
-use shakedown_engine::shrink::{self, shrink};
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::search::Scenario;
 use shakedown_results::AnomalyRecord;
 use shakedown_system::SystemInfo;
 

@@ -4,9 +4,9 @@ use std::sync::OnceLock;
 
 use shakedown_checkers::freshness::Reads;
 use shakedown_checkers::{Claim, Level};
-use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::plan::Plan;
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::search::Scenario;
 use shakedown_results::{AnomalyRecord, VerdictWord};
 use shakedown_system::{Design, ModeInfo};
 use shakedown_systems::quorum_cache::staleness::BOUNDED;

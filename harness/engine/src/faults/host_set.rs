@@ -1,7 +1,6 @@
 //! Fixed-size bit sets of hosts, for the rules that apply to links.
 
-use crate::plan::{MOST_NODES, MOST_REGIONS};
-use crate::simulation::host::Host;
+use crate::simulation::host::{Host, MOST_NODES, MOST_REGIONS};
 
 const WORDS: usize = 8;
 

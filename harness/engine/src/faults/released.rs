@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value as Json, json};
 
+use super::suggestions::offered;
 use super::{AnyFault, Cluster, Draw, Effect, FaultKind, Group, Kind, Tag};
-use crate::plan::offered;
 use crate::simulation::host::Host;
 
 /// The field that names the kind, in a stored fault and in its refinement.

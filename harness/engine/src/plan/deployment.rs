@@ -5,9 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Plan, PlanError, RegionsError, Setting, invalid_at, offered};
 use crate::faults::CLIENTS;
+use crate::simulation::host::MOST_REGIONS;
 
-/// The largest number of regions.
-pub(crate) const MOST_REGIONS: usize = 12;
 /// The longest round trip between regions, in milliseconds.
 const MOST_RTT_MS: u64 = 2_000;
 const MOST_TIMEOUT_FACTOR: u32 = 1_000;

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{LASTING_MS, Plan, PlanError, Setting};
 use crate::faults::CLIENTS;
-use crate::simulation::choices::{Chance, Choice};
+use crate::simulation::scheduling::choices::{Chance, Choice};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
 use super::{LASTING_MS, Moment, Plan, PlanError, Setting};
-use crate::simulation::boundaries::Boundary;
+use crate::simulation::network::boundaries::Boundary;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]

@@ -1,6 +1,6 @@
 //! Stores the settings for which the released [`Plan`] has no field, as keys of its `parameters`.
 //!
-//! A new setting is a variant here and a field of [`RunSpec`](crate::spec::RunSpec).
+//! A new setting is a variant here and a field of [`RunSpec`](crate::plan::spec::RunSpec).
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};

@@ -2,7 +2,7 @@ use shakedown_system::SystemInfo;
 use shakedown_systems::RaftKv;
 
 use super::*;
-use crate::scenario::Scenario;
+use crate::search::Scenario;
 
 pub fn info() -> SystemInfo {
     SystemInfo::of_family::<RaftKv>()

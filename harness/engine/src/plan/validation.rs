@@ -7,10 +7,8 @@ use shakedown_workloads::OpenLoad;
 
 use super::{Moment, PLAN_SCHEMA, Plan, PlanError};
 use crate::faults::{Kind, THERE, is_of_clients};
-use crate::spec::{FaultSpec, RunSpec};
-
-/// The largest number of nodes in a plan.
-pub const MOST_NODES: usize = 500;
+use crate::plan::spec::{FaultSpec, RunSpec};
+use crate::simulation::host::MOST_NODES;
 
 impl Plan {
     /// Checks the values that do not depend on the system.

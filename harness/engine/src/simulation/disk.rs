@@ -1,6 +1,9 @@
 //! A simulated disk. A power loss removes data that was not synced, and may leave a torn write.
 
 mod fault;
+pub mod file_system;
+pub(crate) mod files;
+pub mod fs;
 mod journal_files;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,12 +15,13 @@ use std::time::Duration;
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::chance::{Seed, mix};
+use crate::simulation::chance::{Seed, mix};
 
-use super::file_system::{FileSystem, Inode, shown};
 use super::host::KILLED;
-use super::tap::BegunSync;
-use super::{spans, time};
+use crate::simulation::disk::file_system::{FileSystem, Inode, shown};
+use crate::simulation::host::time;
+use crate::simulation::trace::spans;
+use crate::simulation::trace::tap::BegunSync;
 
 pub use fault::DiskFault;
 use journal_files::File;
@@ -38,7 +42,7 @@ struct State {
     removed: BTreeMap<String, File>,
     /// The files that were created since the directory was synced, in order.
     created: Vec<String>,
-    /// The files of services that use [`fs`](crate::fs).
+    /// The files of services that use [`fs`](crate::simulation::disk::fs).
     file_system: FileSystem,
     /// The seed of the sync durations. A duration depends on the start time of the sync, and on its position among the
     /// syncs that start at that time.
@@ -276,7 +280,7 @@ impl SimulatedDisk {
     }
 
     /// Set while the tasks of a stopped process end. Destructors and blocking tasks still run then, but must not change
-    /// the files of services that use [`fs`](crate::fs).
+    /// the files of services that use [`fs`](crate::simulation::disk::fs).
     pub fn set_stopped(&self, stopped: bool) {
         self.state().is_stopped = stopped;
     }
@@ -287,7 +291,7 @@ impl SimulatedDisk {
         if self.state().is_stopped { Err(io::Error::other(KILLED)) } else { Ok(()) }
     }
 
-    /// Runs an action on the files of services that use [`fs`](crate::fs).
+    /// Runs an action on the files of services that use [`fs`](crate::simulation::disk::fs).
     pub fn with_files<R>(&self, act: impl FnOnce(&mut FileSystem) -> R) -> R {
         act(&mut self.state().file_system)
     }

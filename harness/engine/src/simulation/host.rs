@@ -1,7 +1,32 @@
 //! Types that the simulation, the nemesis and the runner share: hosts, delivery of messages, and exits of processes.
+//!
+//! | module | content |
+//! | --- | --- |
+//! | `host_context` | runs a future as part of a host: attributes its events and panics, and suspends it |
+//! | `current` | the host, operation and time of the code that runs on this thread |
+//! | `machine` | answers the system calls for clocks, randomness and threads |
+//! | `process` | the variables of a process, its calls of `exit`, and calls that are not simulated |
+//! | `second_process` | a copy of a machine, which runs under the same name |
+//! | `shared` | facts about a run for the threads that nodes start |
+//! | `real_resources` | the real files that a run writes outside its hosts |
+//! | `time` | the time since the start of the simulation |
+
+pub mod current;
+pub mod host_context;
+pub mod machine;
+pub mod process;
+pub mod real_resources;
+pub mod second_process;
+pub mod shared;
+pub mod time;
 
 /// The index of a host. Nodes come first, in the order of the plan, followed by the hosts of the clients.
 pub type Host = usize;
+
+/// The largest number of nodes in a plan.
+pub const MOST_NODES: usize = 500;
+/// The largest number of regions.
+pub(crate) const MOST_REGIONS: usize = 12;
 
 /// A process of a host. A node can have a second one that sends and receives under the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::simulation::{kernel, streams};
+use crate::simulation::network::{kernel, streams};
 
 pub trait Stream: AsyncRead + AsyncWrite + Unpin {
     fn into_halves(self: Box<Self>) -> (Box<dyn AsyncRead + Unpin>, Box<dyn AsyncWrite + Unpin>);

@@ -3,26 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use shakedown_results::traffic::{COMMITTED, LOCK_WAIT};
 
 use super::StandIn;
 use crate::faults::{Kind, Need, THERE};
-use crate::plan::{Moment, Plan, PlanError, Setting, invalid_at};
-use crate::spec::{FaultSpec, RunSpec};
+use crate::plan::spec::{FaultSpec, RunSpec};
+use crate::plan::{Moment, Plan, PlanError, ServerBuild, Setting, invalid_at};
 
 /// The event of [`ServerEvent::Stuck`].
 pub const STUCK: &str = "server-stuck";
-
-/// The inputs of a real server. A run repeats only with the same ones.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ServerBuild {
-    /// The output of `--version`.
-    pub version: String,
-    /// A hash of the settings and the migrations.
-    pub template: String,
-}
 
 /// An event of a real server.
 #[derive(Clone, Debug, PartialEq, Eq)]

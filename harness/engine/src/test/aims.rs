@@ -13,11 +13,11 @@ use shakedown_checkers::measure::time_figure;
 
 use super::execution::ErasedTest;
 use super::{Summary, TestFailure};
-use crate::catalogue::{Pairing, Replanned};
 use crate::faults::Group;
 use crate::plan::{Fault, FaultKind, LASTING_MS, Moment, Plan, PlanError};
-use crate::runner::MILLISECOND;
-use crate::scenario::Scenario;
+use crate::run::catalogue::{Pairing, Replanned};
+use crate::run::runner::MILLISECOND;
+use crate::search::Scenario;
 
 /// One further run for this many seeds.
 const SEEDS_PER_AIM: usize = 2;

@@ -11,18 +11,19 @@ use std::time::{Duration, Instant};
 use shakedown_checkers::{Outcome, parallel};
 use shakedown_results::{RunRecord, VerdictWord, directory};
 
+use crate::campaign::determinism::{self, Recorded};
 use crate::campaign::{Campaign, Job};
-use crate::catalogue::{JudgedRun, Pairing};
-use crate::determinism::{self, Recorded};
-use crate::explain::investigate;
-use crate::kept::{KeptFile, fails_nearby};
+use crate::failure::explain::investigate;
+use crate::failure::kept::{KeptFile, fails_nearby};
+use crate::failure::shrink::shrink;
 use crate::plan::Plan;
-use crate::scenario::Scenario;
-use crate::shell::quoted;
-use crate::shrink::{Effort, shrink};
-use crate::simulation::real_resources;
-use crate::spec::RunSpec;
+use crate::plan::spec::RunSpec;
+use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::run::reproduce::Effort;
+use crate::search::Scenario;
+use crate::simulation::host::real_resources;
 use crate::stand_ins::STUCK;
+use shakedown_history::internal::quoted;
 
 use super::plans::Plans;
 use super::progress::{Progress, with_note_if_slow};

@@ -6,17 +6,17 @@ use std::time::Duration;
 use rand::RngExt;
 
 use super::service::Service;
-use crate::catalogue::{Pairing, Replanned};
-use crate::chance::Seed;
 use crate::faults::{AnyFault, GracefulStop};
+use crate::plan::spec::{FaultSpec, RunSpec};
 use crate::plan::{Harsh, LASTING_MS, Moment, Plan, PlanError, invalid_at};
-use crate::runner::WARNINGS;
-use crate::scenario::harsh::ServiceProfile;
-use crate::scenario::stand_ins::redraw_for_server;
-use crate::scenario::{Scenario, next_id};
-use crate::simulation::schedules::Schedules;
-use crate::simulation::usage::Usage;
-use crate::spec::{FaultSpec, RunSpec};
+use crate::run::catalogue::{Pairing, Replanned};
+use crate::run::runner::WARNINGS;
+use crate::search::harsh::ServiceProfile;
+use crate::search::stand_ins::redraw_for_server;
+use crate::search::{Scenario, next_id};
+use crate::simulation::chance::Seed;
+use crate::simulation::scheduling::schedules::Schedules;
+use crate::simulation::trace::usage::Usage;
 use crate::stand_ins::Servers;
 
 pub struct Plans<'a> {

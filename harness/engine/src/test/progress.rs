@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::simulation::real_resources;
+use crate::simulation::host::real_resources;
 
 /// The time between two lines.
 const EVERY: Duration = Duration::from_secs(10);

@@ -15,9 +15,9 @@ use shakedown_results::{VerdictWord, directory};
 use super::execution::{ErasedTest, MAIN, name_of_program, plan_file, target_of, test_failure};
 use super::{Summary, TestFailure};
 use crate::campaign::Job;
-use crate::catalogue::JudgedRun;
-use crate::kept::{FOLDER, Keeper, KeptError, KeptFile, TestName};
-use crate::shrink::Effort;
+use crate::failure::kept::{FOLDER, Keeper, KeptError, KeptFile, TestName};
+use crate::run::catalogue::JudgedRun;
+use crate::run::reproduce::Effort;
 
 /// With `SHAKEDOWN_KEEP`: the reason why the failure is accepted.
 const ACCEPT: &str = "SHAKEDOWN_ACCEPT";

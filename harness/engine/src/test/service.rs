@@ -8,7 +8,7 @@ use shakedown_system::{Invariant, Observation, Violation};
 use shakedown_workloads::operations::rule_of;
 
 use super::{Summary, Test};
-use crate::runner::{HUNG_REQUEST, Supervisor, THREAD_PANIC};
+use crate::run::runner::{HUNG_REQUEST, Supervisor, THREAD_PANIC};
 use crate::stand_ins::{NewInvariant, UNSUPPORTED};
 
 #[derive(Clone, Default)]

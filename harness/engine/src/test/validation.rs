@@ -6,9 +6,9 @@ use shakedown_workloads::{Check, OpenLoad, Workload};
 
 use super::Test;
 use crate::faults::{Kind, Runner};
-use crate::judge::judged_claims;
 use crate::plan::{PlanError, Regions, invalid_at, offered, refusal};
-use crate::scenario::Rollout;
+use crate::run::judge::judged_claims;
+use crate::search::Rollout;
 
 impl<S: System, W: Workload> Test<S, W> {
     /// Checks that reports can tell the test's own rules apart, and that a process can have its variables.

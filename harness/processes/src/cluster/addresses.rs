@@ -10,9 +10,9 @@ use std::rc::Rc;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use shakedown_engine::faults::{Kind, Need};
-use shakedown_engine::installed::{NOBODY, Scratch};
-use shakedown_engine::runner::host_names;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::runner::host_names;
+use shakedown_engine::stand_ins::installed::{NOBODY, Scratch};
 
 use super::host::{Host, missing_namespaces};
 use super::keeper::protocol::Site;

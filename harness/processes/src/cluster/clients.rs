@@ -7,14 +7,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use shakedown_engine::capture::label_of_json;
-use shakedown_engine::chance::Seed;
-use shakedown_engine::clients::Phase;
+use shakedown_engine::failure::capture::label_of_json;
 use shakedown_engine::faults::CLIENTS;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{NextNode, Policy};
-use shakedown_engine::runner::MILLISECOND;
-use shakedown_engine::simulation::host_context::{FieldValue, current_operation};
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::run::clients::Phase;
+use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::simulation::chance::Seed;
+use shakedown_engine::simulation::host::host_context::{FieldValue, current_operation};
 use shakedown_results::traffic::Message;
 use shakedown_system::Local;
 use tokio::io::AsyncWriteExt;
@@ -241,7 +241,7 @@ impl ClientPool {
             let (from, to, label) = (from.to_owned(), to.to_owned(), label_of_json(body));
             Message { from, to, sent, arrived: Some(sent), operation, label, ..Message::default() }
         };
-        let (name, now) = (&recorder.nodes[node], shakedown_engine::simulation::host_context::now());
+        let (name, now) = (&recorder.nodes[node], shakedown_engine::simulation::host::host_context::now());
         recorder
             .messages
             .borrow_mut()

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use shakedown_engine::faults::{Group, Kind};
-use shakedown_engine::installed::find_program;
+use shakedown_engine::stand_ins::installed::find_program;
 
 use crate::definition::Table;
 

@@ -4,8 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 
-use shakedown_engine::installed::Scratch;
-use shakedown_engine::shell::quoted;
+use shakedown_engine::stand_ins::installed::Scratch;
+use shakedown_history::internal::quoted;
 
 use super::keeper::protocol::Program;
 use super::recipe::Recipe;

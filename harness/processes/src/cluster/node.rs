@@ -7,8 +7,8 @@ use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
 use rustix::process::Signal;
-use shakedown_engine::migrations::Script;
-use shakedown_engine::runner::Finding;
+use shakedown_engine::run::runner::Finding;
+use shakedown_engine::stand_ins::migrations::Script;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 

@@ -9,8 +9,8 @@ use std::path::{Component, Path};
 use std::process::Command;
 
 use shakedown_engine::faults::{AnyFault, Kind};
-use shakedown_engine::installed::{find_program, is_open_to_all};
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::stand_ins::installed::{find_program, is_open_to_all};
 
 use super::clock;
 use super::keeper::protocol::Program;

@@ -6,10 +6,10 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
-use shakedown_engine::chance::mix;
-use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::simulation::chance::mix;
 use shakedown_engine::simulation::host::{Delivery, LinkRules};
-use shakedown_engine::spec::RunSpec;
 use shakedown_results::Messages;
 use tokio::net::unix::pipe::Receiver;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use shakedown_engine::clients::Shared;
 use shakedown_engine::faults::AnyFault;
-use shakedown_engine::installed::Scratch;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::clients::Shared;
+use shakedown_engine::stand_ins::installed::Scratch;
 use shakedown_results::FaultRecord;
 
 use super::addresses::Hosts;

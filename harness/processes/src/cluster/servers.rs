@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use shakedown_engine::faults::AnyFault;
-use shakedown_engine::nemesis::Action;
-use shakedown_engine::runner::MILLISECOND;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::nemesis::Action;
+use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_system::Local;
 use tokio::task::{JoinSet, spawn_local};
 use tokio::time::{Instant, sleep};

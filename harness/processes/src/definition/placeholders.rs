@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn random_text_without_names_is_unchanged() {
-        let mut chance = shakedown_engine::chance::Seed(65).stream("text");
+        let mut chance = shakedown_engine::simulation::chance::Seed(65).stream("text");
         for length in (0..12).cycle().take(2_000) {
             let text: String =
                 (0..length).map(|_| *["{", "}", "é", "1", ".", " a"].choose(&mut chance).unwrap()).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_engine::faults::Kind;
-use shakedown_engine::runner::Execution;
+use shakedown_engine::run::runner::Execution;
 use shakedown_results::{FaultRecord, visible};
 
 /// This many successes are enough even if they are less than a tenth, as when most transactions conflict.

@@ -1,14 +1,14 @@
-//! The steps of the [ending](shakedown_engine::ending) on real nodes, and the verdict on their recovery.
+//! The steps of the [ending](shakedown_engine::run::ending) on real nodes, and the verdict on their recovery.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use shakedown_checkers::{Claim, Outcome};
-use shakedown_engine::clients::{ClientRun, Inspector, Phase, Shared};
-use shakedown_engine::ending::{Ending, NO_RECOVERY, Steps};
-use shakedown_engine::runner::{Finding, MILLISECOND};
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::clients::{ClientRun, Inspector, Phase, Shared};
+use shakedown_engine::run::ending::{Ending, NO_RECOVERY, Steps};
+use shakedown_engine::run::runner::{Finding, MILLISECOND};
 use shakedown_results::visible;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};

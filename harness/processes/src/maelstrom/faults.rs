@@ -2,10 +2,10 @@
 
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt};
-use shakedown_engine::chance::Seed;
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Kind, Partition, Ring};
+use shakedown_engine::plan::spec::FaultSpec;
 use shakedown_engine::plan::{Moment, Plan};
-use shakedown_engine::spec::FaultSpec;
+use shakedown_engine::simulation::chance::Seed;
 
 use super::Options;
 

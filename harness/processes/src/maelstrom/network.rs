@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use rand::RngExt;
 use serde_json::Value as Json;
-use shakedown_engine::capture::label_of_json;
-use shakedown_engine::chance::Seed;
+use shakedown_engine::failure::capture::label_of_json;
 use shakedown_engine::faults::CLIENTS;
-use shakedown_engine::runner::MILLISECOND;
+use shakedown_engine::run::runner::MILLISECOND;
+use shakedown_engine::simulation::chance::Seed;
+use shakedown_engine::simulation::host::host_context::now;
 use shakedown_engine::simulation::host::{Delivery, LinkRules};
-use shakedown_engine::simulation::host_context::now;
 use shakedown_results::traffic::Message;
 use shakedown_system::SeededRng;
 use tokio::sync::{Notify, oneshot};

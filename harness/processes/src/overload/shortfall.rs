@@ -5,8 +5,8 @@ use std::ops::Range;
 use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_engine::plan::Plan;
-use shakedown_engine::runner::{Execution, MILLISECOND};
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::runner::{Execution, MILLISECOND};
 use shakedown_results::percentile;
 
 use super::load::Overload;

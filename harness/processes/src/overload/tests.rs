@@ -2,10 +2,10 @@ use std::ops::Range;
 
 use shakedown_checkers::history::HistoryBuilder;
 use shakedown_checkers::{Claim, Level};
-use shakedown_engine::judge::judge_by;
-use shakedown_engine::runner::Finding;
-use shakedown_engine::scenario::Scenario;
-use shakedown_engine::spec::RunSpec;
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::run::judge::judge_by;
+use shakedown_engine::run::runner::Finding;
+use shakedown_engine::search::Scenario;
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::Set;
 

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shakedown_engine::catalogue::JudgedRun;
-use shakedown_engine::clients::InvokedStep;
+use shakedown_engine::plan::spec::{RunSpec, Waits};
 use shakedown_engine::plan::{ClientPlan, Moment, Plan, Step};
-use shakedown_engine::runner::MILLISECOND;
-use shakedown_engine::spec::{RunSpec, Waits};
+use shakedown_engine::run::catalogue::JudgedRun;
+use shakedown_engine::run::clients::InvokedStep;
+use shakedown_engine::run::runner::MILLISECOND;
 
 /// The longest time in which nothing happens in a shortened plan, in milliseconds. It leaves time for a restart.
 const GAP_MS: u64 = 1_000;

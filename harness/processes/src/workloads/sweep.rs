@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use shakedown_engine::clients::ClientRun;
-use shakedown_engine::untyped::Planned;
+use shakedown_engine::run::clients::ClientRun;
+use shakedown_engine::run::untyped::Planned;
 use shakedown_workloads::{FINAL_READ_ATTEMPTS, nodes_read_last};
 use tokio::time::{Instant, sleep, sleep_until};
 

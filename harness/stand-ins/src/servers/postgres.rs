@@ -8,7 +8,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use shakedown_engine::migrations::{self, Script};
+use shakedown_engine::stand_ins::migrations::{self, Script};
 use shakedown_engine::stand_ins::{ServerBuild, StandIn};
 use shakedown_system::{Failure, Local, Node};
 

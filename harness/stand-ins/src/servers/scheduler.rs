@@ -11,7 +11,7 @@ use std::process::Child;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, kill_process};
-use shakedown_engine::capture::unanswered_requests;
+use shakedown_engine::failure::capture::unanswered_requests;
 use shakedown_machine::unix::with_file_rights_of;
 use shakedown_system::SeededRng;
 

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use shakedown_engine::chance::Seed;
-use shakedown_engine::installed::Scratch;
+use shakedown_engine::simulation::chance::Seed;
 use shakedown_engine::stand_ins::ServerBuild;
+use shakedown_engine::stand_ins::installed::Scratch;
 use shakedown_results::trace::START_SECONDS;
 use shakedown_system::SeededRng;
 use xxhash_rust::xxh3::xxh3_64;

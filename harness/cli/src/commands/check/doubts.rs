@@ -7,7 +7,7 @@
 use std::path::Path;
 
 use shakedown_checkers::history::{Account, Reader, Suspect};
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 use shakedown_results::plural;
 
 use super::reading::Reading;

@@ -6,7 +6,7 @@ use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
 use shakedown_checkers::model::ModelKind;
 use shakedown_checkers::transactions::Workload;
 use shakedown_checkers::{Answer, Budget, History, Operation, Outcome, Value, Verdict};
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 
 use super::initial;
 use super::typed_value::{typed, value};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use shakedown_checkers::{Anomaly, Consistency, Verdict};
-use shakedown_engine::judge;
+use shakedown_engine::run::judge;
 use shakedown_results::page::{self, RunPage};
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::{

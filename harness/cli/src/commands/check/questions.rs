@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use shakedown_checkers::history::{OpenQuestion, Stake};
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 use shakedown_results::{plural, visible};
 
 use crate::commands::output::ITEM;

@@ -1,7 +1,7 @@
 //! Puts arguments into the scripts of a job definition. Up to three parsers read them there: YAML, the CI service, and
 //! the shell.
 
-use shakedown_engine::shell::quoted;
+use shakedown_history::internal::quoted;
 
 /// Replaces each `@NAME@` in one pass, so that values are never searched for names. Further lines of a value get the
 /// indentation of its first line, which keeps them inside a YAML block.

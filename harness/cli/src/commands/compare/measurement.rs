@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use shakedown_compare::contestant::Contestant;
 use shakedown_compare::setting::Setting;
 use shakedown_compare::{guarantees, variations};
-use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::plan::{NextNode, Policy};
+use shakedown_engine::run::catalogue::JudgedRun;
 use shakedown_results::comparison::{COMPARISON_SCHEMA, Lead, Method, Report, Study};
 
 use super::question::Question;

@@ -5,7 +5,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome};
 use shakedown_engine::faults::{FaultKind, SlowSync};
 use shakedown_engine::plan::{Fault, Moment};
-use shakedown_engine::scenario::Scenario;
+use shakedown_engine::search::Scenario;
 use shakedown_results::terminal::waterfall;
 
 use super::super::{CliError, Status, print};

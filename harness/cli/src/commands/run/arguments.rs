@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
-use shakedown_engine::catalogue::Pairing;
 use shakedown_engine::parse_shard;
+use shakedown_engine::run::catalogue::Pairing;
 use shakedown_results::journal::MOST_SEEDS;
 
 use crate::commands::selection::{ScenarioArguments, Selected, is_default_suite};

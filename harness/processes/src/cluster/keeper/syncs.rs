@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use rand::RngExt;
-use shakedown_engine::chance::Seed;
+use shakedown_engine::simulation::chance::Seed;
 use shakedown_machine::sync_filter::{Call, SyncFilter};
 
 use super::protocol::SyncFault;

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
 use shakedown_engine::faults::DiskLoss;
-use shakedown_engine::nemesis::Action;
+use shakedown_engine::run::nemesis::Action;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 

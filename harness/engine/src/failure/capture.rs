@@ -1,0 +1,62 @@
+//! Runs a plan while recording the content of its messages, and labels each message. Explanations of failures use it.
+//!
+//! ```text
+//!   simulation/tap ──► deliveries   lost, late and duplicated messages
+//!                          │
+//!                      connection   finds the protocol of a connection, and joins its segments
+//!                          │
+//!                      http, http2 (hpack), postgres, redis, plain (json)   ──► label
+//! ```
+
+mod connection;
+mod cursor;
+mod deliveries;
+mod disks;
+mod hpack;
+mod http;
+mod http2;
+mod json;
+mod label;
+mod plain;
+mod postgres;
+mod redis;
+#[cfg(test)]
+mod tests;
+
+use shakedown_results::traffic::Traffic;
+
+use crate::plan::{Plan, PlanError};
+use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::simulation::host::Exit;
+use crate::simulation::trace::tap::{self, Depth};
+
+pub use connection::unanswered_requests;
+pub use json::label_of_json;
+
+/// Like [`Pairing::run`], but also returns the messages, syncs and log lines. Recording does not change the run.
+///
+/// # Errors
+/// If the plan is invalid for this system and workload.
+pub fn run(pairing: &dyn Pairing, plan: Plan) -> Result<(JudgedRun, Traffic), PlanError> {
+    let mut judged = record(pairing, plan, Depth::MessagesAndLogs)?;
+    // The arguments of a log line are evaluated only if it is recorded, and they may have side effects or panic.
+    let has_logs = judged.execution.tap.as_ref().is_some_and(|tap| !tap.logs.is_empty());
+    if has_logs || judged.execution.findings.iter().any(|finding| finding.name == Exit::Panic.name()) {
+        let without_logs = record(pairing, judged.plan.clone(), Depth::Messages)?;
+        if without_logs.execution.hash != judged.execution.hash {
+            judged = without_logs;
+        }
+    }
+    let nodes = &judged.record.nodes;
+    let logs = judged.execution.logs(nodes);
+    let sources = judged.execution.sources(nodes);
+    let tap = judged.execution.tap.take().unwrap_or_default();
+    let messages = deliveries::messages(&tap, &judged.execution.passages, nodes);
+    let traffic =
+        Traffic { messages, syncs: disks::syncs(&tap, nodes), files: disks::changes(&tap, nodes), logs, sources };
+    Ok((judged, traffic))
+}
+
+fn record(pairing: &dyn Pairing, plan: Plan, depth: Depth) -> Result<JudgedRun, PlanError> {
+    tap::request(depth, || pairing.run(plan))
+}

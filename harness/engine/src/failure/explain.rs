@@ -1,0 +1,200 @@
+//! Explains a failure: first from the run itself, then by running its plan again.
+//!
+//! ```text
+//!   failing run ──► cause          the violation in the system's words, and what the trace proves
+//!     its plan  ──► capture ──►    diagram: the messages that led to the failure
+//!               ──► experiments    the faults that it needs, and the nearest run that passes
+//! ```
+
+mod choices;
+
+use std::collections::BTreeSet;
+
+use shakedown_results::cause::Cause;
+use shakedown_results::diagram::Diagram;
+use shakedown_results::explanation::{Change, Experiment, Explanation, Original, Trial};
+use shakedown_results::traffic::{Message, Traffic};
+use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
+use shakedown_system::{FailedRun, Observation};
+
+use crate::failure::{capture, experiments};
+use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::run::runner::is_warning;
+
+/// Runs the plan of a failing run again, with and without changes, to explain its failure.
+pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usize) {
+    failing.explain();
+    let Some(explanation) = failing.explanation().cloned() else { return };
+    // If the system is not deterministic, a second run says nothing about the first.
+    let is_same_run = |(again, _): &(JudgedRun, _)| again.record.events_hash == failing.record.events_hash;
+    let Some((_, traffic)) = capture::run(pairing, failing.plan.clone()).ok().filter(is_same_run) else { return };
+    let experiments::Results { experiments, nearest, timings } = experiments::run(pairing, failing, &traffic, threads);
+
+    // An experiment keeps the other faults in their place, so it can find a smaller plan than the reduction.
+    let is_smaller = |one: &Experiment| matches!(one.change, Change::Without { .. }) && one.result == Trial::Failed;
+    if let Some(shrunk) = &mut failing.record.shrunk {
+        shrunk.is_minimal &= !experiments.iter().any(is_smaller);
+    }
+
+    let trace = &failing.described_trace();
+    let test = |messages: &[&Message]| experiments::needed_messages(pairing, failing, messages, threads);
+    let diagram =
+        Diagram::tested(&failing.record, &failing.execution.history, trace, &traffic, &explanation.cause, &test);
+
+    let mut explanation = Explanation { experiments, nearest, timings, diagram, ..explanation };
+    explanation.name_transactions(trace);
+    failing.set_explanation(explanation);
+
+    if failing.plan.harsh().is_some() {
+        failing.add_facts(choices::facts(pairing, failing));
+    }
+}
+
+impl JudgedRun {
+    /// Adds the cause of a failure to the record, once the rest of the record is complete.
+    pub fn explain(&mut self) {
+        if let Some(cause) = self.cause() {
+            self.set_explanation(Explanation {
+                cause,
+                ..self.explanation().cloned().unwrap_or_else(|| Explanation::new(Cause::default()))
+            });
+        }
+    }
+
+    /// Like [`JudgedRun::explain`], with a diagram of the traffic of a run that can't be repeated.
+    #[doc(hidden)]
+    pub fn explain_with(&mut self, traffic: &Traffic) {
+        let Some(cause) = self.cause() else { return };
+        let mut trace = self.trace();
+        // Logs of the start say nothing about the failure. Later ones are of use where the nodes' messages are unknown.
+        let knows_messages = traffic.messages.iter().any(|message| message.operation.is_none());
+        trace.retain(|line| line.event != "log" || line.time > 0 && !knows_messages);
+        let diagram = Diagram::of(&self.record, &self.execution.history, &trace, traffic, &cause);
+        self.set_explanation(Explanation { diagram, ..Explanation::new(cause) });
+    }
+
+    /// Adds measurements to the page of a real run. Without a failure, the page shows the first `messages`.
+    #[doc(hidden)]
+    pub fn add_figures(&mut self, figures: Vec<(String, String)>, messages: &[Message]) {
+        let of_pass = || Explanation {
+            diagram: Some(Diagram::of_messages(&self.execution.history, messages)),
+            ..Explanation::new(Cause::default())
+        };
+        let explanation = self.explanation().cloned().unwrap_or_else(of_pass);
+        self.execution.explanation = Some(Box::new(Explanation { figures, ..explanation }));
+    }
+
+    /// Adds sentences that other runs have proven to the explanation.
+    #[doc(hidden)]
+    pub fn add_facts(&mut self, facts: Vec<String>) {
+        let Some(mut explanation) = self.explanation().cloned() else { return };
+        explanation.cause.facts.extend(facts);
+        self.set_explanation(explanation);
+    }
+
+    /// The explanation of the failure.
+    #[doc(hidden)]
+    pub fn explanation(&self) -> Option<&Explanation> {
+        self.execution.explanation.as_deref()
+    }
+
+    /// Adds the failure of the run from which this one was reduced to the explanation.
+    #[doc(hidden)]
+    pub fn set_original(&mut self, original: Option<Original>) {
+        if let Some(explanation) = &mut self.execution.explanation {
+            explanation.original = original;
+        }
+    }
+
+    /// The trace, with the words of the system's glossary.
+    pub(crate) fn described_trace(&self) -> Vec<TraceLine> {
+        let trace = self.trace();
+        let mut described = trace.clone();
+        describe_events(&mut described, &trace, self.execution.glossary.descriptions());
+        described
+    }
+
+    fn set_explanation(&mut self, explanation: Explanation) {
+        self.record.cause = Some(explanation.sentence(&self.record));
+        self.execution.explanation = Some(Box::new(explanation));
+    }
+
+    fn cause(&self) -> Option<Cause> {
+        let JudgedRun { record, execution, .. } = self;
+        let anomaly =
+            record.anomalies.iter().find(|anomaly| anomaly.claimed && record.verdict == VerdictWord::Invalid)?;
+        let (trace, events) = (self.trace(), self.events());
+        let trigger = self.trigger(anomaly, &events).cloned();
+        let mut cause = Cause::of(record, &execution.history, &trace, trigger)?;
+        cause.place = execution.exit(anomaly).and_then(|exit| exit.place.clone());
+        let so_far = record.anomalies.iter().filter(|other| other.claimed && other.at <= anomaly.at);
+        let positions: BTreeSet<usize> = so_far.flat_map(|other| execution.evidence(&other.name)).collect();
+        cause.evidence = positions.into_iter().filter_map(|position| events.get(position).cloned()).collect();
+        for lines in [cause.trigger.as_mut_slice(), &mut cause.evidence, &mut cause.events] {
+            describe_events(lines, &trace, execution.glossary.descriptions());
+        }
+        if let Some(meaning) = execution.glossary.meaning(&anomaly.name) {
+            cause.title = meaning.title.to_owned();
+            (cause.rule, cause.risk) = (meaning.rule.map(str::to_owned), Some(meaning.risk.to_owned()));
+        }
+        cause.facts.extend(self.facts_of_the_system(anomaly, &trace));
+        if !execution.limits.is_empty() {
+            let limits: Vec<String> =
+                execution.limits.iter().map(|(name, limit)| format!("{name} = {limit}")).collect();
+            cause.facts.push(format!("This run changed size limits: {}", limits.join(", ")));
+        }
+        let warnings = record.anomalies.iter().filter(|other| is_warning(other));
+        cause.facts.extend(warnings.map(|warning| format!("In this run, {}", warning.sentence)));
+        Some(cause)
+    }
+
+    /// The event at which a process ended or an invariant broke.
+    fn trigger<'e>(&self, anomaly: &AnomalyRecord, events: &'e [TraceLine]) -> Option<&'e TraceLine> {
+        let is_exit = |line: &&TraceLine| line.event == "stopped" && line.fields.contains_key("how");
+        match self.execution.exit(anomaly) {
+            Some(_) => events.iter().filter(|line| Some(line.time) >= anomaly.at).find(is_exit),
+            None if anomaly.operations.is_empty() => events.get(self.execution.evidence(&anomaly.name).max()?),
+            None => None,
+        }
+    }
+
+    /// Applies the rules of the system's glossary.
+    fn facts_of_the_system(&self, anomaly: &AnomalyRecord, trace: &[TraceLine]) -> Vec<String> {
+        let lines: Vec<Observed<'_>> = trace.iter().map(Observed).collect();
+        let events: Vec<&dyn Observation> = lines.iter().map(|line| line as _).collect();
+        let faults = &self.record.applied_faults;
+        let began = faults.iter().filter_map(|fault| fault.began).min().unwrap_or_default();
+        let ended = faults.iter().filter_map(|fault| fault.ended).max().unwrap_or_default();
+        let run = FailedRun {
+            breaks: &anomaly.breaks,
+            events: &events,
+            faults: began..ended,
+            healed: self.record.phases.healed,
+        };
+        self.execution.glossary.rules().iter().filter_map(|rule| rule(&run)).collect()
+    }
+}
+
+struct Observed<'a>(&'a TraceLine);
+
+impl Observation for Observed<'_> {
+    fn node(&self) -> &str {
+        &self.0.node
+    }
+
+    fn at(&self) -> u64 {
+        self.0.time
+    }
+
+    fn event(&self) -> &str {
+        &self.0.event
+    }
+
+    fn number(&self, field: &str) -> Option<u64> {
+        self.0.fields.get(field)?.as_u64()
+    }
+
+    fn text(&self, field: &str) -> Option<&str> {
+        self.0.fields.get(field)?.as_str()
+    }
+}

@@ -1,0 +1,164 @@
+//! Turns a failing run into a kept failure.
+
+use std::path::Path;
+
+use shakedown_checkers::parallel;
+use shakedown_results::{RunRecord, VerdictWord, directory};
+
+use super::trial::variant;
+use super::{Acceptance, KeptError, KeptFailure, KeptFile, Needs, Original, SCHEMA, TestName};
+use crate::campaign::Job;
+use crate::failure::shrink::{Symptom, shrink};
+use crate::plan::{Plan, PlanError};
+use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::run::reproduce::Effort;
+
+/// The number of runs of a costly plan, such as one of real processes.
+const FEW_RUNS: u16 = 3;
+/// The number of variants that are tried if a plan itself passes.
+const NEARBY: u64 = 32;
+
+/// Keeps the failures of one pairing.
+pub struct Keeper<'a> {
+    pub pairing: &'a dyn Pairing,
+    /// The runs of a usual campaign.
+    pub ordinary: &'a [Job<'a>],
+    pub effort: Effort,
+}
+
+/// Searches the variants of a plan for a failure, including the plan itself.
+pub fn fails_nearby(pairing: &dyn Pairing, plan: &Plan, threads: usize) -> Option<JudgedRun> {
+    let is_costly = pairing.is_real() || pairing.has_open_load();
+    let numbers = Vec::from_iter(0..if is_costly { FEW_RUNS.into() } else { NEARBY });
+    let failing = |nth: &u64| pairing.run(variant(pairing, plan, *nth).sealed()).ok().filter(fails);
+    parallel::map_until(if pairing.is_real() { 1 } else { threads }, &numbers, failing, Option::is_some).pop()?
+}
+
+pub(super) fn fails(run: &JudgedRun) -> bool {
+    run.record.verdict == VerdictWord::Invalid
+}
+
+impl Keeper<'_> {
+    /// Keeps the failure of a `plan.json` in a folder, or accepts one that is kept already.
+    pub fn keep(&self, file: &Path, folder: &Path, reason: Option<&str>) -> Result<KeptFile, KeptError> {
+        self.keep_for(None, file, folder, reason)
+    }
+
+    pub(crate) fn keep_for(
+        &self,
+        test: Option<TestName>,
+        file: &Path,
+        folder: &Path,
+        reason: Option<&str>,
+    ) -> Result<KeptFile, KeptError> {
+        if reason.is_some_and(|reason| reason.trim().is_empty()) {
+            return Err(KeptError::new(file, "an accepted failure needs a reason"));
+        }
+
+        if KeptFile::is_at(file) {
+            let mut kept = KeptFile::read(file)?;
+            let reason = reason.ok_or_else(|| KeptError::new(file, "this failure is kept already"))?;
+            let failing = self.failing_run(&kept.failure.plan, file)?;
+            kept.failure.accepted = Some(self.acceptance(reason, &failing, &kept.failure));
+            return kept.write().map(|()| kept);
+        }
+
+        let plan = Plan::read(file).map_err(|error| KeptError::new(file, error))?;
+        let failing = self.failing_run(&plan, file)?;
+        let mut failure = KeptFailure { test, ..self.kept_failure(&failing, original_of(file)) };
+        failure.accepted = reason.map(|reason| self.acceptance(reason, &failing, &failure));
+        KeptFile::add(folder, failure)
+    }
+
+    fn failing_run(&self, plan: &Plan, file: &Path) -> Result<JudgedRun, KeptError> {
+        let run = self.pairing.run(plan.clone().sealed()).map_err(|error| KeptError::new(file, error))?;
+        if fails(&run) {
+            return Ok(run);
+        }
+
+        let problem = "neither this plan nor a similar one fails. Keep a failure before you fix it";
+        fails_nearby(self.pairing, plan, self.effort.threads).ok_or_else(|| KeptError::new(file, problem))
+    }
+
+    fn kept_failure(&self, failing: &JudgedRun, original: Option<Plan>) -> KeptFailure {
+        if self.pairing.is_real() {
+            return KeptFailure::of(failing);
+        }
+        if failing.record.is_reduced() {
+            return self.within_budget(failing, original.and_then(|plan| self.pairing.run(plan).ok()).filter(fails));
+        }
+
+        match shrink(self.pairing, failing.clone(), self.effort) {
+            Some(reduced) => self.within_budget(&reduced, Some(failing.clone())),
+            None => self.within_budget(failing, None),
+        }
+    }
+
+    /// One bug shows as several anomalies. Accepts those of the kept plans, and those that ordinary runs have together with
+    /// one of the failing run.
+    fn acceptance(&self, reason: &str, failing: &JudgedRun, kept: &KeptFailure) -> Acceptance {
+        let own: Vec<Symptom> = Symptom::all_of(failing).collect();
+        let mut of_runs = Vec::new();
+        if !self.pairing.is_real() {
+            let of_job = |job: &Job<'_>| {
+                symptoms(job.pairing.draw(job.scenario, job.seed).and_then(|plan| job.pairing.run(plan)))
+            };
+            of_runs = parallel::map_until(self.effort.threads, self.ordinary, of_job, |_| false);
+            of_runs.retain(|all| all.iter().any(|one| own.contains(one)));
+            of_runs.extend(kept.variants(self.pairing).map(|(_, plan)| symptoms(self.pairing.run(plan))));
+        }
+
+        let mut anomalies = Vec::new();
+        for symptom in own.into_iter().chain(of_runs.concat()) {
+            if !anomalies.contains(&symptom) {
+                anomalies.push(symptom);
+            }
+        }
+        Acceptance { reason: reason.to_owned(), anomalies }
+    }
+}
+
+/// The anomalies of a run, without panics and exits. Those are bugs of their own.
+fn symptoms(run: Result<JudgedRun, PlanError>) -> Vec<Symptom> {
+    run.iter().flat_map(Symptom::all_of).filter(|symptom| symptom.reason.is_none()).collect()
+}
+
+/// The plan from which a stored run was reduced, if its directory is still there.
+fn original_of(file: &Path) -> Option<Plan> {
+    let folder = std::path::absolute(file).ok()?.parent()?.to_owned();
+    let name = directory::read_record(&folder).ok()?.shrunk?.from;
+    let original = directory::find(folder.parent()?, &name, |run| run.verdict == VerdictWord::Invalid)?;
+    Plan::read(&Path::new(&original.directory?).join("plan.json")).ok()
+}
+
+impl KeptFailure {
+    pub(super) fn of(failing: &JudgedRun) -> KeptFailure {
+        let anomaly = failing.record.anomalies.iter().find(|anomaly| anomaly.claimed);
+        KeptFailure {
+            failure: anomaly.map(|anomaly| format!("{}: {:.300}", anomaly.name, anomaly.sentence)).unwrap_or_default(),
+            needs: Needs::of(failing),
+            runs: FEW_RUNS,
+            ..KeptFailure::around(&failing.record, renamed(&failing.plan), None)
+        }
+    }
+
+    /// A search around the plan of a stored run, which need not fail any more.
+    pub fn around(record: &RunRecord, plan: Plan, original: Option<Plan>) -> KeptFailure {
+        KeptFailure {
+            schema: SCHEMA.to_owned(),
+            failure: String::new(),
+            test: None,
+            accepted: None,
+            needs: Needs::of_record(record),
+            runs: NEARBY as u16,
+            plan,
+            ends_early: false,
+            original: original.map(|plan| Original { runs: FEW_RUNS, plan }),
+        }
+    }
+}
+
+/// The runs of a kept failure must not replace those from which it was made.
+pub(super) fn renamed(plan: &Plan) -> Plan {
+    Plan { name: format!("kept-{:.8}", plan.content_hash()), ..plan.clone() }.sealed()
+}

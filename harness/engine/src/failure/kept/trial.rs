@@ -1,0 +1,181 @@
+//! Runs a kept failure, and decides whether its passing runs have tested anything.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use shakedown_checkers::{Outcome, parallel};
+use shakedown_results::kept::{KeptResult, KeptStatus};
+use shakedown_results::{RunRecord, VerdictWord, plural};
+
+use super::{KeptError, KeptFailure, KeptFile, Needs};
+use crate::campaign;
+use crate::failure::shrink::shrink;
+use crate::failure::variants;
+use crate::plan::Plan;
+use crate::run::catalogue::{JudgedRun, Pairing};
+use crate::run::reproduce::Effort;
+
+pub struct Trial {
+    /// The runs up to the first one that failed.
+    pub runs: usize,
+    pub finding: Finding,
+}
+
+pub enum Finding {
+    Passes,
+    /// Runs fail, but only in accepted ways.
+    Accepted,
+    Fails(Box<JudgedRun>),
+    /// The reason why the runs say nothing about the failure.
+    Unfit(String),
+}
+
+/// The plan itself for 0, and otherwise a variant that suits the pairing.
+pub(super) fn variant(pairing: &dyn Pairing, plan: &Plan, nth: u64) -> Plan {
+    if nth == 0 || pairing.is_real() {
+        plan.clone()
+    } else if pairing.has_open_load() {
+        // The judge of an overload relies on the planned times.
+        variants::retimed(plan, nth)
+    } else {
+        variants::nearby(plan, nth)
+    }
+}
+
+impl KeptFailure {
+    /// The plans of all runs, each with its number among the variants of its plan.
+    pub(super) fn variants(&self, pairing: &dyn Pairing) -> impl Iterator<Item = (u64, Plan)> + Send {
+        let of_reduced = (0..self.runs.into()).map(|nth| {
+            let quiet_ms = if self.ends_early && nth > 0 { 0 } else { self.plan.quiet_ms };
+            (nth, Plan { quiet_ms, ..variant(pairing, &self.plan, nth) })
+        });
+        let of_original = self.original.iter().flat_map(move |original| {
+            (0..original.runs.into()).map(move |nth| (nth, variant(pairing, &original.plan, nth)))
+        });
+        of_reduced.chain(of_original)
+    }
+
+    /// The result does not depend on the number of threads.
+    pub fn try_again(&self, pairing: &dyn Pairing, threads: usize) -> Trial {
+        let mut trial = Trial { runs: 0, finding: Finding::Passes };
+        let mut missing = self.needs.clone();
+        let mut has_passed = false;
+        parallel::for_each(
+            if pairing.is_real() { 1 } else { threads },
+            self.variants(pairing),
+            |(nth, plan)| (nth, pairing.run(plan.sealed())),
+            |(nth, run)| {
+                trial.runs += usize::from(run.is_ok());
+                trial.finding = match run {
+                    Ok(run) if run.record.is_accepted() => {
+                        trial.finding = Finding::Accepted;
+                        return ControlFlow::Continue(());
+                    }
+                    Ok(run) if run.record.verdict == VerdictWord::Invalid => Finding::Fails(Box::new(run)),
+                    Ok(ref run) if let Some(reason) = run.record.abort_reason() => Finding::Unfit(reason.to_owned()),
+                    Ok(run) => {
+                        has_passed |= run.record.verdict == VerdictWord::Valid;
+                        missing.remove_all_of(&run);
+                        return ControlFlow::Continue(());
+                    }
+                    Err(error) if nth == 0 => Finding::Unfit(error.to_string()),
+                    // A shift has exceeded a limit of plans.
+                    Err(_) => return ControlFlow::Continue(()),
+                };
+                ControlFlow::Break(())
+            },
+        );
+
+        if let Finding::Passes = trial.finding {
+            let doubt = if has_passed { missing.first() } else { Some("none of its runs could be judged".to_owned()) };
+            trial.finding = doubt.map_or(Finding::Passes, Finding::Unfit);
+        }
+        trial
+    }
+}
+
+impl Needs {
+    pub(super) fn of(run: &JudgedRun) -> Needs {
+        let operations = run.execution.history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
+        Needs { operations: distinct(operations.map(|one| one.function()).collect()), ..Needs::of_record(&run.record) }
+    }
+
+    pub(super) fn of_record(record: &RunRecord) -> Needs {
+        let claims = record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Invalid);
+        let faults = record.applied_faults.iter().filter(|fault| fault.began.is_some());
+        Needs {
+            claims: distinct(claims.map(|claim| &*claim.claim).collect()),
+            faults: distinct(faults.map(|fault| &*fault.kind).collect()),
+            operations: Vec::new(),
+        }
+    }
+
+    fn remove_all_of(&mut self, run: &JudgedRun) {
+        let met = Needs::of(run);
+        let held = || run.record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Valid);
+        self.claims.retain(|name| held().all(|held| held.claim != *name));
+        self.faults.retain(|name| !met.faults.contains(name));
+        self.operations.retain(|name| !met.operations.contains(name));
+    }
+
+    fn first(&self) -> Option<String> {
+        let claim = self.claims.first().map(|claim| format!("no run has judged the claim `{claim}`"));
+        let fault = self.faults.first().map(|kind| format!("its fault `{kind}` began in no run"));
+        claim.or(fault).or(self.operations.first().map(|name| format!("its operation `{name}` succeeded in no run")))
+    }
+}
+
+fn distinct(mut names: Vec<&str>) -> Vec<String> {
+    names.sort_unstable();
+    names.dedup();
+    names.into_iter().map(str::to_owned).collect()
+}
+
+impl KeptFile {
+    /// Runs the failure. `report` gets a failing run that is not accepted, after its reduction, and returns its text.
+    pub fn run(&self, pairing: &dyn Pairing, effort: Effort, report: &dyn Fn(&mut JudgedRun) -> String) -> KeptResult {
+        let Trial { runs, finding } = self.failure.try_again(pairing, effort.threads);
+        let all = plural(runs, "run");
+
+        match (finding, &self.failure.accepted) {
+            (Finding::Unfit(reason), _) => KeptError::new(&self.path, reason).into(),
+            (Finding::Passes, None) => result(&self.path, KeptStatus::Passed, format!("passed {all}")),
+            (Finding::Passes, Some(_)) => {
+                let advice = "If it is fixed, delete the line `accepted`";
+                result(&self.path, KeptStatus::NoLongerFails, format!("no longer fails in {all}. {advice}"))
+            }
+            (Finding::Accepted, accepted) => {
+                let reason = accepted.as_ref().map_or("another file lists its anomalies", |accepted| &accepted.reason);
+                result(&self.path, KeptStatus::Accepted, format!("fails, which is accepted: {reason}"))
+            }
+            (Finding::Fails(run), _) => {
+                let mut run = self.reduced(pairing, *run, effort);
+                KeptResult {
+                    finding: Some(report(&mut run)),
+                    cause: Some(campaign::cause(&run.record)),
+                    directory: run.record.directory,
+                    ..result(&self.path, KeptStatus::Failed, format!("fails in run {runs}"))
+                }
+            }
+        }
+    }
+
+    fn reduced(&self, pairing: &dyn Pairing, run: JudgedRun, effort: Effort) -> JudgedRun {
+        let smaller = if pairing.is_real() { None } else { shrink(pairing, run.clone(), effort) };
+        let mut run = smaller.unwrap_or(run);
+
+        run.record.set_kept();
+        run.record.replay = campaign::replay(&self.path);
+        run
+    }
+}
+
+impl From<KeptError> for KeptResult {
+    fn from(error: KeptError) -> KeptResult {
+        result(&error.path, KeptStatus::Unfit, format!("no longer fits, and has tested nothing: {}", error.problem))
+    }
+}
+
+fn result(path: &Path, status: KeptStatus, sentence: String) -> KeptResult {
+    KeptResult { file: path.display().to_string(), status, sentence, finding: None, cause: None, directory: None }
+}

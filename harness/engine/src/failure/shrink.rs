@@ -1,0 +1,420 @@
+//! Shrinks the plan of a failing run until every remaining part is needed for the failure.
+//!
+//! ```text
+//!   failing run ──► cut the probes, and what follows the detection ──► keep the proof ──► cut what happened long before
+//!     ──► faults ──► if many remain: more latencies, merged faults ──► clients ──► keys ──► milder faults
+//!     ──► operations ──► nodes ──► shorter faults ──► repeat until nothing changes
+//!     ──► the same again with the final reads, and with other message latencies
+//!     ──► move the rest to where it fails under most timings ──► yields and split writes
+//! ```
+//!
+//! Removing a part does not change the rest: every fault has its own seed and time, and an operation keeps the time at
+//! which it was invoked in the last failing run. A smaller plan is accepted if it fails in the same way. Candidates run
+//! on all threads, and the first accepted one in order is taken, so the result does not depend on the number of
+//! threads. The method follows Zeller & Hildebrandt, "Simplifying and isolating failure-inducing input" (2002).
+
+mod choices;
+mod cuts;
+mod failure;
+mod fixing;
+mod simpler;
+mod steady;
+
+use std::collections::HashSet;
+
+use shakedown_checkers::parallel;
+use shakedown_results::explanation::{Change, Original};
+use shakedown_results::record::reduced_name;
+use shakedown_results::{FaultRecord, Phases, ShrunkRecord};
+
+use crate::failure::experiments;
+use crate::plan::{Branch, Plan};
+use crate::run::catalogue::{JudgedRun, Pairing};
+pub use crate::run::reproduce::Effort;
+use crate::run::runner::MILLISECOND;
+
+pub(crate) use cuts::{lasting_until, until, without_operation};
+pub use failure::Failure;
+pub(crate) use failure::Symptom;
+pub(crate) use simpler::milder;
+
+/// Shrinks the plan of a failing run. Returns the run of the smallest plan that fails in the same way, or nothing if
+/// the run does not fail.
+pub fn shrink(pairing: &dyn Pairing, failing: JudgedRun, effort: Effort) -> Option<JudgedRun> {
+    shrink_and_report(pairing, failing, effort, &|_| {})
+}
+
+/// Like [`shrink`], but periodically calls `report` with the number of remaining operations.
+pub fn shrink_and_report(
+    pairing: &dyn Pairing,
+    failing: JudgedRun,
+    effort: Effort,
+    report: &dyn Fn(usize),
+) -> Option<JudgedRun> {
+    let name = failing.record.run.clone();
+    let size = Size::of(&failing.plan);
+    let faults = failing.record.applied_faults.clone();
+    let original = Original::of(&failing.record);
+    let recovery_ms = failing.plan.recovery_ms;
+
+    let attempt = |start: JudgedRun| {
+        let search = Search::run(pairing, start, effort, report)?;
+
+        // Storing the faults again drops the refinements of removed ones.
+        let plan = Plan { name: reduced_name(&name), recovery_ms, ..search.best.plan.clone() };
+        let shrunk = pairing.run(plan.with_faults(&search.best.spec().faults).sealed()).ok()?;
+        // It may pass with more time to recover, or because the system is not deterministic.
+        search.failure.is_in(&shrunk).then_some((search, shrunk))
+    };
+    let (search, mut shrunk) = with_short_recovery(pairing, &failing).and_then(attempt).or_else(|| attempt(failing))?;
+
+    let is_finished = !search.is_spent();
+    let Search { spent, failure, .. } = search;
+    let left = Size::of(&shrunk.plan);
+    let is_left = |fault: &FaultRecord| shrunk.plan.faults.iter().any(|left| left.id == fault.id);
+    let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
+
+    // The last round tried to remove every single part. But the report may now lead with another anomaly.
+    let reported = Failure::with_harm(&shrunk)?;
+    let is_minimal =
+        is_finished && (reported.includes(&failure) || needs_every_part(pairing, &shrunk, &reported, effort.threads));
+    shrunk.record.shrunk = Some(ShrunkRecord {
+        from: name,
+        operations: [size.operations, left.operations],
+        faults: [size.faults, left.faults],
+        nodes: [size.nodes, left.nodes],
+        runs: spent,
+        is_minimal,
+        left_out,
+    });
+    shrunk.record.set_probes(shrunk.plan.probes().len());
+
+    match effort.is_interrupted() {
+        true => shrunk.explain(),
+        false => crate::failure::explain::investigate(pairing, &mut shrunk, effort.threads),
+    }
+    shrunk.set_original(Some(original));
+    Some(shrunk)
+}
+
+/// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of
+/// its smaller plans.
+fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<JudgedRun> {
+    const RECOVERY_MS: u64 = 2_500;
+
+    let Phases { healed, ended, .. } = failing.record.phases;
+    let has_waited = (ended - healed) / MILLISECOND >= failing.plan.recovery_ms;
+    if failing.plan.harsh().is_none() || !has_waited || failing.plan.recovery_ms <= RECOVERY_MS {
+        return None;
+    }
+
+    let run = pairing.run(Plan { recovery_ms: RECOVERY_MS, ..failing.plan.clone() }).ok()?;
+    (Failure::with_harm(&run) == Failure::with_harm(failing)).then_some(run)
+}
+
+/// True if removing any single fault or operation makes the failure disappear.
+fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, threads: usize) -> bool {
+    let faults = run.plan.faults.iter().map(|fault| Change::Without { fault: fault.id });
+    let operations = invocations(run).into_iter().flatten();
+    let operations = operations.map(|invoked| Change::WithoutOperation { operation: invoked.index });
+    let changes: Vec<Change> = faults.chain(operations).collect();
+    let fails = |change: &Change| {
+        experiments::apply(run, change)
+            .and_then(|plan| pairing.run(plan).ok())
+            .is_some_and(|smaller| failure.is_kept_by(&smaller, run))
+    };
+    !parallel::map_until(threads, &changes, fails, |fails| *fails).contains(&true)
+}
+
+struct Size {
+    operations: usize,
+    faults: usize,
+    nodes: usize,
+}
+
+impl Size {
+    fn of(plan: &Plan) -> Size {
+        Size { operations: plan.operations(), faults: plan.faults.len(), nodes: plan.nodes.len() }
+    }
+
+    fn is_large(&self) -> bool {
+        self.faults > FEW_FAULTS || self.operations > FEW_OPERATIONS
+    }
+}
+
+/// The limits of one attempt.
+struct Budget {
+    /// The limit of [`Search::spent`].
+    runs: usize,
+    /// The simulated time that is left, in milliseconds.
+    simulated_ms: u64,
+    /// True if the time may still be raised for a plan with many faults.
+    may_rise: bool,
+}
+
+impl Budget {
+    fn of(runs: usize) -> Budget {
+        Budget { runs, simulated_ms: runs as u64 * USUAL_MS, may_rise: true }
+    }
+}
+
+struct Search<'a> {
+    pairing: &'a dyn Pairing,
+    effort: Effort,
+    report: &'a dyn Fn(usize),
+    failure: Failure,
+    /// Number of message latencies to try for each smaller plan.
+    timings: usize,
+    /// Number of plans tried. Counts only those that a single thread would have tried.
+    spent: usize,
+    budget: Budget,
+    /// The hashes of plans that did not fail in the same way.
+    tried: HashSet<String>,
+    best: JudgedRun,
+}
+
+impl<'a> Search<'a> {
+    /// Returns the finished search, or `None` if the run does not fail.
+    fn run(
+        pairing: &'a dyn Pairing,
+        failing: JudgedRun,
+        effort: Effort,
+        report: &'a dyn Fn(usize),
+    ) -> Option<Search<'a>> {
+        let failure = Failure::with_harm(&failing)?;
+        let inside = failure.without_harm();
+        let quiet_ms = failing.plan.quiet_ms;
+
+        // The attempt to keep the harm gets a third of the budget, since a history with violations is slow to check.
+        let first_attempt = Budget { may_rise: false, ..Budget::of(effort.runs.div_ceil(3)) };
+        let budget = if inside.is_some() { first_attempt } else { Budget::of(effort.runs) };
+        let tried = HashSet::new();
+        let mut search =
+            Search { pairing, effort, report, failure, timings: 1, spent: 0, budget, tried, best: failing };
+        search.reduce(quiet_ms);
+
+        if let Some(inside) = inside {
+            let is_large = Size::of(&search.best.plan).is_large();
+            // A small plan that only breaks the invariant explains more than a large one in which clients notice it.
+            if is_large {
+                search.failure = inside;
+                search.tried.clear();
+            }
+            if is_large || search.is_spent() {
+                search.budget = Budget::of(effort.runs);
+                search.reduce(quiet_ms);
+            }
+        }
+
+        search.steady();
+        search.list_choices();
+        Some(search)
+    }
+
+    /// Applies all steps until none changes the plan. `quiet_ms` is that of the original plan.
+    fn reduce(&mut self, quiet_ms: u64) {
+        self.cut_all_if_never_served();
+        self.cut_all_probes();
+        self.cut_all_faults();
+        self.fix_holds();
+        self.cut_after_failure();
+        self.cut_late_events();
+        self.fix_fault_times();
+        self.keep_proof();
+        self.cut_keys();
+
+        self.timings = 1;
+        self.cut_early_events();
+        self.simplify_harsh_plan();
+        self.cut_until_stable();
+
+        self.timings = TIMINGS;
+        self.cut_early_events();
+        self.restore_final_reads(quiet_ms);
+        self.cut_until_stable();
+    }
+
+    /// Some parts of the plan may affect only the final reads. These also delay the probes, which a failure may need.
+    fn restore_final_reads(&mut self, quiet_ms: u64) {
+        if self.best.plan.quiet_ms != quiet_ms
+            && let Ok(run) = self.pairing.run(Plan { quiet_ms, ..self.best.plan.clone() })
+            && self.failure.is_in(&run)
+        {
+            self.best = run;
+        }
+    }
+
+    fn cut_until_stable(&mut self) {
+        loop {
+            let before = self.best.plan.content_hash();
+            self.cut_faults();
+            self.fix_holds();
+            self.fix_fault_times();
+            self.cut_many_faults();
+            self.cut_probes();
+            self.cut_clients();
+            self.cut_keys();
+            self.weaken_faults();
+            self.weaken_simulation();
+            self.cut_operations();
+            self.cut_limits();
+            self.cut_chances();
+            self.cut_choices();
+            self.weaken_harshness();
+            self.cut_nodes();
+            self.shorten_faults();
+            if self.timings == TIMINGS {
+                self.cut_delaying_faults();
+            }
+
+            if self.best.plan.content_hash() == before {
+                return;
+            }
+        }
+    }
+
+    fn is_spent(&self) -> bool {
+        self.spent >= self.budget.runs || self.budget.simulated_ms == 0 || self.effort.is_interrupted()
+    }
+
+    /// Runs the candidates and accepts the first one in order that fails in the same way. Returns its position.
+    fn take_first(&mut self, candidates: Vec<Plan>) -> Option<usize> {
+        self.tried.insert(self.best.plan.content_hash());
+        let hashes: Vec<String> = candidates.iter().map(Plan::content_hash).collect();
+        let mut seen = HashSet::new();
+        let is_fresh = |at: &usize| !self.tried.contains(&hashes[*at]) && seen.insert(&hashes[*at]);
+        let fresh: Vec<usize> = (0..candidates.len()).filter(is_fresh).collect();
+        let fresh = &fresh[..fresh.len().min(self.budget.runs.saturating_sub(self.spent))];
+        if self.is_spent() {
+            return None;
+        }
+        let run = |at: &usize| {
+            let judged = self.pairing.run(candidates[*at].clone()).ok();
+            // Slowed clocks and idle time lengthen a run, but add no work.
+            let factor = u64::from(candidates[*at].deployment().timeout_factor);
+            let took_ms = judged
+                .as_ref()
+                .map_or(0, |judged| (judged.record.phases.ended / MILLISECOND - judged.execution.skipped_ms) / factor);
+            (took_ms, judged.filter(|judged| self.failure.is_kept_by(judged, &self.best)))
+        };
+        let mut results = parallel::map_until(self.effort.threads, fresh, run, |(_, failing)| failing.is_some());
+        self.spent += results.len();
+        let took_ms = results.iter().map(|(took_ms, _)| took_ms).sum();
+        self.budget.simulated_ms = self.budget.simulated_ms.saturating_sub(took_ms);
+        let taken = results.pop_if(|(_, failing)| failing.is_some());
+        let passed = results.len();
+        self.tried.extend(fresh[..passed].iter().map(|at| hashes[*at].clone()));
+        let is_taken = taken.is_some();
+        if let Some((_, Some(smaller))) = taken {
+            self.best = smaller;
+        }
+        (self.report)(self.best.plan.operations());
+        is_taken.then(|| fresh[passed])
+    }
+
+    /// Accepts the first of these plans that fails in the same way, if necessary with other message latencies. Returns
+    /// its number.
+    fn take_smaller(&mut self, smaller: impl Iterator<Item = (usize, Plan)>) -> Option<usize> {
+        let (mut numbers, mut candidates) = (Vec::new(), Vec::new());
+        for (number, plan) in smaller.filter(|(_, plan)| *plan != self.best.plan) {
+            candidates.extend(timings(&plan, self.timings));
+            numbers.resize(candidates.len(), number);
+        }
+        self.take_first(candidates).map(|place| numbers[place])
+    }
+
+    /// Removes parts in chunks: first halves, then quarters, finally single parts, the last ones first.
+    fn cut(&mut self, count: impl Fn(&Plan) -> usize, without: impl Fn(&JudgedRun, &[bool]) -> Plan) {
+        let mut size = count(&self.best.plan).div_ceil(2).max(1);
+        loop {
+            let mut end = count(&self.best.plan);
+            while end > 0 {
+                let all = count(&self.best.plan);
+                let chunks: Vec<(usize, usize)> = (0..end.div_ceil(size))
+                    .map(|nth| (end.saturating_sub((nth + 1) * size), end - nth * size))
+                    .collect();
+                let mut taken = None;
+                // Limits memory, since each candidate is a complete plan.
+                for (nth, some) in chunks.chunks(AT_ONCE).enumerate() {
+                    let smaller: Vec<(usize, Plan)> = (nth * AT_ONCE..)
+                        .zip(some)
+                        .map(|(nth, (from, to))| {
+                            let kept: Vec<bool> = (0..all).map(|at| !(*from..*to).contains(&at)).collect();
+                            (nth, without(&self.best, &kept))
+                        })
+                        .collect();
+                    taken = self.take_smaller(smaller.into_iter());
+                    if taken.is_some() || self.is_spent() {
+                        break;
+                    }
+                }
+                match taken {
+                    // The later chunks were already tried, and are needed.
+                    Some(nth) => end = chunks[nth].0,
+                    None => break,
+                }
+            }
+            if size == 1 || self.is_spent() {
+                return;
+            }
+            size = size.div_ceil(2);
+        }
+    }
+}
+
+fn retain<T>(parts: &mut Vec<T>, kept: &[bool]) {
+    let mut kept = kept.iter();
+    parts.retain(|_| kept.next() != Some(&false));
+}
+
+/// A reader can follow a plan with at most this many faults and operations.
+const FEW_FAULTS: usize = 5;
+const FEW_OPERATIONS: usize = 30;
+
+/// Number of candidates to create at a time.
+const AT_ONCE: usize = 8;
+
+/// Number of message latencies for each smaller plan in the last rounds. Earlier rounds try only one, which is faster.
+const TIMINGS: usize = 3;
+
+/// The expected simulated time of a smaller plan, in milliseconds. If runs take longer, fewer are tried.
+const USUAL_MS: u64 = 400;
+
+/// The plan itself, followed by copies with other message latencies. Many parts of a plan matter only for the timing of
+/// the others.
+fn timings(plan: &Plan, count: usize) -> impl Iterator<Item = Plan> + use<> {
+    let count = if choices::has_timings(plan) { count } else { 1 };
+    let (plan, seed) = (plan.clone(), plan.branch.map_or(0, |branch| branch.seed));
+    let branch = move |nth: u64| Some(Branch { at_ms: 0, seed: seed.wrapping_add(nth) });
+    (0..count as u64).map(move |nth| Plan { branch: if nth == 0 { plan.branch } else { branch(nth) }, ..plan.clone() })
+}
+
+/// The times of an operation, in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub struct Invoked {
+    /// The index in the history.
+    pub index: u64,
+    pub at_ms: u64,
+    pub until_ms: u64,
+}
+
+/// The planned operations that were invoked, for each client.
+pub fn invocations(judged: &JudgedRun) -> Vec<Vec<Invoked>> {
+    let mut times = all_invocations(judged);
+    for of_client in &mut times {
+        of_client.retain(|invoked| !judged.execution.is_held_read(invoked.index));
+    }
+    times
+}
+
+/// Like [`invocations`], with the reads of holds.
+fn all_invocations(judged: &JudgedRun) -> Vec<Vec<Invoked>> {
+    let (clients, phases) = (judged.plan.clients.len(), judged.record.phases);
+    let mut times = vec![Vec::new(); clients];
+    for operation in judged.execution.history.operations() {
+        let Some(at) = operation.invoked_at().filter(|at| (phases.begun..phases.healed).contains(at)) else { continue };
+        let (at_ms, until_ms) = (at / MILLISECOND, operation.completed_at().unwrap_or(at) / MILLISECOND);
+        times[operation.process() as usize % clients].push(Invoked { index: operation.index(), at_ms, until_ms });
+    }
+    times
+}

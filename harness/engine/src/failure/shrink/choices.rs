@@ -1,0 +1,112 @@
+//! The steps that reduce a plan of the harsh simulation to the few choices that its failure needs.
+
+use super::{Budget, Search, retain};
+use crate::faults::Kind;
+use crate::plan::Plan;
+use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
+
+/// The runs for removing choices, beyond the budget of the other steps.
+const RUNS: usize = 150;
+/// The places in a poll that are tried for a yield in every poll.
+const AWAITS: u32 = 6;
+
+impl Search<'_> {
+    /// Removes chance from a harsh plan before its parts are cut, so that fewer of them matter only for the timing.
+    pub fn simplify_harsh_plan(&mut self) {
+        if self.best.plan.harsh().is_none() {
+            return;
+        }
+
+        self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.chances.clear())]);
+        self.cut_chances();
+        self.raise_chances();
+        self.fix_latency();
+    }
+
+    fn fix_latency(&mut self) {
+        let [least, most] = self.best.plan.latency_ms;
+        self.take_first(vec![Plan { latency_ms: [least.midpoint(most); 2], ..self.best.plan.clone() }]);
+    }
+
+    /// Switches off the kinds of choices that the failure does not need.
+    pub fn cut_chances(&mut self) {
+        self.cut(
+            |plan| plan.harsh().map_or(0, |harsh| harsh.chances.len()),
+            |best, kept| best.plan.with_harsh(|harsh| retain(&mut harsh.chances, kept)),
+        );
+    }
+
+    /// Makes the remaining choices as often as possible. The failure then depends less on luck, and so on fewer
+    /// operations.
+    fn raise_chances(&mut self) {
+        for (at, chance) in self.best.plan.harsh().unwrap_or_default().chances.into_iter().enumerate() {
+            let mut raised = match chance.kind {
+                ChoiceKind::Yield => (1..=AWAITS)
+                    .map(|after| Chance { percent: 100, after: Some(after), wait_ms: [4, 4], ..chance })
+                    .collect(),
+                ChoiceKind::Preemption => Vec::new(),
+                ChoiceKind::Split => vec![Chance { percent: 100, ..chance }],
+            };
+            // A test without pauses gets no waits.
+            if chance.wait_ms[1] == 0 {
+                raised.iter_mut().for_each(|raised| raised.wait_ms = chance.wait_ms);
+            }
+            raised.push(Chance { percent: 50, ..chance });
+
+            let plans = raised.into_iter().map(|raised| self.best.plan.with_harsh(|harsh| harsh.chances[at] = raised));
+            if self.take_first(plans.collect()).is_some() {
+                self.cut_after_failure();
+            }
+        }
+    }
+
+    /// Replaces the chances by the choices that they have led to, and keeps those that matter.
+    pub fn list_choices(&mut self) {
+        if self.best.plan.harsh().is_none_or(|harsh| harsh.chances.is_empty()) {
+            return;
+        }
+
+        self.budget = Budget {
+            runs: self.budget.runs + RUNS,
+            simulated_ms: self.budget.simulated_ms + Budget::of(RUNS).simulated_ms,
+            ..self.budget
+        };
+        let listed = self.best.plan.with_harsh(|harsh| {
+            harsh.chances.clear();
+            harsh.choices.clone_from(&self.best.execution.choices);
+        });
+
+        self.timings = 1;
+        self.take_first(vec![listed]);
+        self.cut_choices();
+        self.cut_until_stable();
+    }
+
+    pub fn cut_choices(&mut self) {
+        self.cut(
+            |plan| plan.harsh().map_or(0, |harsh| harsh.choices.len()),
+            |best, kept| best.plan.with_harsh(|harsh| retain(&mut harsh.choices, kept)),
+        );
+    }
+
+    /// Removes the other details that the failure does not need.
+    pub fn weaken_harshness(&mut self) {
+        let Some(harsh) = self.best.plan.harsh() else { return };
+
+        self.fix_latency();
+        self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.home = None)]);
+        if self.best.spec().faults.iter().any(|fault| matches!(fault.kind(), Kind::PowerLoss | Kind::Wipe)) {
+            self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.closes_at_power_loss = true)]);
+        }
+
+        for (at, choice) in harsh.choices.iter().enumerate() {
+            let wait_ms = if choice.kind == ChoiceKind::Split { 1 } else { 0 };
+            self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.choices[at].wait_ms = wait_ms)]);
+        }
+    }
+}
+
+/// False if another seed for latencies and choices gives the same run.
+pub fn has_timings(plan: &Plan) -> bool {
+    plan.latency_ms[0] < plan.latency_ms[1] || plan.harsh().is_none_or(|harsh| !harsh.chances.is_empty())
+}

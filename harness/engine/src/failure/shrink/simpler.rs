@@ -1,0 +1,148 @@
+//! The steps that make faults milder, or merge them.
+
+use crate::faults::AnyFault;
+use crate::plan::spec::FaultSpec;
+use crate::plan::{LASTING_MS, Moment, Plan};
+use crate::run::catalogue::Pairing;
+
+use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
+
+/// Number of message latencies for each smaller plan, if many faults remain after the attempts with `TIMINGS`.
+const MANY_TIMINGS: usize = 8;
+
+/// The milder form of a fault, unless the plan's mode guarantees nothing under that kind.
+pub(crate) fn milder(pairing: &dyn Pairing, plan: &Plan, fault: &FaultSpec) -> Option<FaultSpec> {
+    let excluded = &pairing.system().mode(&plan.mode)?.excludes;
+    fault.milder().filter(|milder| !milder.kind().is_in(excluded))
+}
+
+impl Search<'_> {
+    /// Tries harder to remove faults if many remain.
+    ///
+    /// A failure that needs a precise moment also needs every earlier fault, but only for the timing. Other latencies
+    /// can bring that moment back. This step comes before the operations are cut, which makes such moments rarer.
+    pub fn cut_many_faults(&mut self) {
+        let usual = self.timings;
+        for timings in [TIMINGS, MANY_TIMINGS] {
+            self.timings = timings;
+            while self.best.plan.faults.len() > FEW_FAULTS {
+                if std::mem::take(&mut self.budget.may_rise) {
+                    // Plans with many faults are long, so the usual time allows few of them.
+                    self.budget.simulated_ms += 2 * self.budget.runs as u64 * USUAL_MS;
+                }
+                let before = self.best.plan.faults.len();
+                self.cut_early_events();
+                self.cut_faults();
+                if self.best.plan.faults.len() == before {
+                    self.weaken_faults();
+                    self.merge_faults();
+                }
+                if self.best.plan.faults.len() == before {
+                    break;
+                }
+            }
+        }
+        self.timings = usual;
+    }
+
+    /// Replaces a fault and the next one of its kind by a single fault, as long as many remain.
+    fn merge_faults(&mut self) {
+        while self.best.plan.faults.len() > FEW_FAULTS {
+            let faults = self.best.spec().faults;
+            let mut smaller = Vec::new();
+            for at in 0..faults.len() {
+                if let Some(fewer) = merge_with_next(&faults, at) {
+                    smaller.push((at, self.best.plan.clone().with_faults(&fewer)));
+                }
+            }
+
+            if self.take_smaller(smaller.into_iter()).is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Switches off the details of the simulation that the failure does not need.
+    pub fn weaken_simulation(&mut self) {
+        loop {
+            let plan = &self.best.plan;
+            let with = |simulation| {
+                let mut plan = plan.clone();
+                plan.store_simulation(simulation);
+                plan
+            };
+            if self.take_first(plan.simulation().milder().map(with).collect()).is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail.
+    pub fn weaken_faults(&mut self) {
+        let mut faults = self.best.spec().faults;
+        for at in 0..faults.len() {
+            while let Some(milder) = milder(self.pairing, &self.best.plan, &faults[at]) {
+                let harsher = std::mem::replace(&mut faults[at], milder);
+                let plan = self.best.plan.clone().with_faults(&faults);
+                if self.take_smaller([(0, plan)].into_iter()).is_none() {
+                    faults[at] = harsher;
+                    break;
+                }
+            }
+        }
+    }
+}
+
+/// Merges a fault with the next one that allows it.
+fn merge_with_next(faults: &[FaultSpec], one: usize) -> Option<Vec<FaultSpec>> {
+    let (other, both) = (one + 1..faults.len()).find_map(|at| Some((at, merged(&faults[one], &faults[at])?)))?;
+
+    let mut fewer = faults.to_vec();
+    fewer[one] = both;
+    fewer.remove(other);
+    Some(fewer)
+}
+
+/// A fault that covers the time and the nodes of two faults of one kind.
+fn merged(one: &FaultSpec, other: &FaultSpec) -> Option<FaultSpec> {
+    let (Moment::At { at_ms: first }, Moment::At { at_ms: second }) = (&one.begins, &other.begins) else { return None };
+    let mut fault = one.fault.clone();
+    if fault != other.fault {
+        let (nodes, more) = match (&mut fault, &other.fault) {
+            (AnyFault::Crash(one), AnyFault::Crash(other)) => (&mut one.nodes, &other.nodes),
+            (AnyFault::Kill(one), AnyFault::Kill(other)) => (&mut one.nodes, &other.nodes),
+            (AnyFault::PowerLoss(one), AnyFault::PowerLoss(other)) => (&mut one.nodes, &other.nodes),
+            (AnyFault::Pause(one), AnyFault::Pause(other)) => (&mut one.nodes, &other.nodes),
+            _ => return None,
+        };
+        nodes.retain(|node| !more.contains(node));
+        nodes.extend_from_slice(more);
+    }
+
+    let at_ms = *first.min(second);
+    let ends = (first + one.lasts_ms).max(second + other.lasts_ms);
+    let lasts_ms = fault.kind().duration(ends - at_ms);
+    // A fault that is never healed must not spread to nodes that are.
+    (lasts_ms < LASTING_MS).then_some(FaultSpec { begins: Moment::At { at_ms }, lasts_ms, fault, ..*one })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::{Kill, Pause};
+
+    fn kill(at_ms: u64, lasts_ms: u64, nodes: &[&str]) -> FaultSpec {
+        let fault = AnyFault::Kill(Kill { nodes: nodes.iter().map(|node| (*node).to_owned()).collect() });
+        FaultSpec { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+    }
+
+    #[test]
+    fn only_faults_of_one_kind_that_end_are_merged() {
+        let first = kill(10, 5, &["n1"]);
+        assert_eq!(merged(&first, &kill(30, 5, &["n1"])), Some(kill(10, 25, &["n1"])));
+        assert_eq!(merged(&first, &kill(8, 3, &["n1", "n2"])), Some(kill(8, 7, &["n1", "n2"])));
+        assert_eq!(merged(&first, &kill(30, LASTING_MS, &["n2"])), None);
+        let pause = FaultSpec { fault: AnyFault::Pause(Pause { nodes: vec!["n1".to_owned()] }), ..first.clone() };
+        assert_eq!(merged(&first, &pause), None);
+    }
+}

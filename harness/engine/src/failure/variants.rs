@@ -1,0 +1,137 @@
+//! Plans that differ from a given one only in their timing. A harmless change of the code, such as one more sleep, has
+//! the same effect, so one run of a plan says little about its failure.
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use crate::failure::shrink::lasting_until;
+use crate::faults::{Group, Need};
+use crate::plan::spec::FaultSpec;
+use crate::plan::{Branch, Harsh, LASTING_MS, Moment, Plan};
+use crate::simulation::chance::Seed;
+use crate::simulation::scheduling::choices::{Chance, Choice};
+
+/// The largest shifts of a variant. Some failures need a certain millisecond, and others a later timeout.
+const REACH_MS: [i64; 8] = [1, 2, 2, 4, 4, 10, 25, 60];
+/// The number of operations that a variant moves on average, at most.
+const MOVED_OPERATIONS: f64 = 4.0;
+
+/// The plan with other latencies and other drawn choices. `nth` counts from 1.
+pub fn retimed(plan: &Plan, nth: u64) -> Plan {
+    let latency_ms = match plan.latency_ms {
+        [least, most] if least == most => [least.saturating_sub(1).max(1), most.saturating_add(1)],
+        range => range,
+    };
+    Plan { latency_ms, ..reseeded(plan, nth) }
+}
+
+fn reseeded(plan: &Plan, nth: u64) -> Plan {
+    let seed = plan.branch.map_or(0, |branch| branch.seed).wrapping_add(nth);
+    Plan { branch: Some(Branch { at_ms: 0, seed }), ..plan.clone() }
+}
+
+/// The same faults and operations, some of them a little sooner or later.
+pub fn shifted(plan: &Plan, nth: u64) -> Plan {
+    let mut plan = reseeded(plan, nth);
+    let mut chance = Seed(nth).stream("shifts");
+    let reach_ms = pick(&REACH_MS, &mut chance) * i64::from(plan.deployment().timeout_factor);
+    let mut shifts = Shifts { reach_ms, chance };
+
+    // Slower code makes everything late, from some moment on.
+    let from_ms = shifts.chance.random_range(0..=plan.stop_ms);
+    let late_ms = shifts.draw(0.5).abs();
+    extend(&mut plan, 2 * reach_ms.unsigned_abs());
+
+    // The steps of a rollout have an order.
+    if let Ok(mut faults) = plan.fault_specs()
+        && faults.iter().all(|fault| fault.kind().group() != Group::Rollout)
+    {
+        faults.iter_mut().for_each(|fault| shifts.move_fault(fault, from_ms, late_ms));
+        plan = plan.with_faults(&faults);
+    }
+    shifts.move_operations(&mut plan, from_ms, late_ms);
+    plan
+}
+
+/// Varies all that a change of the code can affect: latencies, times, the places of yields, and what a fault hits.
+pub fn nearby(plan: &Plan, nth: u64) -> Plan {
+    let chance = &mut Seed(nth).stream("nearby");
+    let mut plan = if chance.random_bool(0.8) { shifted(plan, nth) } else { retimed(plan, nth) };
+
+    if chance.random_bool(0.25) {
+        let [least, most] = retimed(&plan, nth).latency_ms;
+        plan.latency_ms = pick(&[[least, least], [least, most], [most, most]], chance);
+    }
+    if chance.random_bool(0.25) {
+        plan.faults.iter_mut().for_each(|fault| fault.seed = chance.random());
+    }
+    if chance.random_bool(0.75) {
+        plan.change_harsh(|harsh| draw_choices_again(harsh, chance));
+    }
+
+    // Clients that finish sooner would end the faults.
+    let waiting = chance.random_bool(0.5).then(|| lasting_until(plan.clone(), plan.stop_ms));
+    waiting.flatten().unwrap_or(plan)
+}
+
+/// A listed choice counts tasks and polls, so one more await in the service moves it to another place.
+fn draw_choices_again(harsh: &mut Harsh, chance: &mut Xoshiro256PlusPlus) {
+    for Choice { kind, after, wait_ms, .. } in std::mem::take(&mut harsh.choices) {
+        let percent = pick(&[30, 50, 100], chance);
+        let after = pick(&[Some(after), None, None], chance);
+
+        harsh.chances.retain(|known| known.kind != kind);
+        harsh.chances.push(Chance { kind, percent, after, wait_ms: [wait_ms, wait_ms.saturating_mul(2)] });
+    }
+}
+
+/// Gives the clients more time. An operation that only keeps its client waiting must still not be invoked.
+fn extend(plan: &mut Plan, by_ms: u64) {
+    let stop_ms = plan.stop_ms.saturating_add(by_ms).min(LASTING_MS);
+    let steps = plan.clients.iter_mut().flat_map(|client| &mut client.operations);
+    steps.filter(|step| step.after_ms >= plan.stop_ms).for_each(|step| step.after_ms = stop_ms);
+    plan.stop_ms = stop_ms;
+}
+
+struct Shifts {
+    reach_ms: i64,
+    chance: Xoshiro256PlusPlus,
+}
+
+impl Shifts {
+    fn draw(&mut self, probability: f64) -> i64 {
+        if self.chance.random_bool(probability) { self.chance.random_range(-self.reach_ms..=self.reach_ms) } else { 0 }
+    }
+
+    fn move_fault(&mut self, fault: &mut FaultSpec, from_ms: u64, late_ms: i64) {
+        let (begins_ms, late_ms) = match &mut fault.begins {
+            Moment::At { at_ms } if *at_ms >= from_ms => (at_ms, late_ms),
+            Moment::At { at_ms: time } | Moment::On { plus_ms: time, .. } => (time, 0),
+        };
+        *begins_ms = begins_ms.saturating_add_signed(late_ms + self.draw(0.3));
+
+        // The time after a signal is the grace period that the test has promised.
+        if (1..LASTING_MS).contains(&fault.lasts_ms) && !fault.kind().needs(Need::Signals) {
+            // A reduction has made the fault as short as it could.
+            let factor = if self.chance.random_bool(0.15) { 2 } else { 1 };
+            fault.lasts_ms = (factor * fault.lasts_ms).saturating_add_signed(self.draw(0.3)).clamp(1, LASTING_MS - 1);
+        }
+    }
+
+    fn move_operations(&mut self, plan: &mut Plan, from_ms: u64, late_ms: i64) {
+        let probability = (MOVED_OPERATIONS / plan.operations() as f64).min(0.3);
+        for client in &mut plan.clients {
+            let mut due_ms = 0;
+            for step in client.operations.iter_mut().filter(|step| step.after_ms < plan.stop_ms) {
+                let late_ms = if (due_ms..due_ms + step.after_ms).contains(&from_ms) { late_ms } else { 0 };
+                due_ms += step.after_ms;
+                step.after_ms = step.after_ms.saturating_add_signed(late_ms + self.draw(probability));
+            }
+        }
+    }
+}
+
+fn pick<T: Copy>(choices: &[T], chance: &mut Xoshiro256PlusPlus) -> T {
+    *choices.choose(chance).expect("there is a choice")
+}

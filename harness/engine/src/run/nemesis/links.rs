@@ -1,0 +1,153 @@
+//! Applies the active network faults to each message. The fabric calls these rules.
+
+use super::{Nemesis, count};
+use crate::faults::LinkRule;
+use crate::simulation::chance::{fraction, mix};
+use crate::simulation::host::{Delivery, Extra, Host, Instance, LinkRules};
+
+#[derive(Clone, Debug)]
+pub(super) struct ActiveRule {
+    pub fault: u32,
+    pub seed: u64,
+    pub began: u64,
+    pub rule: LinkRule,
+}
+
+impl ActiveRule {
+    fn stalls(&self, from: Host, to: Host) -> bool {
+        matches!(&self.rule, LinkRule::Stall(hosts) if hosts.contains(from) || hosts.contains(to))
+    }
+
+    fn cuts(&self, from: Host, to: Host, now: u64) -> bool {
+        match &self.rule {
+            LinkRule::Cut(rows) => rows[from].contains(to),
+            LinkRule::Flap { rows, each_ms } => {
+                rows[from].contains(to) && (now.saturating_sub(self.began) / each_ms).is_multiple_of(2)
+            }
+            _ => false,
+        }
+    }
+}
+
+impl LinkRules for Nemesis {
+    fn delivery(&mut self, from: Host, to: Host, number: u64) -> Delivery {
+        let mut late = 0;
+        if self.is_healed(from, to) {
+            return Delivery::Late(0);
+        }
+        for active in &self.rules {
+            let chance = || mix(&[active.seed, number]);
+            let mut delay = |more: u64| {
+                count(&mut self.faults, active.fault, "messages delayed", u64::from(more > 0));
+                late += more;
+            };
+            match &active.rule {
+                LinkRule::Cut(_) | LinkRule::Flap { .. } if active.cuts(from, to, self.now) => {
+                    count(&mut self.faults, active.fault, "messages cut off", 1);
+                    return Delivery::Lost(active.fault);
+                }
+                LinkRule::Loss(probability) if fraction(chance()) < *probability => {
+                    count(&mut self.faults, active.fault, "messages lost", 1);
+                    return Delivery::Lost(active.fault);
+                }
+                LinkRule::Delay(at_most) => delay(chance() % (at_most + 1)),
+                LinkRule::Reorder { probability, at_most_ms } if fraction(chance()) < *probability => {
+                    delay(1 + mix(&[chance(), 1]) % at_most_ms);
+                }
+                LinkRule::Slow { from: slow_from, to: slow_to, by_ms }
+                    if slow_from.contains(from) || slow_to.contains(to) =>
+                {
+                    delay(*by_ms);
+                }
+                _ => {}
+            }
+        }
+        Delivery::Late(late)
+    }
+
+    fn extra(&mut self, from: Host, to: Host, number: u64, datagram: &[u8]) -> Extra {
+        let mut extra = Extra::default();
+        if self.is_healed(from, to) {
+            return extra;
+        }
+        for active in &mut self.rules {
+            let chance = || mix(&[active.seed, number]);
+            match &mut active.rule {
+                LinkRule::Duplicate(probability) if fraction(chance()) < *probability => {
+                    count(&mut self.faults, active.fault, "messages duplicated", 1);
+                    extra.copies_after.push(1 + mix(&[chance(), 1]) % 50);
+                }
+                LinkRule::Corrupt(probability) if fraction(chance()) < *probability => {
+                    count(&mut self.faults, active.fault, "messages altered", 1);
+                    extra.altered_by = Some(mix(&[chance(), 2]));
+                }
+                LinkRule::Late { message, from: senders, to: receivers, passed, nth, count: many, by_ms, copy }
+                    if many.is_none_or(|many| *passed < nth.saturating_add(many - 1))
+                        && senders.contains(from)
+                        && receivers.contains(to)
+                        && (message.is_none() || message.as_deref() == (self.kind_of)(datagram)) =>
+                {
+                    *passed += 1;
+                    if passed < nth {
+                        continue;
+                    }
+                    count(&mut self.faults, active.fault, "messages late", 1);
+                    if *copy {
+                        extra.copies_after.push(*by_ms);
+                    } else {
+                        extra.late_by += *by_ms;
+                    }
+                }
+                _ => {}
+            }
+        }
+        extra
+    }
+
+    fn holds(&mut self, from: Host, to: Host) -> bool {
+        if [from, to].iter().any(|host| self.suspended.get(*host).is_some_and(|suspended| *suspended > 0)) {
+            return true;
+        }
+        if self.is_healed(from, to) {
+            return false;
+        }
+        for active in &self.rules {
+            let stalls = active.stalls(from, to);
+            if stalls {
+                count(&mut self.faults, active.fault, "milliseconds of parts held", 1);
+            }
+            if stalls || active.cuts(from, to, self.now) {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn stalls(&mut self, from: Host, to: Host) -> bool {
+        let stall = self.rules.iter().find(|active| active.stalls(from, to));
+        let Some(stall) = stall else { return false };
+        if self.is_healed(from, to) {
+            return false;
+        }
+
+        count(&mut self.faults, stall.fault, "messages delayed", 1);
+        true
+    }
+
+    fn are_linked(&mut self, from: Instance, to: Instance) -> bool {
+        self.twins.is_empty() || self.reaches(from, to)
+    }
+
+    fn is_down(&self, host: Host) -> bool {
+        self.down.get(host).is_some_and(|down| *down > 0 && !self.in_grace.contains_key(&host))
+    }
+}
+
+impl Nemesis {
+    /// True if no fault affects messages between these hosts any more.
+    fn is_healed(&self, from: Host, to: Host) -> bool {
+        // Clients are always healed.
+        let is_healed = |healed: &[bool], host: Host| healed.get(host).copied().unwrap_or(true);
+        self.healed.as_ref().is_some_and(|healed| is_healed(healed, from) && is_healed(healed, to))
+    }
+}

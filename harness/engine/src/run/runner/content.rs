@@ -1,0 +1,59 @@
+//! Fills the tap of a run that records content. In other runs, these methods do nothing.
+
+use super::Run;
+use crate::run::untyped::Cluster;
+use crate::simulation::disk::file_system::FileSystem;
+use crate::simulation::host::Host;
+use crate::simulation::trace::tap::{Content, Cut, Depth, Tap};
+
+/// The number of changes of files that a run keeps.
+const MOST_CHANGES: usize = 50_000;
+
+impl Run {
+    /// Starts the recording.
+    pub(super) fn record_content(&mut self, depth: Depth) {
+        self.fabric.tap = Some(Box::default());
+        self.collect_syncs();
+        if depth == Depth::MessagesAndLogs {
+            self.recording.keep_logs();
+        }
+    }
+
+    /// Records the syncs and changes of files in this step. They are taken from the disks, because a node's other threads sync too.
+    pub(super) fn collect_syncs(&mut self) {
+        let Some(tap) = &mut self.fabric.tap else { return };
+        for (node, machine) in self.machines.iter().enumerate() {
+            for mut sync in machine.disk.take_syncs() {
+                sync.changes_before += tap.files.len();
+                tap.syncs.push((self.step, node, sync));
+            }
+
+            let changes = machine.disk.with_files(FileSystem::take_log).into_iter();
+            tap.files.extend(changes.take(MOST_CHANGES - tap.files.len()).map(|change| (self.step, node, change)));
+        }
+    }
+
+    /// Records that the connections of a host end.
+    pub(super) fn record_cut(&mut self, host: Host, cut: Cut) {
+        if let Some(tap) = &mut self.fabric.tap {
+            tap.cuts.push((self.step + u64::from(self.has_stepped), host, cut));
+        }
+    }
+
+    /// Ends the recording, and lets the system describe its datagrams.
+    pub(super) fn take_content(&mut self, cluster: &dyn Cluster) -> Option<Box<Tap>> {
+        let mut tap = self.fabric.tap.take()?;
+        tap.logs = self.recording.take_logs();
+        tap.sources = self.recording.take_sources();
+        tap.ended = self.step;
+
+        for message in &mut tap.messages {
+            if let Content::Datagram(bytes) = &message.content
+                && let Some(summary) = cluster.whole_message(bytes, &self.nodes)
+            {
+                message.content = Content::Described(Box::new(summary));
+            }
+        }
+        Some(tap)
+    }
+}

@@ -1,0 +1,241 @@
+//! The recording of a run: what its checks, its report and its replay need.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use shakedown_checkers::history::EventPosition;
+use shakedown_checkers::{Claim, History, Verdict};
+use shakedown_results::explanation::Explanation;
+use shakedown_results::{AnomalyRecord, FaultRecord, Messages, Phases, TraceLine};
+use shakedown_system::{Glossary, Invariant};
+
+use super::digest::Digest;
+use super::observers::Observers;
+use super::trace_file::TraceFile;
+use super::trace_line::Line;
+use super::{Passage, TraceEvent};
+use crate::plan::Plan;
+use crate::plan::spec::RunSpec;
+use crate::run::clients::{HeldRead, InvokedStep, Unread};
+use crate::run::ending::Ended;
+use crate::simulation::host::Host;
+use crate::simulation::scheduling::choices::Choice;
+use crate::simulation::trace::spans::Span;
+use crate::simulation::trace::tap::Tap;
+use crate::simulation::trace::usage::Usage;
+
+/// The recording of a run.
+#[derive(Clone, Debug)]
+pub struct Execution {
+    /// The operations of all clients.
+    pub history: History,
+    /// The events of nodes and clients, in order. `shakedown run` moves the beginning of a long trace to a file.
+    pub trace: Vec<TraceEvent>,
+    pub(super) trace_file: Option<Arc<TraceFile>>,
+    /// Failures inside the system: panics, exits, broken invariants, no recovery.
+    pub findings: Vec<Finding>,
+    pub(super) exits: Vec<ExitFacts>,
+    /// The state and the effects of each fault.
+    pub faults: Vec<FaultRecord>,
+    /// The claims that the system's own invariants checked.
+    pub judged_inside: Vec<Claim>,
+    /// The claims among these that had no occasion to fail.
+    pub(crate) unexercised: Vec<Claim>,
+    /// The statistics of the system's own invariants.
+    pub figures: Vec<(&'static str, u64)>,
+    /// The times at which the phases of the run began.
+    pub phases: Phases,
+    /// The first event of the last round of final reads, if the run reached one.
+    pub quiet: Option<EventPosition>,
+    /// The unclaimed rules that were broken before the probes wrote.
+    pub(crate) before_probes: Vec<(Claim, Verdict)>,
+    /// A final read whose absence rules out a pass.
+    pub(crate) unread: Option<Unread>,
+    /// The steps of the plan that were invoked, in order. Only real runs record them.
+    #[doc(hidden)]
+    pub invoked_steps: Vec<InvokedStep>,
+    /// The logs and the configuration of real servers.
+    #[cfg(unix)]
+    #[doc(hidden)]
+    pub server_files: Option<Arc<crate::stand_ins::installed::Scratch>>,
+    /// The totals of the network.
+    pub messages: Messages,
+    /// All messages, in the order in which they were sent.
+    pub passages: Vec<Passage>,
+    /// Disk syncs, and spans that the system emitted through `tracing`.
+    pub spans: Vec<Span>,
+    /// Number of events of each kind.
+    pub reach: BTreeMap<&'static str, u64>,
+    /// A digest of everything that happened, in order.
+    pub hash: u64,
+    /// The positions of the events that prove each violation, with the name of its invariant.
+    pub(super) evidence: Vec<(&'static str, usize)>,
+    pub(crate) glossary: Glossary,
+    /// The content of the messages, if the run recorded it.
+    pub(crate) tap: Option<Box<Tap>>,
+    pub(crate) usage: Usage,
+    /// The choices of the harsh simulation that took effect.
+    pub(crate) choices: Vec<Choice>,
+    /// The triggers that fired, each with its node.
+    pub(crate) fired: BTreeMap<String, Host>,
+    pub(crate) held_reads: Vec<HeldRead>,
+    /// The size limits that differed from their usual values.
+    pub(crate) limits: BTreeMap<&'static str, usize>,
+    /// The idle time that was not simulated step by step.
+    pub(crate) skipped_ms: u64,
+    pub(crate) explanation: Option<Box<Explanation>>,
+}
+
+/// The events that are still in memory, in order. They include all `role`, `stopped` and `installed` events of the run.
+pub(super) fn landmarks<'a>(
+    file: Option<&'a TraceFile>,
+    rest: &'a [TraceEvent],
+) -> impl DoubleEndedIterator<Item = &'a TraceEvent> {
+    file.into_iter().flat_map(|file| &file.landmarks).chain(rest)
+}
+
+impl Execution {
+    /// The recording of a run outside the simulation. The caller fills in the other fields that it knows.
+    pub fn of(history: History, trace: Vec<TraceEvent>, phases: Phases) -> Execution {
+        Execution {
+            hash: Digest::default().finish(&history, 0),
+            history,
+            trace,
+            phases,
+            trace_file: None,
+            findings: Vec::new(),
+            exits: Vec::new(),
+            faults: Vec::new(),
+            judged_inside: Vec::new(),
+            unexercised: Vec::new(),
+            figures: Vec::new(),
+            quiet: None,
+            before_probes: Vec::new(),
+            unread: None,
+            invoked_steps: Vec::new(),
+            #[cfg(unix)]
+            server_files: None,
+            messages: Messages::default(),
+            passages: Vec::new(),
+            spans: Vec::new(),
+            reach: BTreeMap::new(),
+            evidence: Vec::new(),
+            glossary: Glossary::default(),
+            tap: None,
+            usage: Usage::default(),
+            choices: Vec::new(),
+            fired: BTreeMap::new(),
+            held_reads: Vec::new(),
+            limits: BTreeMap::new(),
+            skipped_ms: 0,
+            explanation: None,
+        }
+    }
+
+    /// True if a hold has added the operation with this index in the history.
+    pub(crate) fn is_held_read(&self, index: u64) -> bool {
+        self.held_reads.binary_search_by_key(&index, |read| read.index).is_ok()
+    }
+
+    /// Adds what the ending of a real run has found.
+    #[doc(hidden)]
+    pub fn record_ending(&mut self, ended: Ended) {
+        self.before_probes = ended.allowed;
+        self.unread = ended.unread;
+    }
+
+    /// The whole trace.
+    pub(crate) fn lines(&self, nodes: &[String]) -> io::Result<Vec<TraceLine>> {
+        let mut lines = self.trace_file.as_deref().map_or(Ok(Vec::new()), TraceFile::lines)?;
+        lines.extend(self.trace.iter().map(|event| TraceLine::from(Line { event, nodes })));
+        Ok(lines)
+    }
+
+    /// The positions of the events that prove the violation of an invariant.
+    pub(crate) fn evidence(&self, invariant: &str) -> impl Iterator<Item = usize> {
+        self.evidence.iter().filter(move |(name, _)| *name == invariant).map(|(_, position)| *position)
+    }
+
+    /// The facts behind an anomaly that is a panic or an exit.
+    pub(crate) fn exit(&self, anomaly: &AnomalyRecord) -> Option<&ExitFacts> {
+        self.exits.iter().find(|exit| exit.sentence == anomaly.sentence)
+    }
+
+    /// The log lines that the trace leaves out, if the run recorded them.
+    pub(crate) fn logs(&self, nodes: &[String]) -> Vec<TraceLine> {
+        self.tap.iter().flat_map(|tap| &tap.logs).map(|event| TraceLine::from(Line { event, nodes })).collect()
+    }
+
+    /// The events of the service with their places in the code, if they were recorded.
+    pub(crate) fn sources(&self, nodes: &[String]) -> Vec<(TraceLine, String)> {
+        let sources = self.tap.iter().flat_map(|tap| &tap.sources);
+        sources.map(|(event, source)| (Line { event, nodes }.into(), source.clone())).collect()
+    }
+
+    /// See [`landmarks`].
+    pub(crate) fn landmarks(&self) -> impl Iterator<Item = &TraceEvent> {
+        landmarks(self.trace_file.as_deref(), &self.trace)
+    }
+
+    /// The events in which a node got another version.
+    pub(crate) fn installations(&self) -> impl Iterator<Item = &TraceEvent> {
+        self.landmarks().filter(|event| event.event == "installed")
+    }
+
+    /// Applies invariants again to the recorded trace, for callers that changed the trace.
+    ///
+    /// # Panics
+    /// If a part of the trace is in a file, or the plan is malformed.
+    pub fn observe_again(&mut self, plan: &Plan, invariants: Vec<Box<dyn Invariant>>) {
+        self.observe(&RunSpec::decode(plan).expect("the plan has been run"), invariants);
+    }
+
+    pub(crate) fn observe(&mut self, spec: &RunSpec, invariants: Vec<Box<dyn Invariant>>) {
+        assert!(self.trace_file.is_none(), "the invariants need the whole trace");
+        let mut observers = Observers::new(invariants, spec);
+        self.findings.retain(|finding| !observers.know(finding.name));
+
+        for event in &self.trace {
+            observers.observe(event, &mut self.findings);
+        }
+        if self.is_finished(spec) {
+            observers.finish(self.phases.ended, &mut self.findings);
+        }
+        observers.check_history(&self.history, self.phases.ended, &mut self.findings);
+
+        self.unexercised = observers.unexercised();
+        self.judged_inside = observers.judged();
+        self.figures = observers.figures();
+        self.evidence = observers.evidence;
+    }
+
+    /// True if all nodes were healed and the run reached its end.
+    fn is_finished(&self, spec: &RunSpec) -> bool {
+        self.phases.recovered.is_some() && self.quiet.is_some() && spec.healed.len() == spec.nodes.len()
+    }
+}
+
+/// A failure inside the system.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// `panic`, `no-recovery`, or the name of an invariant.
+    pub name: &'static str,
+    /// The claim that it breaks. Without one, the finding fails the run in every mode.
+    pub claim: Option<Claim>,
+    /// A description in one sentence.
+    pub sentence: String,
+    /// In simulated nanoseconds.
+    pub at: u64,
+}
+
+/// The fields of a panic or an exit that a [`Finding`] has only in its sentence.
+#[derive(Clone, Debug)]
+pub(crate) struct ExitFacts {
+    /// The sentence of the finding, which identifies it.
+    pub sentence: String,
+    /// The part of the message that stays the same in smaller plans.
+    pub reason: String,
+    /// The file and line of a panic.
+    pub place: Option<String>,
+}

@@ -1,0 +1,102 @@
+//! Handles the processes that end by themselves, or are asked to: panics, errors, `exit` and SIGTERM.
+
+use super::{ExitFacts, Finding, MILLISECOND, Run, host_name};
+use crate::run::clients::Phase;
+use crate::simulation::disk;
+use crate::simulation::host::host_context::FieldValue;
+use crate::simulation::host::process::Report;
+use crate::simulation::host::{Exit, Host, ProcessExit};
+use crate::stand_ins::UNSUPPORTED;
+
+/// The time after which a supervisor starts a process again, in milliseconds. It is systemd's default.
+const RESTART_MS: u64 = 100;
+/// A process that exits within this time after its start has not started at all.
+const START_MS: u64 = 50;
+/// The conventional status after SIGTERM: 128 and the number of the signal.
+const TERMINATED: i32 = 143;
+
+impl Run {
+    /// Handles what the processes reported in this step, and those that exited in it.
+    pub(super) fn collect_exits(&mut self) {
+        let (mut exits, mut has_exited) = (self.recording.take_exits(), Vec::new());
+        for (host, report) in self.facts.reports.take() {
+            match report {
+                Report::Unsupported(what) => self.emit(host, UNSUPPORTED, vec![("what", FieldValue::Text(what))]),
+                Report::Panic(..) if has_exited.contains(&host) => {}
+                Report::Panic(message, place) => {
+                    self.warn_of_thread_panic(host, &message);
+                    let panic = ProcessExit { time: self.time(), host, how: Exit::Panic, message, place };
+                    self.thread_panics.entry(host).or_insert(panic);
+                }
+                Report::Exit { status, follows_panic } => {
+                    // Later panics of this step are the unwinding from `exit`, or follow from it.
+                    let first = exits
+                        .iter()
+                        .find(|exit| follows_panic && exit.host == host && exit.how == Exit::Panic)
+                        .cloned();
+                    exits.retain(|exit| exit.host != host);
+                    let message = format!("it called exit({status})");
+                    let how = if [0, TERMINATED].contains(&status) { Exit::Success } else { Exit::Failure };
+                    let exit = ProcessExit { time: self.time(), host, how, message, place: None };
+                    exits.push(first.unwrap_or(exit));
+                    has_exited.push(host);
+                }
+            }
+        }
+        exits.into_iter().for_each(|exit| self.exited(exit));
+    }
+
+    fn exited(&mut self, exit: ProcessExit) {
+        let is_node = exit.host < self.nodes.len();
+        let was_asked = is_node && self.nemesis.leave_grace(exit.host, RESTART_MS);
+        // An exit that would be excused may be the result of a panic in a thread, which is not.
+        let panic = self.thread_panics.remove(&exit.host).filter(|_| was_asked || exit.host < self.supervised);
+        let exit = panic.filter(|_| exit.how != Exit::Panic).unwrap_or(exit);
+        // A process may refuse to continue with a faulty disk. A panic counts as such a refusal only if its message
+        // names an error of the disk.
+        let is_disk_error = disk::is_refusal(&exit.message);
+        let is_excused = match exit.how {
+            _ if !is_node => false,
+            how if was_asked => how == Exit::Success || how == Exit::Failure && exit.host < self.supervised,
+            Exit::Panic if !is_disk_error => {
+                self.nemesis.died(exit.host);
+                false
+            }
+            how => self.nemesis.gave_up(exit.host, is_disk_error) || how != Exit::Panic && self.supervise(&exit),
+        };
+        if !is_excused {
+            let what = if exit.how == Exit::Panic { "panicked" } else { "exited" };
+            let sentence = format!("{} {what}: {}", host_name(&self.nodes, exit.host), exit.message);
+            self.exits.push(ExitFacts { sentence: sentence.clone(), reason: exit.reason(), place: exit.place });
+            self.findings.push(Finding { name: exit.how.name(), claim: None, sentence, at: exit.time });
+        }
+        if is_node {
+            self.stop(exit.host, false);
+            let how = ("how", FieldValue::Text(exit.how.name().to_owned()));
+            self.emit(exit.host, "stopped", vec![how, ("message", FieldValue::Text(exit.message))]);
+        }
+    }
+
+    /// Starts a process again after a while. Returns false if its node has no supervisor, or if it fails to start
+    /// although all faults have ended and the cluster has recovered.
+    fn supervise(&mut self, exit: &ProcessExit) -> bool {
+        let node = exit.host;
+        let mut events = self.trace.iter().rev().take_while(|event| event.time + START_MS * MILLISECOND >= self.time());
+        let is_calm = self.shared.phase.get() >= Phase::Quiet && self.nemesis.has_healed_all();
+        let restarts =
+            node < self.supervised && !(is_calm && events.any(|event| (event.host, event.event) == (node, "started")));
+        if restarts {
+            self.nemesis.restart_after(node, RESTART_MS);
+            self.restarts.push(exit.clone());
+        }
+        restarts
+    }
+
+    /// Delivers the signal that the nodes in their grace period are due to get.
+    pub(super) fn send_sigterm(&mut self, to: Host) {
+        if !shakedown_machine::send_sigterm() {
+            let what = "SIGTERM: no node has a handler for it; listen with tokio::signal::unix::signal";
+            self.emit(to, UNSUPPORTED, vec![("what", FieldValue::Text(what.to_owned()))]);
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Creates the hosts of a run: one for each node, and one for all clients, for each half or for each region.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use shakedown_system::Clock;
+
+use crate::faults::{CLIENTS, HALVES};
+use crate::plan::spec::RunSpec;
+use crate::plan::{Network, Region};
+use crate::simulation::chance::{Seed, mix};
+use crate::simulation::disk::SimulatedDisk;
+use crate::simulation::engines::{Driver, Engine, Process, SharedHost, Turmoil, UdpHosts};
+use crate::simulation::host::second_process::SecondProcess;
+use crate::simulation::host::time;
+use crate::simulation::network::fabric::Fabric;
+use crate::simulation::network::mailboxes::Mailboxes;
+use crate::simulation::scheduling::choices::Chooser;
+
+/// The names of all hosts: the nodes, then the hosts of the clients.
+pub fn names(spec: &RunSpec) -> Arc<[Arc<str>]> {
+    let of_clients: Vec<String> = match &spec.deployment.regions[..] {
+        [] if spec.clients_are_apart() => HALVES.map(str::to_owned).into(),
+        [] => vec![CLIENTS.to_owned()],
+        regions => regions.iter().map(Region::clients).collect(),
+    };
+    spec.nodes.iter().chain(&of_clients).map(|name| Arc::from(name.as_str())).collect()
+}
+
+/// Creates the source of a harsh run's choices. A plan with other latencies makes other choices too.
+pub(super) fn chooser(spec: &RunSpec, hosts: &Arc<[Arc<str>]>, own_nodes: usize) -> Option<Arc<Chooser>> {
+    let harsh = spec.harsh.as_ref()?;
+    let from_start = spec.branch.filter(|branch| branch.at_ms == 0);
+    let seed = mix(&[Seed(spec.seed).below("choices").0, from_start.map_or(0, |branch| branch.seed)]);
+    Some(Arc::new(Chooser::new(seed, hosts, own_nodes, &harsh.chances, &harsh.choices)))
+}
+
+/// Creates the engine of the mild simulation. A shared host comes with the driver of its steps.
+pub(super) fn mild_engine(
+    spec: &RunSpec,
+    shares_runtime: bool,
+    processes: Vec<(Arc<str>, Process)>,
+    mailboxes: &Arc<Mailboxes>,
+) -> (Box<dyn Engine>, Option<Driver>) {
+    match spec.simulation.network {
+        Network::Turmoil => (Box::new(UdpHosts::new(spec.seed, processes, mailboxes)), None),
+        Network::Direct if shares_runtime => {
+            let (engine, driver) =
+                SharedHost::new(spec.seed, processes.into_iter().map(|(_, process)| process).collect());
+            (Box::new(engine), Some(driver))
+        }
+        Network::Direct => (Box::new(Turmoil::new(spec.seed, processes)), None),
+    }
+}
+
+/// Creates the disks of all hosts.
+pub(super) fn disks(spec: &RunSpec, hosts: &[Arc<str>]) -> Vec<Arc<SimulatedDisk>> {
+    let mut disks = Vec::new();
+    for (host, name) in hosts.iter().enumerate() {
+        let mut disk = SimulatedDisk::new(spec.sync_ms, Seed(spec.seed).below(&format!("disk/{name}")));
+        disk.is_of_clients = host >= spec.nodes.len();
+        disks.push(Arc::new(disk));
+    }
+    disks
+}
+
+/// Creates the machines of the nodes.
+pub(super) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Machine> {
+    let of_nodes = disks[..spec.nodes.len()].iter().cloned();
+    of_nodes
+        .map(|disk| Machine {
+            disk,
+            clock: match spec.harsh {
+                Some(_) => slowed(Clock::driving_timers(time::elapsed), spec),
+                None => clock(spec),
+            },
+            version: Rc::new(Cell::new(1)),
+            second: Rc::default(),
+        })
+        .collect()
+}
+
+/// Creates the clock of a machine, at the start of the run.
+pub(super) fn clock(spec: &RunSpec) -> Clock {
+    slowed(Clock::new(time::elapsed), spec)
+}
+
+fn slowed(clock: Clock, spec: &RunSpec) -> Clock {
+    if let Some(rate) = spec.slowdown().rate() {
+        clock.speed_up(rate);
+    }
+    clock
+}
+
+/// Creates the network between the hosts.
+pub(super) fn fabric(spec: &RunSpec, hosts: &[Arc<str>]) -> Fabric {
+    let seed = |seed| Seed(seed).below("fabric").0;
+    let branch = spec.branch.map(|branch| (branch.at_ms, seed(branch.seed)));
+    let fabric = Fabric::new(seed(spec.seed), branch, hosts, spec.latency_ms);
+
+    let deployment = &spec.deployment;
+    if deployment.regions.is_empty() {
+        return fabric;
+    }
+    let of_nodes = spec.nodes.iter().map(|node| deployment.region_of(node).expect("the plan is valid"));
+    let regions: Vec<usize> = of_nodes.chain(0..deployment.regions.len()).collect();
+    fabric.with_round_trips(|from, to| deployment.rtt(regions[from], regions[to]))
+}
+
+/// The parts of a node that survive a restart of its process.
+#[derive(Clone)]
+pub(super) struct Machine {
+    pub disk: Arc<SimulatedDisk>,
+    pub clock: Clock,
+    /// The version that the next process runs.
+    pub version: Rc<Cell<u32>>,
+    pub second: Rc<SecondProcess>,
+}

@@ -1,0 +1,37 @@
+//! Skips the steps in which nothing is due, so that an outage of a minute costs little.
+
+use super::Run;
+use crate::run::clients::Phase;
+use crate::simulation::trace::usage;
+
+/// The runner checks its own deadlines at least this often.
+const LONGEST_SKIP_MS: u64 = 250;
+
+impl Run {
+    /// Moves on to the next step in which something may happen, or else to the last one before `end`.
+    pub(super) fn skip_idle_steps(&mut self, end: u64) {
+        let mut next = self.engine.next_step();
+        if next <= self.step {
+            return;
+        }
+
+        if self.shared.phase.get() != Phase::Setup {
+            next = next.min(self.nemesis.next_action());
+        }
+        let idle_ms = next.min(self.mailboxes.next_step()).min(end - 1).saturating_sub(self.step).min(LONGEST_SKIP_MS);
+
+        self.nemesis.skip(idle_ms);
+        self.step += idle_ms;
+        self.skipped += idle_ms;
+    }
+
+    /// Lets time pass without requests, and measures the work that the processes do on their own.
+    pub(super) async fn rest_until(&mut self, end: u64) {
+        let began = self.step;
+        let turns_before = self.engine.turns();
+        self.advance_until(end, |_| false).await;
+
+        let turns = self.engine.turns() - turns_before;
+        usage::record(|usage| usage.idle_turns = 1_000 * turns / (self.step - began).max(1));
+    }
+}

@@ -1,0 +1,252 @@
+//! The phases of a simulated run: setup, faults, and the steps of the [ending](crate::run::ending).
+
+use shakedown_results::{Phases, plural};
+
+use super::Run;
+use crate::plan::spec::RunSpec;
+use crate::run::clients::{Phase, Shared};
+use crate::run::ending::{Ended, Ending, FinalState, NO_RECOVERY, Steps};
+
+/// In a plan that does not read first, the final reads end when none has succeeded for this time.
+const FINAL_READS_MS: u64 = 10_000;
+/// A final state that is right within this time deserves no warning.
+const QUICK_CONVERGENCE_MS: u64 = 5_000;
+/// In the harsh simulation, the setup may take as long as the load, and at least this time.
+const SETUP_MS: u64 = 5_000;
+
+/// The part of a plan that decides when each phase ends.
+pub(super) struct Limits {
+    /// `None` if the workload has no setup.
+    setup_ms: Option<u64>,
+    stop_ms: u64,
+    recovery_ms: u64,
+    healed: Vec<String>,
+    ending: Ending,
+    reads_first: bool,
+    final_reads_ms: u64,
+}
+
+impl Limits {
+    pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Limits {
+        let RunSpec { stop_ms, recovery_ms, quiet_ms, reads_first, .. } = *spec;
+        Limits {
+            setup_ms: has_setup.then_some(if spec.harsh.is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms }),
+            stop_ms,
+            recovery_ms,
+            healed: spec.healed.to_vec(),
+            ending: Ending { state, quiet_ms, convergence_ms: recovery_ms },
+            reads_first,
+            final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),
+        }
+    }
+}
+
+impl Run {
+    pub(super) async fn through_all_phases(&mut self, limits: Limits) -> (Phases, Ended) {
+        if let Some(setup_ms) = limits.setup_ms {
+            self.set_up(setup_ms).await;
+        }
+
+        let begun = self.time();
+        self.shared.enter(Phase::Faults);
+        // Faults end when the clients stop, because a fault has no visible effect on an idle cluster.
+        self.advance_until(limits.stop_ms, Run::all_done).await;
+        let actions = self.nemesis.heal(&limits.healed, self.step);
+        self.perform(actions);
+        let healed = self.time();
+
+        let heals_all = limits.healed.len() == self.nodes.len();
+        let mut steps = HealedRun { run: self, limits: &limits, heals_all, recovered: None, waited_ms: 0 };
+        let ended = steps.end().await;
+
+        let phases = Phases { begun, healed, recovered: steps.recovered, ended: self.time() };
+        if phases.recovered.is_some() && self.shared.last_round().is_some() && !self.broken && heals_all {
+            self.observers.finish(phases.ended, &mut self.findings);
+        }
+        (phases, ended)
+    }
+
+    /// Advances to a step, unless the simulation fails or `is_over` becomes true.
+    pub(super) async fn advance_until(&mut self, end: u64, is_over: impl Fn(&Self) -> bool) {
+        while !self.broken && self.step < end && !is_over(self) {
+            self.skip_idle_steps(end);
+            self.advance().await;
+        }
+    }
+
+    async fn set_up(&mut self, limit_ms: u64) {
+        self.advance_until(limit_ms, Run::all_done).await;
+        if !self.broken && !self.all_done() {
+            let seconds = limit_ms as f64 / 1e3;
+            let complaint = self.last_complaint();
+            self.find("no-setup", format!("the setup did not complete within {seconds:.1} s{complaint}"));
+            self.broken = true;
+        }
+    }
+
+    fn all_done(&self) -> bool {
+        self.shared.all_finished(self.shared.phase.get())
+    }
+
+    /// The number of phases that the clients together have yet to finish.
+    fn open_phases(&self) -> usize {
+        [Phase::Faults, Phase::Recovery, Phase::FinalReads].into_iter().map(|phase| self.shared.unfinished(phase)).sum()
+    }
+
+    fn must_recover(&self) -> bool {
+        !self.broken && !self.may_block
+    }
+}
+
+struct HealedRun<'a> {
+    run: &'a mut Run,
+    limits: &'a Limits,
+    heals_all: bool,
+    /// The time at which the cluster served all clients again.
+    recovered: Option<u64>,
+    /// The pauses between repeated rounds.
+    waited_ms: u64,
+}
+
+impl HealedRun<'_> {
+    async fn end(&mut self) -> Ended {
+        let quiet_ms = self.limits.ending.quiet_ms;
+        if self.limits.reads_first && quiet_ms > 0 {
+            return self.read_first().await;
+        }
+
+        let continues = self.probe().await;
+        if continues && quiet_ms > 0 {
+            self.settle().await;
+            self.read_once().await;
+        }
+        Ended::default()
+    }
+
+    async fn read_first(&mut self) -> Ended {
+        self.run.shared.enter(Phase::Healed);
+        let are_idle = self.await_clients(Phase::Faults).await;
+        if self.run.broken || !(are_idle || self.run.may_block) {
+            return Ended::default();
+        }
+
+        let mut ended = self.limits.ending.perform(self).await;
+        if ended.skipped_probes {
+            self.recovered = Some(self.run.time());
+        }
+
+        // No backoff that began during the faults explains such a wait.
+        let is_slow = self.waited_ms > self.limits.stop_ms.max(QUICK_CONVERGENCE_MS);
+        if is_slow && ended.has_converged && self.run.shared.skips_idle_time {
+            self.run.warn_of_slow_convergence(self.waited_ms);
+        }
+
+        if !self.run.must_recover() || self.recovered.is_none() {
+            ended.unread = None;
+        }
+        if let Some(unread) = ended.unread.take_if(|unread| unread.is_read_elsewhere || unread.error.is_none()) {
+            let seconds = self.limits.recovery_ms as f64 / 1e3;
+            self.run.find(NO_RECOVERY, format!("for {seconds:.1} s after the load and any faults, {unread}"));
+        }
+        ended
+    }
+
+    /// Waits until all clients have finished a phase. If all nodes are healed, pending operator requests must complete
+    /// too.
+    async fn await_clients(&mut self, phase: Phase) -> bool {
+        let HealedRun { ref mut run, heals_all, .. } = *self;
+        let is_done =
+            |run: &Run| run.shared.all_finished(phase) && !(heals_all && run.shared.commands.first_pending().is_some());
+
+        // The operator works through a queue, so the time begins again as long as that gets shorter.
+        loop {
+            let pending = run.shared.commands.pending();
+            run.advance_until(run.step + self.limits.recovery_ms, is_done).await;
+            if is_done(run) || !run.shared.all_finished(phase) || run.shared.commands.pending() >= pending {
+                break;
+            }
+        }
+        if !is_done(run) && run.must_recover() {
+            let sentence = run.describe_missing_recovery(phase, self.limits.recovery_ms);
+            run.find(NO_RECOVERY, sentence);
+        }
+        is_done(run)
+    }
+
+    /// Repeats the commands that failed to end their fault. Otherwise, a removed node could answer reads from outside
+    /// the cluster.
+    async fn end_remaining_faults(&mut self) {
+        if self.heals_all {
+            let commands = self.run.shared.commands.repeat_failed() as u64;
+            let end = self.run.step + commands * self.limits.recovery_ms;
+            self.run.advance_until(end, |run| run.shared.commands.first_pending().is_none()).await;
+        }
+    }
+
+    /// The final reads of a plan that does not read first.
+    async fn read_once(&mut self) {
+        let run = &mut *self.run;
+        run.shared.begin_round(self.limits.final_reads_ms);
+
+        // In a system that may block, clients can still be in earlier phases. Each such phase that ends counts in place
+        // of one client's final reads. The histories of stored runs end by this rule.
+        let overdue = run.open_phases() - run.clients;
+        run.advance_until(u64::MAX, |run| run.open_phases() <= overdue || run.shared.is_round_over()).await;
+
+        let left = run.shared.unfinished(Phase::FinalReads);
+        if run.must_recover() && left > 0 {
+            let all = plural(run.clients, "client");
+            run.find(NO_RECOVERY, format!("{left} of {all} did not complete the final reads"));
+        }
+    }
+}
+
+impl Steps for HealedRun<'_> {
+    fn shared(&self) -> &Shared {
+        &self.run.shared
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.run.step
+    }
+
+    async fn settle(&mut self) {
+        let Ending { quiet_ms, ref state, .. } = self.limits.ending;
+        if self.run.shared.phase.get() == Phase::Recovery {
+            self.run.shared.enter(Phase::Quiet);
+        } else {
+            self.end_remaining_faults().await;
+            if state.is_immediate() {
+                return;
+            }
+        }
+
+        // A fault may have delayed messages by seconds, and replicas may differ until these arrive.
+        let last_packet = if self.heals_all { self.run.engine.last_arrival() } else { None };
+        let last_arrival = self.run.mailboxes.last_arrival().max(last_packet).unwrap_or(0);
+        self.run.rest_until((self.run.step + quiet_ms).max(last_arrival + quiet_ms / 2)).await;
+    }
+
+    async fn pause(&mut self, milliseconds: u64) -> bool {
+        if self.run.shared.phase.get() < Phase::Recovery {
+            self.end_remaining_faults().await;
+        }
+        self.waited_ms += milliseconds;
+        self.run.advance_until(self.run.step + milliseconds, |_| false).await;
+        !self.run.broken
+    }
+
+    async fn read_round(&mut self) {
+        self.run.shared.begin_round(self.limits.recovery_ms);
+        self.run.advance_until(u64::MAX, |run| run.shared.is_round_over()).await;
+    }
+
+    async fn probe(&mut self) -> bool {
+        self.run.shared.begin_probes();
+        if self.await_clients(Phase::Recovery).await {
+            self.recovered = Some(self.run.time());
+            self.end_remaining_faults().await;
+        }
+        (self.recovered.is_some() || self.run.may_block) && !self.run.broken
+    }
+}

@@ -1,0 +1,143 @@
+//! Replaces the later part of a plan by outages that outlast the timeouts of production.
+//!
+//! ```text
+//!   operations   ||| ||| ||| ||||||||   |    |    |    |   ||||||||     |     |     |     | ||| |||
+//!   faults        []            [        an outage        ]   [        another one         ]
+//! ```
+//!
+//! An outage begins amid a burst of operations, so that it meets requests in progress. Few operations follow until its
+//! end, and the run skips the time between them.
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use super::ServiceProfile;
+use crate::faults::{Kind, Need, Runner, one_of};
+use crate::plan::spec::FaultSpec;
+use crate::plan::{LASTING_MS, Moment, Plan};
+use crate::search::next_id;
+use crate::simulation::chance::Seed;
+
+/// Faults after which a process continues with what it knew before are drawn more often.
+const KINDS: [Kind; 9] = [
+    Kind::Pause,
+    Kind::Pause,
+    Kind::Pause,
+    Kind::Partition,
+    Kind::Partition,
+    Kind::Stall,
+    Kind::Stall,
+    Kind::Kill,
+    Kind::PowerLoss,
+];
+
+/// The operations of each client in the burst, in the rest of the outage, and in both. The burst only has to last
+/// until the outage begins: what is left of it times out one by one, and piles up in the service.
+const BURST: usize = 8;
+const SPARSE: usize = 6;
+const OPERATIONS: usize = BURST + SPARSE;
+
+const SHORTEST_MS: f64 = 6_000.0;
+const LONGEST_MS: f64 = 120_000.0;
+const MOST_OUTAGES: usize = 12;
+/// No further outage is added once the timers of the idle processes would fire this often. That costs about as much as
+/// two ordinary runs.
+const IDLE_TURNS: u64 = 8_000;
+
+pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultSpec>, not_before_ms: &mut [u64]) {
+    let seed = Seed(plan.seed).below("outages");
+    let chance = &mut seed.stream("when");
+    let possible = service.possible(plan);
+    let kinds: Vec<Kind> =
+        KINDS.into_iter().filter(|kind| possible.contains(kind) && service.is_exposed_to(*kind)).collect();
+
+    // Some operations come before the first outage, and some after the last.
+    let most = MOST_OUTAGES.min((not_before_ms.len() / OPERATIONS).saturating_sub(2));
+    if most == 0 || kinds.is_empty() || plan.stop_ms > LASTING_MS / 2 {
+        return;
+    }
+    let lengths = lengths(most, service.usage.idle_turns, chance);
+
+    let (earlier, afterwards) = not_before_ms.split_at_mut(not_before_ms.len() - OPERATIONS);
+    let first = earlier.len() - lengths.len() * OPERATIONS;
+    let mut now_ms = earlier[first];
+
+    // The clients have to catch up first. Otherwise their backlog would replace the burst and fill the idle time.
+    let calm_ms = now_ms / 4;
+    end_faults(faults, calm_ms);
+    plan.change_search(|search| {
+        for late in search.triggers.extract_if(.., |trigger| trigger.after_ms >= calm_ms) {
+            faults.retain(|fault| !late.starts(&fault.begins));
+        }
+    });
+    plan.healed = plan.nodes.clone();
+
+    for (operations, lasts_ms) in earlier[first..].chunks_mut(OPERATIONS).zip(lengths.iter().copied()) {
+        let at_ms = now_ms + chance.random_range(10..=100);
+        operations[..BURST].fill(now_ms);
+        for (nth, time) in (1..).zip(&mut operations[BURST..]) {
+            *time = now_ms + nth * lasts_ms / SPARSE as u64;
+        }
+
+        let kind = *kinds.choose(chance).expect("there is a kind");
+        for target in targets(service, plan, kind, chance) {
+            let id = next_id(faults);
+            let fault = service.fault_of(&target, kind, chance);
+            faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
+        }
+
+        // Connections take a while to come back.
+        now_ms = at_ms + lasts_ms + chance.random_range(0..2_000);
+    }
+
+    // `Invariant::finish` is asked only once, so a backoff that began in the last outage must be over by then.
+    if service.has_invariants {
+        now_ms += lengths[lengths.len() - 1];
+    }
+
+    let later_by = now_ms.saturating_sub(afterwards[0]);
+    afterwards.iter_mut().for_each(|time| *time += later_by);
+    plan.stop_ms += later_by;
+}
+
+/// Draws at least one length. `idle_turns` is rounded, so that a small change of the service changes no plan.
+fn lengths(most: usize, idle_turns: u64, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
+    let affordable_ms = 1_000 * IDLE_TURNS / idle_turns.next_power_of_two();
+
+    let mut lengths = Vec::new();
+    while lengths.len() < most && lengths.iter().sum::<u64>() <= affordable_ms {
+        lengths.push(chance.random_range(SHORTEST_MS.ln()..LONGEST_MS.ln()).exp() as u64);
+    }
+    lengths
+}
+
+/// Ends the faults that have fixed times. A test that asks for a signal gets it in every seed.
+fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
+    faults.retain(|fault| fault.lasts_ms < LASTING_MS);
+    faults.retain_mut(|fault| match fault.begins {
+        Moment::At { at_ms } if !fault.kind().needs(Need::Signals) => {
+            fault.lasts_ms = fault.lasts_ms.min(end_ms.saturating_sub(at_ms));
+            at_ms < end_ms
+        }
+        _ => true,
+    });
+}
+
+/// Nodes, or a role.
+fn targets(service: &ServiceProfile, plan: &Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
+    if !service.mode.roles.is_empty() && chance.random_bool(0.5) {
+        return vec![one_of(service.mode.roles, chance)];
+    }
+
+    let mut nodes = plan.nodes.clone();
+    nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !service.servers.contains(&node));
+    let drawn = nodes.choose(chance).expect("a plan has a node that is no server");
+
+    // Replicas that never talk to each other need no majority, so one can continue while all others are cut off.
+    let replicas = service.own_nodes(&plan.nodes);
+    if !service.usage.peers && replicas.len() > 2 && replicas.contains(drawn) {
+        return replicas.iter().filter(|replica| *replica != drawn).cloned().collect();
+    }
+    vec![drawn.clone()]
+}

@@ -1,0 +1,125 @@
+//! Replaces the faults that a service is not exposed to, and adds those that the usual schedules seldom draw.
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+
+use super::ServiceProfile;
+use crate::faults::{AnyFault, CLIENTS, Group, Kind, Tag};
+use crate::plan::spec::FaultSpec;
+use crate::plan::{LASTING_MS, Moment, Plan};
+use crate::search::next_id;
+use crate::simulation::chance::Seed;
+use crate::simulation::trace::usage::Usage;
+
+/// Common faults of services. Any number of them may overlap.
+const EVERYDAY: [Kind; 10] = [
+    Kind::Reset,
+    Kind::Stall,
+    Kind::PowerLoss,
+    Kind::Pause,
+    Kind::SlowLink,
+    Kind::Partition,
+    Kind::Reorder,
+    Kind::SlowSync,
+    Kind::FailingSync,
+    Kind::DiskFull,
+];
+
+/// The number of such faults that each plan gets in addition.
+const ADDED: u64 = 2;
+/// The range of their durations, in milliseconds.
+const SHORTEST_MS: u64 = 50;
+const LONGEST_MS: u64 = 800;
+
+/// Each node gets these in every fourth seed, because only one of them may hold a lease or the last copy of a value.
+const OF_EVERY_NODE: [Kind; 3] = [Kind::Pause, Kind::FailingSync, Kind::PowerLoss];
+
+/// The limit of `adjtimex(2)`. tokio's timers follow the clock, so a larger drift would shorten every timeout.
+const LARGEST_DRIFT: f64 = 0.1;
+
+pub fn adapt(service: &ServiceProfile, plan: &Plan, faults: &mut Vec<FaultSpec>) {
+    for fault in faults.iter_mut() {
+        if let AnyFault::ClockDrift(drift) = &mut fault.fault {
+            let most = service.mode.drift_bound.unwrap_or(LARGEST_DRIFT);
+            drift.rate = drift.rate.clamp(1.0 - most, 1.0 + most);
+        }
+    }
+
+    let possible = service.possible(plan);
+    let kinds: Vec<Kind> =
+        EVERYDAY.into_iter().filter(|kind| possible.contains(kind) && service.is_exposed_to(*kind)).collect();
+    if kinds.is_empty() {
+        return;
+    }
+
+    // A service may use its disk or its peers only after a fault, or in its next version.
+    let may_use_more = plan.seed % 8 == 4 || service.scenario.rollout().is_some();
+    let usage = if may_use_more { Usage { disk: true, peers: true, ..service.usage } } else { service.usage };
+    let assumed = ServiceProfile { usage, ..service.clone() };
+
+    for fault in faults.iter_mut().filter(|fault| !assumed.is_affected_by(fault)) {
+        let kind = *kinds.choose(&mut Seed(fault.seed).stream("instead")).expect("there is a kind");
+        let everyday = draw(service, plan, service.own_nodes(&plan.nodes), kind, fault.id, Seed(fault.seed));
+
+        // The faults of an open load must all end together.
+        let lasts_ms = if service.has_open_load { kind.duration(fault.lasts_ms) } else { everyday.lasts_ms };
+        *fault = FaultSpec { begins: fault.begins.clone(), lasts_ms, ..everyday };
+    }
+
+    if !service.has_open_load {
+        add_everyday_faults(service, plan, &kinds, faults);
+    }
+}
+
+fn add_everyday_faults(service: &ServiceProfile, plan: &Plan, kinds: &[Kind], faults: &mut Vec<FaultSpec>) {
+    let nodes = service.own_nodes(&plan.nodes);
+    for nth in 0..ADDED {
+        let seed = Seed(plan.seed).below(&format!("everyday/{nth}"));
+        let kind = *kinds.choose(&mut seed.stream("kind")).expect("there is a kind");
+        faults.push(draw(service, plan, nodes, kind, next_id(faults), seed));
+    }
+
+    if plan.seed % 4 != 2 {
+        return;
+    }
+    for node in nodes.chunks(1) {
+        for kind in OF_EVERY_NODE.into_iter().filter(|kind| kinds.contains(kind)) {
+            let seed = Seed(plan.seed).below(&format!("everyday/{}/{kind}", node[0]));
+            faults.push(draw(service, plan, node, kind, next_id(faults), seed));
+        }
+    }
+}
+
+/// Draws a fault of one of these nodes.
+fn draw(service: &ServiceProfile, plan: &Plan, nodes: &[String], kind: Kind, id: u32, seed: Seed) -> FaultSpec {
+    let chance = &mut seed.stream("everyday");
+    let node = nodes.choose(chance).expect("a plan has a node");
+    let at_ms = chance.random_range(plan.stop_ms / 20..=plan.stop_ms * 7 / 8);
+    let lasts_ms = chance.random_range(SHORTEST_MS..=LONGEST_MS);
+
+    FaultSpec::new(id, seed.0, Moment::At { at_ms }, lasts_ms, service.fault_of(node, kind, chance))
+}
+
+impl ServiceProfile<'_> {
+    pub(super) fn is_exposed_to(&self, kind: Kind) -> bool {
+        match kind {
+            Kind::LateMessage | Kind::Duplicate | Kind::Corrupt => self.usage.datagrams,
+            Kind::Stall | Kind::Reset => self.usage.streams,
+            _ if kind.group() == Group::Disk && !kind.has(Tag::Kills) => self.usage.disk,
+            _ => true,
+        }
+    }
+
+    fn is_affected_by(&self, fault: &FaultSpec) -> bool {
+        let is_cut =
+            matches!(fault.kind(), Kind::Partition | Kind::OneWay | Kind::Ring | Kind::Bridge | Kind::Flapping);
+        if !is_cut || self.usage.peers || fault.lasts_ms >= LASTING_MS {
+            return self.is_exposed_to(fault.kind());
+        }
+
+        // A single group is cut off from all other nodes.
+        let cuts_off_stand_ins =
+            fault.kind() == Kind::Partition && fault.fault.groups().len() == 1 && !self.mode.stand_ins.is_empty();
+        cuts_off_stand_ins || fault.names().any(|name| name.starts_with(CLIENTS) || self.mode.stand_ins.contains(name))
+    }
+}

@@ -1,0 +1,247 @@
+//! Chooses the faults of a plan, with their times and durations.
+//!
+//! The default schedule is in `episodes.rs`. This file has those of an open load and of the baselines, and the fault
+//! of the nodes that are never healed.
+
+use rand::RngExt;
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use shakedown_system::{ModeInfo, Recovery};
+use shakedown_workloads::OpenLoad;
+
+use super::kinds::{choose_mostly_first, possible};
+use super::{PlanSeed, Scenario, episodes};
+use crate::faults::{AnyFault, Draw, Focus, Kill, Kind, OneWay, Partition, Tag, largest_minority, one_of};
+use crate::plan::spec::FaultSpec;
+use crate::plan::{LASTING_MS, Moment, SearchSetting};
+use crate::simulation::chance::Seed;
+
+/// The most frequent triggers of metastable failures (Huang et al., OSDI 2022).
+const TRIGGERS: [Kind; 5] = [Kind::SlowNode, Kind::Kill, Kind::Partition, Kind::Burst, Kind::EmptyCache];
+
+/// Two of this many seeds have one fault of every kind, so that the default suite leaves out none.
+const TOUR_PERIOD: u64 = 256;
+
+/// The schedule of the faults in a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultSchedule {
+    /// Episodes of a few faults in quick succession, in a configuration that each seed draws. This is the default.
+    Bursts,
+    /// One to eight independent faults with random kinds, times and durations.
+    Uniform,
+    /// One fault at a time, each for half a second, with pauses of half a second.
+    OnAndOff,
+}
+
+impl FaultSchedule {
+    /// The former name of [`FaultSchedule::Bursts`].
+    #[doc(hidden)]
+    #[expect(non_upper_case_globals, reason = "it was a variant")]
+    pub const Stormy: FaultSchedule = FaultSchedule::Bursts;
+}
+
+/// The duration of each fault, and of each pause, in milliseconds.
+const ON_MS: u64 = 500;
+
+/// A fault whose targets are not chosen yet.
+struct UnaimedFault {
+    kind: Kind,
+    begins: Moment,
+    lasts_ms: u64,
+    /// The target, unless it is random.
+    focus: Focus,
+}
+
+impl UnaimedFault {
+    fn at(kind: Kind, at_ms: u64, lasts_ms: u64) -> UnaimedFault {
+        UnaimedFault { kind, begins: Moment::At { at_ms }, lasts_ms, focus: Focus::Nobody }
+    }
+
+    fn aimed(self, focus: &Focus) -> UnaimedFault {
+        UnaimedFault { focus: focus.clone(), ..self }
+    }
+}
+
+/// Draws the faults of a plan. If only some nodes are healed, one fault lasts for the others. Under an open load, all
+/// faults end long before the load does.
+pub(super) fn faults(
+    scenario: &Scenario,
+    nodes: &[String],
+    healed: &[String],
+    mode: &ModeInfo,
+    has_open_load: bool,
+    PlanSeed { number, seed }: PlanSeed,
+) -> (Vec<FaultSpec>, SearchSetting) {
+    let possible = possible(scenario, nodes, mode, has_open_load);
+    let frail = frail(nodes, mode.recovery, &mut seed.stream("frail"));
+    let first = (scenario.stop_ms / 4).min(300);
+    let stop = scenario.stop_ms;
+
+    // A damaged disk and a membership change at the same time could leave too few healthy nodes. Each plan has at most
+    // one of the two.
+    let mut chance = seed.stream("faults");
+    let is_tour =
+        scenario.searches(has_open_load) && scenario.kinds().is_none() && matches!(number % TOUR_PERIOD, 2 | 3);
+    let changes_members = if is_tour { number.is_multiple_of(2) } else { chance.random_bool(0.5) };
+    let left_out = if changes_members { Tag::Damages } else { Tag::ChangesMembers };
+    let mut kinds: Vec<Kind> = possible.iter().copied().filter(|kind| !kind.has(left_out)).collect();
+    if has_open_load && scenario.weather == FaultSchedule::Bursts {
+        // A few late messages can't overload a system.
+        kinds.retain(|kind| *kind != Kind::LateMessage);
+    }
+
+    let kinds = if kinds.is_empty() { &possible } else { &kinds };
+    let bounds = Bounds { kinds, nodes, frail: &frail, mode, first, stop };
+    let aimed = |planned| (aim(planned, nodes, &frail, mode, seed), SearchSetting::default());
+    let (mut faults, search) = match scenario.weather {
+        _ if kinds.is_empty() => return Default::default(),
+        _ if has_open_load => aimed(bounds.trigger(&mut chance)),
+        FaultSchedule::Bursts if is_tour => (episodes::tour(&bounds, seed), SearchSetting::default()),
+        FaultSchedule::Bursts => episodes::draw(&bounds, scenario.rollout().is_some(), seed),
+        FaultSchedule::Uniform => aimed(bounds.uniform(&mut chance)),
+        FaultSchedule::OnAndOff => aimed(bounds.on_and_off(&mut chance)),
+    };
+
+    if !has_open_load {
+        faults.extend(lasting(&faults, nodes, healed, &possible, mode, stop, seed));
+    }
+    (faults, search)
+}
+
+/// Draws the targets and sizes of the faults.
+fn aim(planned: Vec<UnaimedFault>, nodes: &[String], frail: &[String], mode: &ModeInfo, seed: Seed) -> Vec<FaultSpec> {
+    let mut faults: Vec<FaultSpec> = Vec::new();
+    for (id, UnaimedFault { kind, begins, lasts_ms, focus }) in (0..).zip(planned) {
+        // Two drifts of the same clock could exceed the bound.
+        if kind == Kind::ClockDrift && mode.drift_bound.is_some() && faults.iter().any(|fault| fault.kind() == kind) {
+            continue;
+        }
+
+        let fault_seed = seed.below(&format!("fault/{id}"));
+        let chance = &mut fault_seed.stream("what");
+        let mut fault =
+            kind.draw(Draw { nodes, frail, roles: mode.roles, drift_bound: mode.drift_bound, focus, chance });
+        if let AnyFault::LateMessage(late) = &mut fault {
+            late.message = choose_mostly_first(&mode.message_kinds, &mut fault_seed.stream("message"));
+        }
+
+        faults.push(FaultSpec::new(id, fault_seed.0, begins, lasts_ms.max(least_ms(kind, mode)), fault));
+    }
+    faults
+}
+
+/// The shortest useful duration of a fault. In a mode without clock jumps, only a long freeze sets clocks further apart
+/// than the mode's timeouts.
+pub(super) fn least_ms(kind: Kind, mode: &ModeInfo) -> u64 {
+    if kind != Kind::ClockFreeze || !Kind::ClockJump.is_in(&mode.excludes) {
+        return 0;
+    }
+    mode.timeouts.iter().max().map_or(0, |longest| 2 * longest.as_millis() as u64)
+}
+
+/// A fault for the nodes that are not healed, which lasts until the end of the run. Half of these faults follow an
+/// event, because a system may recover from the same loss a moment earlier or later.
+fn lasting(
+    faults: &[FaultSpec],
+    nodes: &[String],
+    healed: &[String],
+    possible: &[Kind],
+    mode: &ModeInfo,
+    stop_ms: u64,
+    seed: Seed,
+) -> Option<FaultSpec> {
+    let others: Vec<String> = nodes.iter().filter(|node| !healed.contains(node)).cloned().collect();
+    // Nodes that are faulty already, or outside the cluster, may be needed for the remaining majority.
+    let mut kinds = faults.iter().map(FaultSpec::kind);
+    let must_heal_all = kinds.any(|kind| kind.has(Tag::Damages) || kind.has(Tag::ChangesMembers) || kind == Kind::Twin);
+    if others.is_empty() || must_heal_all {
+        return None;
+    }
+
+    let own = seed.below("fault/lasting");
+    let mut chance = own.stream("what");
+    let begins = if mode.moments.is_empty() || chance.random_bool(0.5) {
+        Moment::At { at_ms: chance.random_range(stop_ms / 2..=stop_ms * 3 / 4) }
+    } else {
+        let (on, nth) = (one_of(mode.moments, &mut chance), chance.random_range(2..=5));
+        Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
+    };
+
+    let id = super::next_id(faults);
+    let fault = match chance.random_range(0..4) {
+        0 => AnyFault::Partition(Partition { sides: vec![others, healed.to_vec()] }),
+        1 => AnyFault::OneWay(OneWay { from: others, to: healed.to_vec() }),
+        2 => AnyFault::OneWay(OneWay { from: healed.to_vec(), to: others }),
+        _ => AnyFault::Kill(Kill { nodes: others }),
+    };
+    possible.contains(&fault.kind()).then_some(FaultSpec { id, seed: own.0, begins, lasts_ms: LASTING_MS, fault })
+}
+
+/// The possible faults and their times.
+pub(super) struct Bounds<'a> {
+    pub kinds: &'a [Kind],
+    pub nodes: &'a [String],
+    /// The nodes whose disks may be damaged.
+    pub frail: &'a [String],
+    pub mode: &'a ModeInfo,
+    /// The earliest start of a fault, in milliseconds.
+    pub first: u64,
+    /// The time at which clients stop, in milliseconds.
+    pub stop: u64,
+}
+
+impl Bounds<'_> {
+    /// A time at which the clients are still busy.
+    pub fn last(&self) -> u64 {
+        (self.stop * 3 / 4).max(self.first)
+    }
+
+    /// One or two faults at the same node that begin together and last for the planned part of an open load. At least
+    /// half of them are [`TRIGGERS`].
+    fn trigger(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
+        let [begins, ends] = OpenLoad::TRIGGER.map(|part| (self.stop as f64 * part) as u64);
+        let target = self.nodes.choose(chance).cloned().map_or(Focus::Nobody, Focus::Node);
+        let count = if chance.random_ratio(1, 4) { 2 } else { 1 };
+        let frequent: Vec<Kind> = self.kinds.iter().copied().filter(|kind| TRIGGERS.contains(kind)).collect();
+        let mut fault = |_| {
+            let is_frequent = !frequent.is_empty() && chance.random_bool(0.5);
+            let kind = if is_frequent { frequent.choose(chance)? } else { self.kinds.choose(chance)? };
+            Some(UnaimedFault::at(*kind, begins, ends - begins).aimed(&target))
+        };
+        (0..count).filter_map(&mut fault).collect()
+    }
+
+    fn uniform(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
+        let count = chance.random_range(1..=8);
+        let one = |_| {
+            let kind = *self.kinds.choose(chance)?;
+            Some(UnaimedFault::at(kind, chance.random_range(self.first..=self.last()), duration(chance)))
+        };
+        (0..count).filter_map(one).collect()
+    }
+
+    fn on_and_off(&self, chance: &mut Xoshiro256PlusPlus) -> Vec<UnaimedFault> {
+        let begins = (self.first..=self.last()).step_by(2 * ON_MS as usize);
+        begins.filter_map(|at_ms| Some(UnaimedFault::at(*self.kinds.choose(chance)?, at_ms, ON_MS))).collect()
+    }
+}
+
+/// A random duration of 80 ms to 2 s, with more short ones.
+fn duration(chance: &mut Xoshiro256PlusPlus) -> u64 {
+    let exponent = chance.random_range((80f64).ln()..(2_000f64).ln());
+    exponent.exp() as u64
+}
+
+/// The nodes whose disks may be damaged: fewer than half, and no more than the system can lose.
+pub(super) fn frail(nodes: &[String], recovery: Recovery, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
+    let mut frail = nodes.to_vec();
+    frail.shuffle(chance);
+    let most = match recovery {
+        Recovery::AllBut(missing) => missing,
+        // With two nodes, the remaining one has no majority and cannot restore the other.
+        Recovery::Majority => nodes.len().saturating_sub(1) / 2,
+        _ => nodes.len(),
+    };
+    frail.truncate(largest_minority(nodes).min(most));
+    frail
+}

@@ -1,3 +1,0 @@
-//! Quotes text for a shell, in commands that users copy.
-
-pub use shakedown_history::internal::quoted;

@@ -1,0 +1,42 @@
+//! Facts about a run that the threads of its nodes need too, such as those of `spawn_blocking`.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use super::process::Reports;
+use crate::simulation::disk::SimulatedDisk;
+use crate::simulation::host::Host;
+use crate::simulation::scheduling::choices::Chooser;
+
+pub struct Shared {
+    /// The disks of the hosts.
+    pub disks: Vec<Arc<SimulatedDisk>>,
+    /// The name and the address of each host.
+    pub hosts: Vec<(Arc<str>, IpAddr)>,
+    pub reports: Reports,
+    /// `None` in the mild simulation.
+    pub(crate) chooser: Option<Arc<Chooser>>,
+}
+
+/// Gives these facts to the threads that this run will start.
+pub(crate) fn share(
+    disks: Vec<Arc<SimulatedDisk>>,
+    hosts: Vec<(Arc<str>, IpAddr)>,
+    chooser: Option<Arc<Chooser>>,
+) -> Arc<Shared> {
+    let shared = Arc::new(Shared { disks, hosts, reports: Reports::at_start(), chooser });
+    shakedown_machine::share(Arc::clone(&shared) as _);
+    shared
+}
+
+/// The facts, and the host to which this thread belongs.
+pub fn shared() -> Option<(Arc<Shared>, Host)> {
+    let (shared, host) = shakedown_machine::shared()?;
+    Some((shared.downcast().ok()?, host))
+}
+
+/// The address of the host with this name.
+pub fn address_of(name: &str) -> Option<IpAddr> {
+    let (shared, _) = shared()?;
+    shared.hosts.iter().find(|(known, _)| **known == *name).map(|(_, address)| *address)
+}
