@@ -1,5 +1,23 @@
 //! Released paths that the documentation does not show.
 
+// Short paths of items that the documentation shows in a module.
+pub use shakedown_checkers::{Claim, Level, Rule};
+pub use shakedown_engine::plan::Regions;
+pub use shakedown_engine::{Recovers, Schedules};
+pub use shakedown_results::RunRecord;
+pub use shakedown_system::{
+    Client, Defect, FaultName, Glossary, Invariant, Meaning, Mode, Node, Observation, System, SystemWithModes,
+    Violation, limit,
+};
+pub use shakedown_workloads::{
+    Append, Bank, Cart, Check, Comments, Counter, FinalRead, Invocation, Invoke, Kv, ListAppend, LongFork, OpenLoad,
+    Operations, Outcome, Registers, RequestOperation, Requests, RwRegister, Saga, Set, Workload, WriteSkew, append,
+    bank, cart, comments, counter, kv, long_fork, operations, registers, requests, saga, set, txn, write_skew,
+};
+pub use {serde_json, tokio, tracing};
+
+pub use crate::engine::{ClaimFor, Unsimulated, catalogue, faults, fs, net, plan, scenario, traceparent};
+
 // Earlier names.
 pub use shakedown_system::{self as door, Family};
 pub use shakedown_workloads::Look;

@@ -13,5 +13,9 @@ pub use shakedown_system::{
 pub use shakedown_workloads::operations::{Calls, Draw};
 pub use shakedown_workloads::{Check, Invocation, Invoke, Kv, Look, Operations, Outcome, Requests, Workload};
 
-pub use crate::scenario::{Rollout, Scenario};
-pub use crate::{Recovers, Regions, Schedules, Test, test};
+#[doc(inline)]
+pub use shakedown_engine::{Recovers, Schedules, plan::Regions};
+
+pub use crate::engine::scenario::{Rollout, Scenario};
+#[doc(no_inline)]
+pub use crate::{Test, test};

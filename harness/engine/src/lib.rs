@@ -45,4 +45,4 @@ pub use simulation::{scheduling::schedules::Schedules, trace::spans::traceparent
 #[doc(hidden)]
 pub use test::parse_shard;
 #[doc(inline)]
-pub use test::{ClaimFor, Recovers, Summary, Test, TestFailure, test};
+pub use test::{ClaimFor, FailureKind, Recovers, Summary, Test, TestFailure, test};

@@ -3,9 +3,12 @@
 mod aims;
 mod claims;
 mod execution;
+mod failure;
 mod plans;
+mod program;
 mod progress;
 mod regressions;
+mod replay;
 mod seeds;
 mod service;
 mod summary;
@@ -33,17 +36,32 @@ use crate::simulation::host::machine::Schedules;
 use crate::stand_ins::{Servers, StandIn, Surrounded};
 
 pub use claims::{ClaimFor, Recovers};
-use execution::{CALL, ErasedTest, KEEP, REPLAY, folder_of, name_of_the_test, target, test_failure};
+use execution::{CALL, ErasedTest, KEEP, REPLAY};
+pub use failure::{FailureKind, TestFailure};
 use plans::Plans;
+use program::{folder_of, name_of_the_test, target};
 use regressions::Regressions;
 pub use seeds::parse_shard;
 use service::Service;
-pub use summary::{Summary, TestFailure};
+pub use summary::Summary;
 use validation::{known_kinds, number_of_nodes, validate_for};
 
 /// A test of a system. The defaults are three nodes, five clients, six simulated seconds and seeds 0 to 39.
 ///
-/// [`test()`] creates it. The front page of the crate `shakedown` has a complete example.
+/// [`test()`] creates it from a [`System`]. Give it a [`workload`](Test::workload) and a [`claim`](Test::claim), and
+/// [`run`](Test::run) it. This one finds that a store does not replicate. The examples of the methods use the same store.
+///
+/// ```
+/// # mod context { include!("test/example_context.rs"); }
+/// # use context::shakedown;
+#[doc = include_str!("test/example.rs")]
+/// # let out = tempfile::tempdir().unwrap();
+///
+/// let test = shakedown::test(Store).nodes(2).workload(Kv::default()).claim(Linearizable);
+/// # let test = test.out(out.path());
+/// let failure = test.faults(&["partition"]).check().expect_err("the nodes do not replicate");
+/// assert!(failure.to_string().contains("linearizable is broken"));
+/// ```
 #[must_use = "a test does nothing until it is run"]
 #[derive(Clone)]
 pub struct Test<S, W> {
@@ -104,6 +122,15 @@ pub fn test<S: System + Send + Sync>(system: S) -> Test<S, ()> {
 
 impl<S> Test<S, ()> {
     /// Sets the operations that clients invoke.
+    ///
+    /// ```
+    /// # mod context { include!("test/example_context.rs"); }
+    /// # use context::{Store, shakedown, shakedown::prelude::*};
+    /// # let out = tempfile::tempdir().unwrap();
+    /// # let test = shakedown::test(Store).out(out.path()).time(Duration::from_secs(2)).seeds(0..3).nodes(1).faults(&[]);
+    /// // Reads, writes and compare-and-sets of a few keys.
+    /// test.workload(Kv::default()).claim(Linearizable).run();
+    /// ```
     pub fn workload<W: Workload>(self, workload: W) -> Test<S, W> {
         let Test { system, workload: (), claims, seeds, nodes, clients, operations, time, faults, limit, .. } = self;
         let Test { least_time, heal_all, verify_determinism, schedules, versions, rollout, stand_ins, out, .. } = self;
@@ -139,6 +166,16 @@ impl<S, W> Test<S, W> {
     /// [`Operations`](shakedown_workloads::Operations) need no claim. Without either, a test
     /// fails only on a panic, a broken invariant, or a cluster that does not recover. A claim with settings, such as
     /// [`Recovers`], comes after its workload.
+    ///
+    /// ```
+    /// # mod context { include!("test/example_context.rs"); }
+    /// # use context::{Store, shakedown, shakedown::prelude::*};
+    /// # let out = tempfile::tempdir().unwrap();
+    /// # let test = shakedown::test(Store).out(out.path()).time(Duration::from_secs(2)).seeds(0..3).nodes(1).faults(&[]).workload(Kv::default());
+    /// let summary = test.claim(Linearizable).check()?;
+    /// assert_eq!(summary.runs[0].claims[0].claim, "linearizable");
+    /// # Ok::<(), shakedown::TestFailure>(())
+    /// ```
     pub fn claim(mut self, claim: impl ClaimFor<W>) -> Test<S, W> {
         self.least_time = self.least_time.max(claim.least_time());
         let (workload, claim) = claim.with(self.workload);
@@ -147,6 +184,16 @@ impl<S, W> Test<S, W> {
     }
 
     /// Sets the seeds. Each seed draws one plan.
+    ///
+    /// ```
+    /// # mod context { include!("test/example_context.rs"); }
+    /// # use context::{Store, shakedown, shakedown::prelude::*};
+    /// # let out = tempfile::tempdir().unwrap();
+    /// # let test = shakedown::test(Store).out(out.path()).time(Duration::from_secs(2)).seeds(0..3).nodes(1).faults(&[]).workload(Kv::default()).claim(Linearizable);
+    /// let summary = test.seeds(10..12).check()?;
+    /// assert_eq!(summary.runs.len(), 2);
+    /// # Ok::<(), shakedown::TestFailure>(())
+    /// ```
     pub fn seeds(self, seeds: Range<u64>) -> Test<S, W> {
         Test { seeds, ..self }
     }
@@ -181,11 +228,29 @@ impl<S, W> Test<S, W> {
 
     /// Restricts the faults to these kinds, named as in `shakedown list faults`. The default is every kind that the
     /// system supports and that can affect it. An empty list injects none, but tasks still race.
+    ///
+    /// ```
+    /// # mod context { include!("test/example_context.rs"); }
+    /// # use context::{Store, shakedown, shakedown::prelude::*};
+    /// # let out = tempfile::tempdir().unwrap();
+    /// # let test = shakedown::test(Store).out(out.path()).time(Duration::from_secs(2)).seeds(0..3).nodes(1).faults(&[]).workload(Kv::default()).claim(Linearizable);
+    /// // A single node stays correct under lost messages and pauses.
+    /// test.nodes(1).faults(&["loss", "pause"]).run();
+    /// ```
     pub fn faults(self, faults: &[&str]) -> Test<S, W> {
         Test { faults: Some(faults.iter().map(|name| (*name).to_owned()).collect()), ..self }
     }
 
     /// Like [`Test::faults`], with names that the compiler checks: `.inject([FaultName::Partition, FaultName::Kill])`.
+    ///
+    /// ```
+    /// # mod context { include!("test/example_context.rs"); }
+    /// # use context::{Store, shakedown, shakedown::prelude::*};
+    /// # let out = tempfile::tempdir().unwrap();
+    /// # let test = shakedown::test(Store).out(out.path()).time(Duration::from_secs(2)).seeds(0..3).nodes(1).faults(&[]).workload(Kv::default()).claim(Linearizable);
+    /// let failure = test.inject([FaultName::Kill]).check().expect_err("the values are only in memory");
+    /// assert_eq!(failure.kind(), shakedown::FailureKind::Bug);
+    /// ```
     pub fn inject(self, faults: impl IntoIterator<Item = FaultName>) -> Test<S, W> {
         self.faults(&faults.into_iter().map(FaultName::name).collect::<Vec<_>>())
     }
@@ -252,6 +317,20 @@ where
     /// `SHAKEDOWN_SEEDS=1000`, it runs that many seeds, from its first one on; with `SHAKEDOWN_SEEDS=500..600`, these;
     /// with `SHAKEDOWN_SHARD=2/4`, the second of four parts of them.
     ///
+    /// ```
+    /// # mod context { include!("test/example_context.rs"); }
+    /// # use context::{Store, shakedown, shakedown::prelude::*};
+    /// # let out = tempfile::tempdir().unwrap();
+    /// shakedown::test(Store)
+    ///     .nodes(1)
+    ///     .workload(Kv::default())
+    ///     .claim(Linearizable)
+    ///     .faults(&["pause"])
+    ///     .seeds(0..3)
+    /// #   .out(out.path())
+    ///     .run();
+    /// ```
+    ///
     /// # Panics
     /// At the first seed that breaks a claim. The message explains the violation and says how to replay it.
     /// Also panics if the settings are invalid.
@@ -269,7 +348,7 @@ where
                 let is_later_shard = seeds::of_all_shards(self.seeds.clone()).is_ok_and(|all| all.start < seeds.start);
                 Test { seeds, is_small_shard, is_later_shard, ..self }.check()
             }
-            Err(problem) => Err(TestFailure(problem)),
+            Err(problem) => Err(TestFailure::setup(problem)),
         };
         match checked {
             Ok(summary) if !summary.needs_attention() => println!("{summary}"),
@@ -282,17 +361,36 @@ where
 
     /// Runs the test and returns the result instead of panicking.
     ///
+    /// ```
+    /// # mod context { include!("test/example_context.rs"); }
+    /// # use context::{Store, shakedown, shakedown::prelude::*};
+    /// # let out = tempfile::tempdir().unwrap();
+    /// use shakedown::FailureKind;
+    ///
+    /// let test = || shakedown::test(Store).nodes(2).workload(Kv::default()).claim(Linearizable);
+    /// # let test = || test().out(out.path());
+    ///
+    /// let found = test().faults(&["partition"]).check().unwrap_err();
+    /// assert_eq!(found.kind(), FailureKind::Bug);
+    /// assert!(found.directory().unwrap().join("report.html").is_file());
+    ///
+    /// let misspelt = test().faults(&["partiton"]).check().unwrap_err();
+    /// assert_eq!(misspelt.kind(), FailureKind::Setup);
+    /// ```
+    ///
     /// # Errors
     /// At the first seed that breaks a claim, or if the settings are invalid.
     #[track_caller]
     pub fn check(self) -> Result<Summary, TestFailure> {
         let asked = Location::caller();
-        let faults = self.faults.as_deref().map(known_kinds).transpose().map_err(test_failure)?;
-        self.validate_workload().and_then(|()| self.validate_names()).map_err(test_failure)?;
-        let rollout = self.validate_versions().map_err(test_failure)?;
-        let nodes = number_of_nodes(self.nodes, self.regions.as_ref()).map_err(test_failure)?;
-        let servers = Servers::prepare(&self.stand_ins).map_err(test_failure)?;
-        servers.check_kinds(faults.as_deref().unwrap_or_default(), &self.service.allowed).map_err(test_failure)?;
+        let faults = self.faults.as_deref().map(known_kinds).transpose().map_err(TestFailure::setup)?;
+        self.validate_workload().and_then(|()| self.validate_names()).map_err(TestFailure::setup)?;
+        let rollout = self.validate_versions().map_err(TestFailure::setup)?;
+        let nodes = number_of_nodes(self.nodes, self.regions.as_ref()).map_err(TestFailure::setup)?;
+        let servers = Servers::prepare(&self.stand_ins).map_err(TestFailure::setup)?;
+        servers
+            .check_kinds(faults.as_deref().unwrap_or_default(), &self.service.allowed)
+            .map_err(TestFailure::setup)?;
         let Test { system, workload, claims, seeds, clients, operations, mut service, .. } = self;
         service.has_invariants = !system.invariants().is_empty();
         let time = self.time.max(self.least_time);
@@ -312,9 +410,9 @@ where
         let pairing = pair_with(system, &claims, workload, conditions);
         let deployed = Deployed::new(&*pairing, self.regions);
         let pairing = Plans::new(&deployed, &service, self.schedules, servers);
-        validate_for(pairing.system(), faults.as_deref().unwrap_or_default(), rollout).map_err(test_failure)?;
+        validate_for(pairing.system(), faults.as_deref().unwrap_or_default(), rollout).map_err(TestFailure::setup)?;
         if seeds.is_empty() {
-            return Err(test_failure(invalid_at("seeds", format!("the range {seeds:?} is empty"))));
+            return Err(TestFailure::setup(invalid_at("seeds", format!("the range {seeds:?} is empty"))));
         }
         let scenario = Scenario {
             nodes: Some(nodes),
@@ -346,7 +444,7 @@ where
             return test.replay(&test.run_named(Path::new(&path)));
         }
 
-        if is_harsh && pairing.make_harsh(&test.scenario).map_err(test_failure)?.turmoil {
+        if is_harsh && pairing.make_harsh(&test.scenario).map_err(TestFailure::setup)?.turmoil {
             test.fall_back_to_mild();
         }
         if let Some(run) = env::var_os(KEEP).filter(|_| call == wanted) {
@@ -364,7 +462,7 @@ where
         match untested.is_empty() {
             true => {}
             false if self.is_small_shard => _ = writeln!(io::stderr(), "{}, in this shard: {untested}", test.name),
-            false => return Err(TestFailure(format!("{untested}\n{summary}"))),
+            false => return Err(TestFailure::new(FailureKind::Undecided, format!("{untested}\n{summary}"))),
         }
         aims::run_aimed(&test, &goals, summary, self.limit)
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
 use shakedown::system::Socket;
-use shakedown::{Counter, catalogue::JudgedRun, catalogue::pair_of};
+use shakedown::{Counter, FailureKind, catalogue::JudgedRun, catalogue::pair_of};
 
 /// A node that answers every request, and what it does first.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -86,10 +86,34 @@ fn run(first: First) -> JudgedRun {
 #[test]
 fn a_claim_that_the_workload_cannot_judge_is_refused_by_name() {
     let refused = test_of(First::Nothing).claim(Serializable).check().expect_err("a register has no transactions");
+    assert_eq!((refused.kind(), refused.seed(), refused.directory()), (FailureKind::Setup, None, None));
+
     let refused = refused.to_string();
     assert!(refused.starts_with("claim: the workload `kv` can't judge `serializable`; it judges "), "{refused}");
     assert!(refused.contains("linearizable") && refused.contains("writes-kept"), "{refused}");
     assert_eq!(Counter::default().name(), "counter");
+}
+
+#[test]
+fn a_found_bug_has_its_seed_and_its_minimal_reproduction() {
+    let found = test_of(First::Nothing).claim(Linearizable).seeds(4..6).check().expect_err("it stores nothing");
+
+    assert_eq!((found.kind(), found.seed()), (FailureKind::Bug, Some(4)), "{found}");
+    let directory = found.directory().expect("the run is saved");
+    assert!(directory.to_string_lossy().ends_with("-shrunk") && directory.join("plan.json").is_file(), "{found}");
+}
+
+#[test]
+fn a_service_that_never_answers_is_a_wrong_setup() {
+    let silent = test_of(First::Waits).recovery(Duration::from_secs(1)).check().expect_err("nobody answers");
+    assert_eq!(silent.kind(), FailureKind::Setup, "{silent}");
+}
+
+#[test]
+fn a_rule_that_never_saw_its_event_is_undecided() {
+    let test = test_of(First::Nothing).seeds(0..1).on_event("one leader", "elected", |(), _| Ok(()));
+    let idle = test.check().expect_err("nobody is elected");
+    assert_eq!(idle.kind(), FailureKind::Undecided, "{idle}");
 }
 
 #[test]

@@ -66,6 +66,9 @@ pub use execution::{Execution, Finding};
 pub use hosts::names as host_names;
 pub(crate) use warnings::{HUNG_REQUEST, THREAD_PANIC, WARNINGS, is_warning};
 
+/// The name of the finding that the setup of the workload did not complete.
+pub(crate) const NO_SETUP: &str = "no-setup";
+
 pub fn host_name(nodes: &[String], host: Host) -> &str {
     nodes.get(host).map_or(CLIENTS, String::as_str)
 }

@@ -60,8 +60,10 @@ pub fn run_aimed(
     }
     let seeds: Vec<u64> = aimed.moments.keys().copied().collect();
     let more = ErasedTest { pairing: &aimed, ..test.clone() }.seeds(&seeds, limit.map(|limit| limit - passed.took));
-    let more = more
-        .map_err(|failure| TestFailure(format!("all seeds passed; with faults aimed at `sometimes`, it {failure}")))?;
+    let more = more.map_err(|failure| {
+        let report = format!("all seeds passed; with faults aimed at `sometimes`, it {failure}");
+        failure.with_report(report)
+    })?;
     let mut runs = [passed.runs, more.runs].concat();
     runs.sort_by_key(|run| run.seed);
     Ok(Summary { runs, took: passed.took + more.took })

@@ -1,5 +1,6 @@
 //! The kept failures of a test: finds them, runs them before its seeds, and adds one.
 
+use std::cell::OnceCell;
 use std::env;
 use std::io::{self, Write as _};
 use std::ops::Range;
@@ -10,10 +11,12 @@ use std::time::Instant;
 
 use shakedown_results::journal::JUNIT;
 use shakedown_results::kept::{self, KeptResult, KeptStatus};
-use shakedown_results::{VerdictWord, directory};
+use shakedown_results::{RunRecord, VerdictWord, directory};
 
-use super::execution::{ErasedTest, MAIN, name_of_program, plan_file, target_of, test_failure};
-use super::{Summary, TestFailure};
+use super::execution::ErasedTest;
+use super::program::{MAIN, name_of_program, target_of};
+use super::replay::plan_file;
+use super::{FailureKind, Summary, TestFailure};
 use crate::campaign::Job;
 use crate::failure::kept::{FOLDER, Keeper, KeptError, KeptFile, TestName};
 use crate::run::catalogue::JudgedRun;
@@ -85,12 +88,13 @@ impl ErasedTest<'_> {
             return Ok(());
         }
 
-        let _root = directory::prepare(&self.out).map_err(test_failure)?;
+        let _root = directory::prepare(&self.out).map_err(TestFailure::setup)?;
+        let first_failing = OnceCell::new();
         let mut results = regressions.unfit.clone();
-        results.extend(regressions.files.iter().map(|file| self.run_file(file)));
+        results.extend(regressions.files.iter().map(|file| self.run_file(file, &first_failing)));
 
         let report = if self.call == 1 { JUNIT.to_owned() } else { format!("{}-{JUNIT}", self.call) };
-        directory::write_beside(&self.out, &report, &kept::junit(&self.name, &results)).map_err(test_failure)?;
+        directory::write_beside(&self.out, &report, &kept::junit(&self.name, &results)).map_err(TestFailure::setup)?;
 
         let mut failures = Vec::new();
         for result in &results {
@@ -101,21 +105,34 @@ impl ErasedTest<'_> {
                 _ => _ = writeln!(io::stderr(), "{}: {}", self.name, result.line()),
             }
         }
-        if failures.is_empty() { Ok(()) } else { Err(TestFailure(failures.join("\n"))) }
+        if failures.is_empty() {
+            return Ok(());
+        }
+
+        let report = failures.join("\n");
+        Err(match first_failing.get() {
+            Some(run) => TestFailure::new(self.kind_of(run), report).of(run),
+            None if regressions.unfit.is_empty() => TestFailure::new(FailureKind::Undecided, report),
+            None => TestFailure::setup(report),
+        })
     }
 
     /// Runs one kept failure instead of the seeds.
     pub fn replay_kept(&self, file: &Path) -> Result<Summary, TestFailure> {
         let begun = Instant::now();
-        self.run_kept(&Regressions { files: vec![KeptFile::read(file).map_err(test_failure)?], unfit: Vec::new() })?;
+        self.run_kept(&Regressions {
+            files: vec![KeptFile::read(file).map_err(TestFailure::setup)?],
+            unfit: Vec::new(),
+        })?;
         Ok(Summary { runs: Vec::new(), took: begun.elapsed() })
     }
 
-    fn run_file(&self, file: &KeptFile) -> KeptResult {
+    fn run_file(&self, file: &KeptFile, first_failing: &OnceCell<RunRecord>) -> KeptResult {
         // Parallel runs may disturb each other through a `static`, and only the seeds check for that.
         let effort = Effort { threads: 1, ..self.effort() };
         file.run(self.pairing, effort, &|run: &mut JudgedRun| {
             let unsaved = self.save(run).err().map(|error| format!("  not saved: {error}\n"));
+            first_failing.get_or_init(|| run.record.clone());
             self.block(run) + &unsaved.unwrap_or_default()
         })
     }
@@ -123,8 +140,7 @@ impl ErasedTest<'_> {
     /// Keeps the failure of a stored run instead of running the seeds.
     pub fn keep(&self, run: &Path, seeds: Range<u64>) -> Result<Summary, TestFailure> {
         let begun = Instant::now();
-        let job = |seed| Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false };
-        let ordinary: Vec<Job<'_>> = seeds.map(job).collect();
+        let ordinary: Vec<Job<'_>> = seeds.map(|seed| self.job(seed)).collect();
         let keeper = Keeper { pairing: self.pairing, ordinary: &ordinary, effort: self.effort() };
 
         let program = name_of_program();
@@ -137,7 +153,7 @@ impl ErasedTest<'_> {
         let reason = env::var(ACCEPT).ok();
         let file = keeper.keep_for(Some(test), &plan_file(run), Path::new(FOLDER), reason.as_deref());
 
-        _ = writeln!(io::stderr(), "{}", file.map_err(test_failure)?.receipt().join("\n"));
+        _ = writeln!(io::stderr(), "{}", file.map_err(TestFailure::setup)?.receipt().join("\n"));
         Ok(Summary { runs: Vec::new(), took: begun.elapsed() })
     }
 }

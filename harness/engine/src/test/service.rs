@@ -173,12 +173,14 @@ impl Invariant for EventRule {
     }
 }
 
+pub const NOT_SIMULATED: &str = "not-simulated";
+
 /// Fails a run in which the service used something that is not simulated, unless it contains one of these texts.
 struct Supported(Arc<[String]>);
 
 impl Invariant for Supported {
     fn name(&self) -> &'static str {
-        "not-simulated"
+        NOT_SIMULATED
     }
 
     fn observe(&mut self, observation: &dyn Observation) -> Result<(), Violation> {

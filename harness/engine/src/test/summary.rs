@@ -1,4 +1,4 @@
-//! The summary of a passing test, and the report of a failing one.
+//! The summary of a passing test.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,25 +18,6 @@ pub struct Summary {
     /// The wall-clock time of all runs.
     pub took: Duration,
 }
-
-/// The report of a failed test, as printed.
-#[derive(Clone, PartialEq, Eq)]
-pub struct TestFailure(pub(super) String);
-
-impl fmt::Display for TestFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-/// `unwrap` prints this, so it is the readable report.
-impl fmt::Debug for TestFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-impl std::error::Error for TestFailure {}
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -2,7 +2,7 @@
 
 use shakedown_results::{Phases, plural};
 
-use super::Run;
+use super::{NO_SETUP, Run};
 use crate::plan::spec::RunSpec;
 use crate::run::clients::{Phase, Shared};
 use crate::run::ending::{Ended, Ending, FinalState, NO_RECOVERY, Steps};
@@ -79,7 +79,7 @@ impl Run {
         if !self.broken && !self.all_done() {
             let seconds = limit_ms as f64 / 1e3;
             let complaint = self.last_complaint();
-            self.find("no-setup", format!("the setup did not complete within {seconds:.1} s{complaint}"));
+            self.find(NO_SETUP, format!("the setup did not complete within {seconds:.1} s{complaint}"));
             self.broken = true;
         }
     }
