@@ -32,5 +32,8 @@ fn main() -> std::io::Result<()> {
         record.run = format!("{}-{}-kv-{seed}", record.system, record.mode);
         records.push(record);
     }
-    std::fs::write(directory.join("index.html"), shakedown_results::index::render_index(&records, &Default::default()))
+    std::fs::write(
+        directory.join("index.html"),
+        shakedown_results::page::index::render_index(&records, &Default::default()),
+    )
 }

@@ -30,8 +30,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::page::text::{counted, visible};
 use crate::record::ONLY_MODE;
+use crate::text::{counted, visible};
 
 pub use rollouts::RolloutRecord;
 pub use situation::{Course, Figure, Group, Interval, LEAST_REQUESTS, Service, Situation};

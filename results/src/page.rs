@@ -12,7 +12,7 @@
 //!   history   ──► evidence    the activity that makes a pass meaningful
 //!                 timeline    the columns that the script draws
 //!   trace     ──► roles, log, packed
-//!                 happened    the events that led to the failure, in plain words
+//!                 events      the events that led to the failure, in plain words
 //!   messages  ──► knowledge   the information available to a node when it answered
 //!   history   ──► performance, keys
 //!                 states      the value of each key after each operation
@@ -21,24 +21,29 @@
 //!   RunRecord ──► aside       replay command, facts, claims, remaining guarantees and other anomalies
 //! ```
 //!
+//! `nearest`, `witness`, `cycle`, `roles` and `events` are in [`crate::explain`], since the terminal uses them too.
+//!
 //! The first screen is plain HTML, and visible before any script runs. Whatever doesn't fit on the page is mentioned
 //! together with the file that contains it. The same run produces the same bytes, so the page contains neither
 //! wall-clock times nor paths of the machine.
 
 mod analysis;
 mod aside;
+#[cfg(feature = "exports")]
+pub(crate) mod bound;
 mod circumstances;
-pub(crate) mod cycle;
 mod drawn;
 mod evidence;
-pub(crate) mod happened;
+#[cfg(feature = "exports")]
+pub(crate) mod failures;
 mod headline;
+#[cfg(feature = "exports")]
+pub mod index;
 mod keys;
 mod knowledge;
 mod lanes;
 pub(crate) mod links;
 mod log;
-pub(crate) mod nearest;
 mod next_steps;
 mod packed;
 mod performance;
@@ -46,24 +51,22 @@ mod picture;
 mod plan;
 pub(crate) mod policy;
 mod proof;
-pub(crate) mod roles;
 pub(crate) mod sentences;
 mod states;
-pub(crate) mod text;
 mod timeline;
 pub(crate) mod totals;
 mod turning;
-pub(crate) mod verdict;
-pub(crate) mod witness;
 
 use askama::Template;
 use shakedown_checkers::History;
 use shakedown_checkers::check::QuestionSpec;
 
-use crate::diagram::Diagram;
-use crate::explanation::Explanation;
+use crate::explain::diagram::Diagram;
+use crate::explain::explanation::Explanation;
+use crate::explain::nearest::Nearest;
+use crate::record::trace::{MessageLine, TraceLine};
 use crate::record::{RunRecord, VerdictWord};
-use crate::trace::{MessageLine, TraceLine};
+use crate::text::visible;
 use analysis::{Analysis, Witnesses};
 use aside::Aside;
 use drawn::Drawn;
@@ -72,12 +75,10 @@ use headline::Headline;
 use keys::KeyRow;
 use knowledge::Knowledge;
 use log::LogSection;
-use nearest::Nearest;
 use next_steps::NextSteps;
 use performance::PaceRow;
 use plan::PlanSection;
 use proof::AnomalyProof;
-use text::visible;
 use timeline::TimelineSection;
 use turning::Turning;
 

@@ -3,11 +3,32 @@
 //! `docs/reference/file-formats.md` describes the fields. Fields may be added to a schema; a change of meaning needs a new schema
 //! number.
 
+#[doc(hidden)]
+pub mod kept;
+#[doc(hidden)]
+pub mod names;
+#[doc(hidden)]
+pub mod nemesis;
+pub(crate) mod percentile;
+#[doc(hidden)]
+pub mod real;
+#[doc(hidden)]
+pub mod replay;
+pub mod saturation;
+pub mod spans;
+pub mod tally;
+pub mod trace;
+#[doc(hidden)]
+pub mod traffic;
+pub(crate) mod versions;
+#[doc(hidden)]
+pub mod worth;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::versions::MixedVersions;
+use crate::record::versions::MixedVersions;
 
 /// The schema of [`RunRecord`].
 pub const RUN_SCHEMA: &str = "shakedown/run/1";
@@ -81,7 +102,7 @@ pub struct RunRecord {
     /// The weakest guarantees that the history violates, each with the anomaly that rules it out.
     #[serde(default)]
     pub ruled_out_by: Vec<RuledOut>,
-    /// The cause of the failure in one sentence: see [`cause`](crate::cause). Absent if the run didn't fail.
+    /// The cause of the failure in one sentence: see [`cause`](crate::explain::cause). Absent if the run didn't fail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     /// All anomalies found, including those that the mode allows, most significant first.
@@ -284,7 +305,7 @@ impl ShrunkRecord {
         let of = |[before, left]: [usize; 2], what: &str| match (before, left) {
             (_, 0) => format!("no {what}s"),
             (before, left) if before <= left => format!("{left} {what}{}", if left == 1 { "" } else { "s" }),
-            (before, left) => format!("{left} of {} {what}s", crate::page::text::grouped(before as u64)),
+            (before, left) => format!("{left} of {} {what}s", crate::text::grouped(before as u64)),
         };
         let nodes =
             if self.nodes[0] == self.nodes[1] { String::new() } else { format!(", on {}", of(self.nodes, "node")) };

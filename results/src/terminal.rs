@@ -16,15 +16,17 @@ use anstyle::{AnsiColor, Style};
 use shakedown_checkers::{Anomaly, Edge, History, Operation, OperationId, Outcome, Value};
 use terminal_size::terminal_size_of;
 
-use crate::cause::seen_by_clients;
-use crate::explanation::Explanation;
-use crate::page::text::{anomaly_words, operation_words};
-use crate::page::witness::letter as letter_of;
+use crate::explain::cause::seen_by_clients;
+use crate::explain::explanation::Explanation;
+use crate::explain::witness::letter as letter_of;
+use crate::record::replay::ReplayCommand;
+use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RuledOut, RunRecord};
-use crate::replay::ReplayCommand;
-use crate::trace::TraceLine;
+use crate::text::{anomaly_words, operation_words};
 use crate::{plural, visible};
 
+#[doc(hidden)]
+pub use crate::text::wrap_words;
 #[doc(hidden)]
 pub use finding::explained_finding;
 #[cfg(feature = "exports")]
@@ -337,7 +339,7 @@ fn columns() -> Option<usize> {
 
 /// Clips text to `most` columns. Escapes count with their full width.
 fn clipped(text: &str, most: usize) -> String {
-    crate::page::text::clipped(&visible(text), most)
+    crate::text::clipped(&visible(text), most)
 }
 
 /// Wraps a sentence at 96 columns, or at the width of the terminal if that is smaller.
@@ -358,29 +360,6 @@ pub(crate) fn paragraph(text: &str) -> String {
 fn filled(text: &str, begins: &str, indent: usize, columns: usize) -> String {
     let words: Vec<String> = text.split(' ').map(|word| clipped(word, columns - indent - 2)).collect();
     format!("{begins} {}", wrap_words(&words, indent, indent, columns))
-}
-
-/// Joins words into lines of up to `columns`. The first line begins at the column `start`, and the others at `indent`.
-#[doc(hidden)]
-pub fn wrap_words(words: &[String], start: usize, indent: usize, columns: usize) -> String {
-    let mut lines = String::new();
-    let mut at = start;
-
-    for (nth, word) in words.iter().enumerate() {
-        let length = word.chars().count();
-        if at > start && at + 1 + length > columns {
-            lines.push('\n');
-            lines.extend(std::iter::repeat_n(' ', indent));
-            at = indent;
-        } else if nth > 0 {
-            lines.push(' ');
-            at += 1;
-        }
-
-        lines.push_str(word);
-        at += length;
-    }
-    lines
 }
 
 #[cfg(test)]

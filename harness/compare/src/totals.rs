@@ -6,9 +6,10 @@ use std::ops::Range;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_engine::search::Rollout;
+use shakedown_results::VerdictWord;
 use shakedown_results::comparison::{ModeRecord, ServiceRecord, TimelineRecord};
-use shakedown_results::spans::SpanKind;
-use shakedown_results::{VerdictWord, worth};
+use shakedown_results::record::spans::SpanKind;
+use shakedown_results::record::worth;
 use shakedown_system::ModeInfo;
 
 use super::guarantees::Guarantees;

@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cpu_time::ThreadTime;
 use shakedown_checkers::parallel;
-use shakedown_results::directory::WriteError;
-use shakedown_results::replay::ReplayCommand;
+use shakedown_results::record::replay::ReplayCommand;
+use shakedown_results::store::directory::WriteError;
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 
 use crate::campaign::determinism::Recorded;

@@ -124,7 +124,7 @@ fn a_long_trace_is_written_while_it_grows_and_gives_the_same_run() {
     let whole = jobs[0].pairing.draw(&scenario, 0).and_then(|plan| jobs[0].pairing.run(plan)).expect("it is valid");
     let out = tempfile::tempdir().expect("files can be written");
     let all = || std::fs::read_dir(out.path()).expect("it exists").map(|entry| entry.expect("it exists").path());
-    let files = || all().filter(|file| !file.ends_with(shakedown_results::owned::LIST));
+    let files = || all().filter(|file| !file.ends_with(shakedown_results::store::owned::LIST));
     // The last directory cannot be written, so the trace stays in memory.
     let missing = out.path().join("missing");
     for (directory, is_written, named) in [(Some(out.path()), true, 1), (None, true, 0), (Some(&missing), false, 0)] {

@@ -7,7 +7,7 @@ use shakedown::catalogue::{JudgedRun, Pairing, pair_of, pairings};
 use shakedown::kv::Operation;
 use shakedown::net::TcpStream;
 use shakedown::prelude::*;
-use shakedown::results::traffic::Traffic;
+use shakedown::results::record::traffic::Traffic;
 use shakedown::stand_ins::{Cache, Database, ObjectStore, StandIn};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

@@ -59,7 +59,7 @@ fn a_killed_campaign_resumes_and_merged_parts_equal_the_whole() {
     // The kill may come late, so the journal is cut to its header and two runs.
     let written = fs::read_to_string(journal("part-1")).unwrap();
     let cut: String = written.split_inclusive('\n').take(3).collect();
-    shakedown_results::directory::write_file(&folder.path().join("part-1"), "runs.jsonl", &cut).unwrap();
+    shakedown_results::store::directory::write_file(&folder.path().join("part-1"), "runs.jsonl", &cut).unwrap();
     assert_eq!(lines(&journal("part-1")), 3, "the campaign ended early");
 
     for part in ["2", "3"] {

@@ -5,12 +5,11 @@
 use shakedown::catalogue::{JudgedRun, Pairing, pairings, plan_text};
 use shakedown::checkers::history::write_json_lines;
 use shakedown::plan::{Fault, Moment, Plan};
-use shakedown::runner;
 use shakedown::scenario::Scenario;
 use shakedown::system::{Client, Command, Failure, Invariant, Node, Properties, System};
-use shakedown::{Family, Invoke, Kv, ListAppend, Registers, Requests, Saga, Set, Workload};
+use shakedown::{Family, Invoke, Kv, ListAppend, Registers, Requests, Saga, Set, Workload, runner};
 use shakedown_results::VerdictWord;
-use shakedown_results::directory::write_lines;
+use shakedown_results::store::directory::write_lines;
 use shakedown_systems::{
     BftKv, Clocks, LockService, MultiPrimary, PaxosKv, PrimaryReplica, QuorumCache, RaftKv, Sagas, ServiceTiers,
     TwoPhaseCommit,

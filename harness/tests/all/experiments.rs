@@ -8,7 +8,7 @@ use shakedown::plan::{Plan, Step};
 use shakedown::shrink::{Effort, Failure, shrink};
 use shakedown::{experiments, explain};
 use shakedown_results::VerdictWord;
-use shakedown_results::explanation::{Change, Experiment, Explanation, Trial};
+use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Trial};
 
 use crate::defect_search::{at, names, serving};
 use kept::Kept;

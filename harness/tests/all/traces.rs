@@ -6,7 +6,7 @@ use shakedown::catalogue::{JudgedRun, pair_of};
 use shakedown::checkers::Outcome as Ended;
 use shakedown::kv::KvOperation;
 use shakedown::prelude::*;
-use shakedown_results::spans::{SpanContext, SpanId, SpanKind, SpanLine};
+use shakedown_results::record::spans::{SpanContext, SpanId, SpanKind, SpanLine};
 
 use crate::defect_search::serving;
 

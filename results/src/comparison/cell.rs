@@ -1,7 +1,7 @@
 //! The cells of tables, and the rounding of the figures in them.
 
 use super::Figure;
-use crate::page::text::grouped;
+use crate::text::grouped;
 
 /// Stands in a cell without a measurement.
 pub(super) const DASH: &str = "–";

@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 
 use super::{Figure, Group, MeasuredMode, ModeRecord, Study};
-use crate::page::text::{anomaly_words, counted, listed, visible};
+use crate::text::{anomaly_words, counted, listed, visible};
 
 pub(super) const ORDER: &str = "Order: modes that answer less, block or lose writes come later; then by latency";
 

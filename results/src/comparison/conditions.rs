@@ -1,7 +1,7 @@
 //! The conditions under which modes promise nothing, as footnotes of a table.
 
 use super::{MeasuredMode, ModeRecord, distinct};
-use crate::page::text::visible;
+use crate::text::visible;
 
 /// The distinct conditions of the modes in a table.
 pub(super) struct Conditions(Vec<String>);

@@ -7,7 +7,7 @@
 //! ```
 
 use super::{HeldRecord, LateRecord, ModeRecord, Study, TimelineRecord};
-use crate::page::text::{clipped, visible};
+use crate::text::{clipped, visible};
 
 /// The time for which a node held the role under one token or epoch.
 struct Tenure<'a> {

@@ -1,7 +1,7 @@
 //! The matrix of the guarantees that each mode of a system promises or breaks.
 
 use super::{GuaranteeRecord, MeasuredMode, ModeRecord, Study, distinct};
-use crate::page::text::visible;
+use crate::text::visible;
 
 /// The tested guarantees of one system's modes.
 pub(super) struct Matrix<'a> {

@@ -13,7 +13,7 @@ use super::table::Table;
 use super::workloads::Workload;
 use super::{MeasuredMode, Report, distinct};
 use crate::page::policy;
-use crate::page::text::{counted, grouped, visible};
+use crate::text::{counted, grouped, visible};
 
 #[derive(Template)]
 #[template(path = "compare.html")]

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::cell::duration;
 use super::{Lead, MeasuredMode, ModeRecord, Study, Sweep};
-use crate::page::text::grouped;
+use crate::text::grouped;
 
 /// A table that only the modes of some designs have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

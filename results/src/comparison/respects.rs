@@ -1,7 +1,7 @@
 //! The respects in which one mode is clearly better than another. They decide the order of the modes and the verdict.
 
 use super::{Figure, Group, MeasuredMode, Study, distinct};
-use crate::page::text::{listed, visible};
+use crate::text::{listed, visible};
 
 /// Availabilities differ clearly if their ranges are this far apart.
 const CLEAR_SHARE: f64 = 0.02;

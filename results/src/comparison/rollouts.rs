@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::cell::Cell;
 use super::table::{NO_TOPIC, Table};
 use super::{MeasuredMode, Study};
-use crate::page::text::{grouped, visible};
+use crate::text::{grouped, visible};
 
 /// The requests that failed or were late while nodes got another version, over all runs of a strategy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use super::cell::{Cell, duration};
 use super::table::{NO_TOPIC, Table, Topic};
 use super::{Figure, Group, MeasuredMode, ModeRecord, Service, ServiceRecord, Situation, Study, distinct};
-use crate::page::text::{counted, listed, visible};
+use crate::text::{counted, listed, visible};
 
 const OUTAGES: Topic = ["outage of all", "writes, seconds"];
 const LATENCIES: Topic = ["normal", "latency, ms"];

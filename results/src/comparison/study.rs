@@ -5,7 +5,7 @@ use std::ops::Deref;
 use serde::{Deserialize, Serialize};
 
 use super::{Figure, ModeRecord, Situation};
-use crate::page::text::counted;
+use crate::text::counted;
 
 /// The result of `shakedown compare`. Its JSON is that of a [`Comparison`](super::Comparison), with more fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -5,8 +5,8 @@ use serde::Serialize;
 use super::cell::Cell;
 use super::table::{Table, Topic};
 use super::{Figure, Lead, MeasuredMode, Report, Study};
-use crate::page::text::{listed, visible};
 use crate::terminal::paragraph;
+use crate::text::{listed, visible};
 
 #[derive(Serialize)]
 #[doc(hidden)]

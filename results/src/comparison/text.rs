@@ -6,8 +6,8 @@ use super::service::situations;
 use super::table::Table;
 use super::workloads::Workload;
 use super::{MeasuredMode, Report, distinct};
-use crate::page::text::{counted, listed, visible};
 use crate::terminal::paragraph;
+use crate::text::{counted, listed, visible};
 
 /// The number of modes that the tables of the summary show, and the number that it rejects by name.
 const MODES: usize = 8;

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use shakedown_checkers::sorting::SharedSort;
 
-use crate::page::roles::{State, bands};
+use crate::explain::roles::{State, bands};
 use crate::record::RunRecord;
-use crate::trace::TraceLine;
+use crate::record::trace::TraceLine;
 
 /// The holders of a role that at most one node should have at a time, in the first run of a mode.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

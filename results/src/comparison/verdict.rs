@@ -3,7 +3,7 @@
 
 use super::respects::{NAMED, Respect, predicate};
 use super::{Lead, MeasuredMode, Report, distinct};
-use crate::page::text::listed;
+use crate::text::listed;
 
 impl Report<'_> {
     /// Names the best of the ranked modes of a table, or those between which the figures do not decide.

@@ -2,7 +2,7 @@
 
 use super::cell::{duration, number, percent};
 use super::{LoadRecord, MeasuredMode, Report, Study, distinct};
-use crate::page::text::{counted, visible};
+use crate::text::{counted, visible};
 
 /// The modes of one table.
 pub(super) struct Workload<'a> {

@@ -3,13 +3,14 @@
 use std::collections::HashMap;
 
 use super::picture::{self, Scene};
-use super::roles::{self, Answer, Band};
-use super::witness::Witness;
-use super::{NO_RECOVERY, RunPage, verdict};
-use crate::explanation::Explanation;
+use super::{NO_RECOVERY, RunPage};
+use crate::explain::explanation::Explanation;
+use crate::explain::roles::{self, Answer, Band};
+use crate::explain::transactions::{Blocked, Transaction, longest_blocked, transaction_of, transactions};
+use crate::explain::verdict;
+use crate::explain::witness::Witness;
+use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, VerdictWord};
-use crate::trace::TraceLine;
-use crate::transactions::{Blocked, Transaction, longest_blocked, transaction_of, transactions};
 
 /// The shortest time, in nanoseconds, after which a passing page mentions a blocked transaction.
 const LONG_BLOCK: u64 = 100_000_000;

@@ -5,12 +5,12 @@ use shakedown_checkers::History;
 
 use super::RunPage;
 use super::analysis::Analysis;
-use super::text::{anomaly_words, clipped, counted, grouped, seconds, shortened, visible};
-use super::verdict::is_precaution;
-use crate::explanation::Explanation;
-use crate::names::{both_names, common_name_in};
+use crate::explain::explanation::Explanation;
+use crate::explain::verdict::is_precaution;
+use crate::record::names::{both_names, common_name_in};
+use crate::record::replay::ReplayCommand;
 use crate::record::{AnomalyRecord, ClaimRecord, RunRecord, VerdictWord};
-use crate::replay::ReplayCommand;
+use crate::text::{anomaly_words, clipped, counted, grouped, seconds, shortened, visible};
 
 /// The content of the column.
 pub struct Aside {

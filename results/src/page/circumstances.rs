@@ -2,9 +2,9 @@
 
 use shakedown_checkers::sorting::SharedSort;
 
-use super::text::seconds;
-use super::witness::Witness;
+use crate::explain::witness::Witness;
 use crate::record::{FaultRecord, RunRecord};
+use crate::text::seconds;
 
 /// The number of earlier faults listed if none was active at the time.
 const EARLIER: usize = 4;

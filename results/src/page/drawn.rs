@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 
 use super::analysis::Witnesses;
-use super::cycle;
 use super::picture::{self, Scene};
-use super::text::{shortened, visible};
-use super::witness::Witness;
-use crate::names::both_names;
+use crate::explain::cycle;
+use crate::explain::witness::Witness;
 use crate::record::AnomalyRecord;
+use crate::record::names::both_names;
+use crate::text::{shortened, visible};
 
 /// The maximum number of additional anomalies with a picture.
 const DRAWN: usize = 4;

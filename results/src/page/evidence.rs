@@ -7,9 +7,9 @@ use shakedown_checkers::history::NEVER;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ValueId};
 
-use super::text;
+use crate::record::worth::Worth;
 use crate::record::{FaultRecord, RunRecord};
-use crate::worth::Worth;
+use crate::text;
 
 /// The activity that makes a pass meaningful.
 pub struct Evidence {

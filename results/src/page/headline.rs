@@ -1,11 +1,12 @@
 //! The text at the top of a page: the verdict, and why the run failed.
 
 use super::analysis::Analysis;
-use super::text::visible;
-use super::{sentences, verdict};
-use crate::cause::{capitalised, seen_by_clients};
-use crate::names::both_names;
+use super::sentences;
+use crate::explain::cause::{capitalised, seen_by_clients};
+use crate::explain::verdict;
 use crate::record::AnomalyRecord;
+use crate::record::names::both_names;
+use crate::text::visible;
 
 /// The number of operations linked after the harm that clients saw.
 const LINKS: usize = 4;

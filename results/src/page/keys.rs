@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, ValueId};
 
-use super::text::{clipped, grouped, shortened};
 use super::timeline::LONGEST_VALUE;
-use super::witness::Witness;
+use crate::explain::witness::Witness;
+use crate::text::{clipped, grouped, shortened};
 
 /// The maximum number of keys listed.
 const MOST: usize = 40;

@@ -17,9 +17,9 @@ use serde_json::Value as Json;
 use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
 
-use super::text::{seconds, visible};
-use super::witness::Witness;
-use crate::trace::{MessageLine, TraceLine};
+use crate::explain::witness::Witness;
+use crate::record::trace::{MessageLine, TraceLine};
+use crate::text::{seconds, visible};
 
 /// Longer silence than this between cooperating nodes is unusual, in nanoseconds.
 const LONG: u64 = 100_000_000;

@@ -6,10 +6,10 @@ use std::fmt::Write as _;
 use serde_json::Value as Json;
 
 use super::packed::packed;
-use super::text;
-use super::witness::Witness;
-use crate::trace::TraceLine;
-use crate::transactions::{ShortNames, Transaction};
+use crate::explain::transactions::{ShortNames, Transaction};
+use crate::explain::witness::Witness;
+use crate::record::trace::TraceLine;
+use crate::text;
 
 /// The maximum number of trace lines on a page.
 pub const LINES: usize = 500;

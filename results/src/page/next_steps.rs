@@ -1,11 +1,11 @@
 //! The steps from a failure to its fix: the events to read, the commands to run and the code to search for.
 
 use super::analysis::Analysis;
-use super::text::{clipped, seconds, visible};
-use super::witness::Witness;
+use crate::explain::witness::Witness;
 use crate::record::RunRecord;
-use crate::replay::ReplayCommand;
-use crate::trace::TraceLine;
+use crate::record::replay::ReplayCommand;
+use crate::record::trace::TraceLine;
+use crate::text::{clipped, seconds, visible};
 
 pub struct NextSteps {
     /// The time range of the mistake, for a link to its events: `0.607..0.676`.

@@ -3,8 +3,8 @@
 use litemap::LiteMap;
 use shakedown_checkers::{History, Outcome};
 
-use super::text::{grouped, visible};
 use crate::record::FaultRecord;
+use crate::text::{grouped, visible};
 
 /// The operations invoked while faults of one kind were active.
 pub struct PaceRow {

@@ -27,13 +27,13 @@ use self::axis::{Axis, LEFT, RIGHT, WIDTH};
 use self::labels::{fitting, legend};
 use self::shapes::{Label, Line, Picture, Rect, Strip, px};
 use super::circumstances::Circumstances;
-use super::cycle::EdgeRow;
-use super::roles::Band;
-use super::text::{clipped, seconds};
-use super::witness::Witness;
+use crate::explain::cycle::EdgeRow;
+use crate::explain::roles::Band;
+use crate::explain::transactions::Transaction;
+use crate::explain::witness::Witness;
+use crate::record::trace::TraceLine;
 use crate::record::{FaultRecord, RunRecord, ZoneRecord};
-use crate::trace::TraceLine;
-use crate::transactions::Transaction;
+use crate::text::{clipped, seconds};
 
 /// The width on a phone.
 const NARROW: f64 = 350.0;

@@ -2,9 +2,9 @@
 
 use serde_json::Value as Json;
 
-use super::text::{counted, grouped, visible};
-use super::witness::FaultRow;
+use crate::explain::witness::FaultRow;
 use crate::record::RunRecord;
+use crate::text::{counted, grouped, visible};
 
 /// The maximum number of characters shown.
 const CHARACTERS: usize = 40_000;

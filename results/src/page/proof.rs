@@ -7,12 +7,12 @@ use super::NO_RECOVERY;
 use super::analysis::{Analysis, Witnesses};
 use super::circumstances::Circumstances;
 use super::drawn::drawing;
-use super::happened::{self, Happening};
 use super::picture::{self, Scene};
-use super::text::{seconds, shortened, visible};
-use super::witness::{FaultRow, Proof, Witness};
+use crate::explain::events::{self, Happening};
+use crate::explain::witness::{FaultRow, Proof, Witness};
+use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, RunRecord};
-use crate::trace::TraceLine;
+use crate::text::{seconds, shortened, visible};
 
 /// The number of trace lines shown for an anomaly without operations.
 const LAST_WORDS: usize = 7;
@@ -95,7 +95,7 @@ fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) ->
     let record = analysis.page.record;
     let moment = witness.at.filter(|_| witness.proofs.is_empty());
     let leading = leading(analysis, moment);
-    let happened = happened::distinct(&leading, &analysis.transactions);
+    let happened = events::distinct(&leading, &analysis.transactions);
     let (picture, edges) = picture_of(analysis, anomaly, witness, &leading);
     let circumstances = Circumstances::of(record, witness);
     let row = |fault| if record.nodes.is_empty() { FaultRow::recorded(fault) } else { FaultRow::from(fault) };

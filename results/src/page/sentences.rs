@@ -1,10 +1,9 @@
 //! The sentences of the first screen.
 
-use super::cycle;
-use super::text::{counted, grouped, shortened, visible};
-use super::verdict;
+use crate::explain::{cycle, verdict};
+use crate::record::worth::Worth;
 use crate::record::{AnomalyRecord, ClaimRecord, Outcomes, RunRecord, VerdictWord};
-use crate::worth::Worth;
+use crate::text::{counted, grouped, shortened, visible};
 
 /// Returns the meaning of the promise that a failure broke: `linearizable: each operation takes effect …`.
 pub fn promise(record: &RunRecord, failing: &AnomalyRecord) -> Option<String> {

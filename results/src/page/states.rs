@@ -4,9 +4,9 @@ use shakedown_checkers::History;
 use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::states::{KeyStates, key_states};
 
-use super::text::{clipped, grouped};
-use super::witness::Witness;
+use crate::explain::witness::Witness;
 use crate::record::RunRecord;
+use crate::text::{clipped, grouped};
 
 /// The maximum number of operations with a value on a page.
 const OPERATIONS: usize = 4_000;

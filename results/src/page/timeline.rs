@@ -22,16 +22,15 @@ use shakedown_checkers::history::NEVER;
 use shakedown_checkers::states::KeyStates;
 use shakedown_checkers::{History, Operation, Outcome, Value, ValueId};
 
-use super::RunPage;
 use super::analysis::{Analysis, Witnesses};
 use super::lanes::lanes;
 use super::packed::packed;
-use super::roles::Answer;
-use super::states;
-use super::text::{ECHOING, counted, grouped, seconds, shortened, visible};
 use super::totals::Totals;
-use super::witness::{FaultRow, Witness};
+use super::{RunPage, states};
+use crate::explain::roles::Answer;
+use crate::explain::witness::{FaultRow, Witness};
 use crate::record::{FaultRecord, RunRecord};
+use crate::text::{ECHOING, counted, grouped, seconds, shortened, visible};
 
 /// The maximum length of an embedded value, in characters.
 pub const LONGEST_VALUE: usize = 240;

@@ -6,7 +6,7 @@ use shakedown_checkers::{History, Operation, Outcome, Value};
 
 use super::analysis::Analysis;
 use super::picture;
-use super::text::{counted, grouped};
+use crate::text::{counted, grouped};
 
 /// The figure in which the record of a checked file has the total that the user gave, cast to `u64`.
 pub const EXPECTED_TOTAL: &str = "expected-total";

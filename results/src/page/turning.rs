@@ -1,10 +1,10 @@
 //! The time at which a failure became unavoidable.
 
 use super::log::{self, LogRow};
-use super::text::{counted, seconds};
+use crate::explain::transactions::Transaction;
 use crate::record::TurningPoint;
-use crate::trace::TraceLine;
-use crate::transactions::Transaction;
+use crate::record::trace::TraceLine;
+use crate::text::{counted, seconds};
 
 /// The maximum number of trace lines shown between the two moments.
 const BETWEEN: usize = 14;

@@ -7,14 +7,14 @@ use shakedown_checkers::History;
 
 use super::operations::rows;
 use super::{BAD, DIM, clipped, faults_around, filled};
-use crate::cause::{Cause, seen_by_clients};
-use crate::explanation::Explanation;
-use crate::page::nearest::{Nearest, Row};
-use crate::page::text::{anomaly_words, counted, seconds, visible};
-use crate::page::verdict::{failing, is_precaution, no_recovery};
+use crate::explain::cause::{Cause, seen_by_clients};
+use crate::explain::explanation::Explanation;
+use crate::explain::nearest::{Nearest, Row};
+use crate::explain::verdict::{failing, is_precaution, no_recovery};
+use crate::record::replay::ReplayCommand;
+use crate::record::trace::TraceLine;
 use crate::record::{AnomalyRecord, FaultRecord, ONLY_MODE, RunRecord};
-use crate::replay::ReplayCommand;
-use crate::trace::TraceLine;
+use crate::text::{anomaly_words, counted, seconds, visible};
 
 /// The width of short texts, on terminals and elsewhere.
 pub(super) const COLUMNS: usize = 80;

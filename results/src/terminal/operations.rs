@@ -8,12 +8,12 @@ use shakedown_checkers::{History, Operation, Outcome, Value};
 
 use super::finding::COLUMNS;
 use super::{BAD, clipped};
-use crate::cause::wrong_operation;
-use crate::page::roles::{Answer, answers};
-use crate::page::text::{counted, seconds, visible};
-use crate::page::witness::is_numbered;
+use crate::explain::cause::wrong_operation;
+use crate::explain::roles::{Answer, answers};
+use crate::explain::witness::is_numbered;
 use crate::record::AnomalyRecord;
-use crate::trace::TraceLine;
+use crate::record::trace::TraceLine;
+use crate::text::{counted, seconds, visible};
 
 /// The anomaly whose wrong operation is marked.
 const STALE_READ: &str = "stale-read";

@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 
 use super::finding::COLUMNS;
 use super::{DIM, GOOD, clipped, headline};
-use crate::page::text::{counted, visible};
-use crate::page::verdict::allowed_overload;
+use crate::explain::verdict::allowed_overload;
+use crate::record::tally::Tally;
+use crate::record::worth::Worth;
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
-use crate::tally::Tally;
-use crate::worth::Worth;
+use crate::text::{counted, visible};
 
 /// The number of lines that fit on a small terminal, together with the prompt.
 pub const LINES: usize = 20;

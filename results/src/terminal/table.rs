@@ -3,8 +3,8 @@
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
 use shakedown_checkers::sorting::SharedSort;
 
+use crate::record::tally::{Group, Tally};
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
-use crate::tally::{Group, Tally};
 use crate::visible;
 
 /// The width of tables that aren't written to a terminal.

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use shakedown_checkers::Operation;
 
-use crate::page::text::{clipped, counted, operation_words, outcome_word, seconds};
-use crate::spans::{SpanContext, SpanId, SpanLine};
+use crate::record::spans::{SpanContext, SpanId, SpanLine};
+use crate::text::{clipped, counted, operation_words, outcome_word, seconds};
 
 /// The widths of the columns, so that a row has 80 characters.
 const NODE: usize = 8;

@@ -1,7 +1,7 @@
 //! Tests of the verdict on a whole campaign, and of its failures on the overview page and in the reports for CI systems.
 
 use shakedown_results::export::Reports;
-use shakedown_results::index::{Again, Gaps, render_campaign};
+use shakedown_results::page::index::{Again, Gaps, render_campaign};
 use shakedown_results::{RunRecord, ShrunkRecord, Tally};
 
 use crate::fixtures;

@@ -3,8 +3,9 @@
 use serde_json::json;
 use shakedown_checkers::history::EventType;
 use shakedown_checkers::{History, Value};
-use shakedown_results::explanation::{Change, Experiment, Explanation, Original, Trial};
-use shakedown_results::{AnomalyRecord, ExplanationRecord, FaultRecord, RunRecord, VerdictWord, cause, terminal};
+use shakedown_results::explain::cause;
+use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Original, Trial};
+use shakedown_results::{AnomalyRecord, ExplanationRecord, FaultRecord, RunRecord, VerdictWord, terminal};
 
 use crate::fixtures::{self, Scripted, fault, line};
 

@@ -1,9 +1,9 @@
 //! The message diagram of a failure.
 
 use serde_json::{Value as Json, json};
-use shakedown_results::cause::Cause;
-use shakedown_results::diagram::Diagram;
-use shakedown_results::traffic::{DiskSync, Label, Message, Traffic};
+use shakedown_results::explain::cause::Cause;
+use shakedown_results::explain::diagram::Diagram;
+use shakedown_results::record::traffic::{DiskSync, Label, Message, Traffic};
 
 use crate::fixtures::{self, Fixture, line};
 

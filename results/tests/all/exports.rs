@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-use shakedown_results::spans::{SpanContext, SpanId, SpanKind, SpanLine};
-use shakedown_results::{RunRecord, VerdictWord, export, otlp};
+use shakedown_results::export::{self, otlp};
+use shakedown_results::record::spans::{SpanContext, SpanId, SpanKind, SpanLine};
+use shakedown_results::{RunRecord, VerdictWord};
 
 use crate::fixtures::{self, Fixture};
 
@@ -67,7 +68,7 @@ fn spans_follow_the_json_encoding_of_otlp() {
 #[test]
 fn metrics_cover_the_whole_run_and_end_with_the_totals() {
     let Fixture { record, history, trace, messages, .. } = fixtures::invalid();
-    let text = shakedown_results::openmetrics::text(&record, &history, &trace, &messages, &[]);
+    let text = shakedown_results::export::openmetrics::text(&record, &history, &trace, &messages, &[]);
     assert!(text.ends_with("\n# EOF\n") && text.starts_with("# TYPE shakedown_operations counter\n# HELP "));
     let mut last: Option<(&str, f64)> = None;
     let mut totals = BTreeMap::new();
@@ -92,10 +93,10 @@ fn metrics_cover_the_whole_run_and_end_with_the_totals() {
 #[test]
 fn a_snapshot_has_the_last_value_of_each_series() {
     let Fixture { record, history, trace, messages, .. } = fixtures::invalid();
-    let text = shakedown_results::openmetrics::text(&record, &history, &trace, &messages, &[]);
+    let text = shakedown_results::export::openmetrics::text(&record, &history, &trace, &messages, &[]);
     let samples = text.lines().filter(|line| !line.starts_with('#')).map(|line| line.rsplit_once(' ').unwrap().0);
     let last: BTreeMap<&str, &str> = samples.map(|sample| sample.rsplit_once(' ').unwrap()).collect();
-    let snapshot = shakedown_results::openmetrics::snapshot(&record, &history, &trace, &messages, &[]);
+    let snapshot = shakedown_results::export::openmetrics::snapshot(&record, &history, &trace, &messages, &[]);
     for (series, value) in last {
         let found: Vec<&str> =
             snapshot.lines().filter_map(|line| line.strip_prefix(series)?.strip_prefix(' ')).collect();
@@ -133,7 +134,7 @@ fn metrics_name_the_node_that_sent_the_answer() {
         ..span(SpanId::message(number), root, SpanKind::Message, Some(ended), json!({}))
     };
     let spans = [answer(0, "n1", completed - 1), answer(1, "n2", completed), answer(2, "n3", completed + 1)];
-    let text = shakedown_results::openmetrics::text(&record, &history, &[], &messages, &spans);
+    let text = shakedown_results::export::openmetrics::text(&record, &history, &[], &messages, &spans);
     let named = |node: &str| text.contains(&format!("shakedown_operations_total{{node=\"{node}\""));
     assert_eq!(["n1", "n2", "n3"].map(named), [false, true, false]);
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use shakedown_results::RunRecord;
-use shakedown_results::journal::{
+use shakedown_results::store::journal::{
     CAMPAIGN_SCHEMA, CampaignRecord, JOURNAL, Journal, Subject, Writer, earlier, keep_earlier, write_whole,
 };
 

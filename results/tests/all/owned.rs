@@ -6,8 +6,8 @@ use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-use shakedown_results::directory::{copy, prepare, write_beside, write_file};
-use shakedown_results::owned::{Folder, GrowingFile, LIST, Origin, write_named};
+use shakedown_results::store::directory::{copy, prepare, write_beside, write_file};
+use shakedown_results::store::owned::{Folder, GrowingFile, LIST, Origin, write_named};
 
 fn names(folder: &Path) -> Vec<String> {
     let mut names: Vec<_> =

@@ -11,7 +11,7 @@ use crate::fixtures;
 
 use crate::fixtures::Fixture;
 use serde_json::Value as Json;
-use shakedown_results::index::{Again, render_index, render_index_after};
+use shakedown_results::page::index::{Again, render_index, render_index_after};
 use shakedown_results::{ExplanationRecord, MixedVersions, VerdictWord};
 
 /// Returns everything above the timeline.
@@ -274,7 +274,7 @@ fn the_values_of_the_witness_key_mark_the_impossible_read() {
 #[test]
 fn vector_clocks_increase_by_one() {
     let Fixture { record, history, trace, messages, .. } = fixtures::invalid();
-    let log = shakedown_results::shiviz::log(&record, &history, &trace, &messages);
+    let log = shakedown_results::export::shiviz::log(&record, &history, &trace, &messages);
     let mut lines = log.lines();
     assert_eq!(lines.next(), Some(r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"));
     assert_eq!(lines.next(), Some(""));

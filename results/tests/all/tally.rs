@@ -1,8 +1,8 @@
 //! Tests of the summaries of a campaign that is too long to list all its runs.
 
-use shakedown_results::index::{Again, render_tally};
-use shakedown_results::saturation::Saturation;
-use shakedown_results::tally::LISTED;
+use shakedown_results::page::index::{Again, render_tally};
+use shakedown_results::record::saturation::Saturation;
+use shakedown_results::record::tally::LISTED;
 use shakedown_results::{AnomalyRecord, RunRecord, Tally, VerdictWord, export, terminal};
 
 use crate::fixtures;

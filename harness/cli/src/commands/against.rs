@@ -11,9 +11,10 @@ use shakedown_engine::campaign::cause;
 use shakedown_engine::failure::kept::{Finding, KeptFailure, Trial};
 use shakedown_engine::plan::Plan;
 use shakedown_processes::Programs;
-use shakedown_results::journal::{EARLIER_SUMMARY, Journal, SUMMARY};
-use shakedown_results::kept::KeptResult;
-use shakedown_results::{RunRecord, Tally, VerdictWord, directory, plural, visible};
+use shakedown_results::record::kept::KeptResult;
+use shakedown_results::store::directory;
+use shakedown_results::store::journal::{EARLIER_SUMMARY, Journal, SUMMARY};
+use shakedown_results::{RunRecord, Tally, VerdictWord, plural, visible};
 
 use super::replay::pairing_of;
 use super::run::found;

@@ -21,7 +21,7 @@ use shakedown_compare::load::MOST_REQUESTS;
 use shakedown_engine::plan::offered;
 use shakedown_engine::run::catalogue::Pairing;
 use shakedown_results::comparison::{Report, Study, Sweep, SweepPoint};
-use shakedown_results::directory;
+use shakedown_results::store::directory;
 
 use super::{CliError, Status, print, print_line, real};
 use measurement::{Incident, Measurement};

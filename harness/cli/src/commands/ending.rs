@@ -8,17 +8,18 @@ use std::time::Duration;
 
 use serde::Serialize;
 use shakedown_engine::campaign::cause;
-use shakedown_results::directory::WriteError;
 use shakedown_results::export::Reports;
-use shakedown_results::index::{self, Again, Gaps};
-use shakedown_results::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
-use shakedown_results::kept::{self, KeptResult};
-use shakedown_results::owned::Folder;
-use shakedown_results::replay::ReplayCommand;
-use shakedown_results::saturation::Saturation;
+use shakedown_results::page::index::{self, Again, Gaps};
+use shakedown_results::record::kept::{self, KeptResult};
+use shakedown_results::record::replay::ReplayCommand;
+use shakedown_results::record::saturation::Saturation;
+use shakedown_results::record::worth::Worth;
+use shakedown_results::store::directory::WriteError;
+use shakedown_results::store::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
+use shakedown_results::store::owned::Folder;
+use shakedown_results::store::{directory, journal};
 use shakedown_results::terminal::{self, Overview};
-use shakedown_results::worth::Worth;
-use shakedown_results::{RunRecord, Tally, VerdictWord, directory, export, journal, plural, visible};
+use shakedown_results::{RunRecord, Tally, VerdictWord, export, plural, visible};
 
 use super::against::EarlierCampaign;
 use super::{CliError, Status, print, print_command, print_line, program, real, warn};

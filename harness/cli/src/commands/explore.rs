@@ -9,7 +9,7 @@ use shakedown_built_in::explore::scope::Scope;
 use shakedown_built_in::explore::search::{Coverage, Found};
 use shakedown_built_in::explore::{Explorer, explorers, judged, scopes};
 use shakedown_engine::campaign;
-use shakedown_results::directory;
+use shakedown_results::store::directory;
 use shakedown_system::ModeInfo;
 
 use super::selection::system_and_mode;

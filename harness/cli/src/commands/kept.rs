@@ -10,9 +10,10 @@ use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::Effort;
 use shakedown_processes::Programs;
-use shakedown_results::journal::{CampaignRecord, Journal};
-use shakedown_results::kept::KeptResult;
-use shakedown_results::{directory, plural};
+use shakedown_results::plural;
+use shakedown_results::record::kept::KeptResult;
+use shakedown_results::store::directory;
+use shakedown_results::store::journal::{CampaignRecord, Journal};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::replay::pairing_of;

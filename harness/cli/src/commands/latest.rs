@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use shakedown_results::VerdictWord;
-use shakedown_results::directory::{LATEST, newest, written_at};
-use shakedown_results::journal::{Journal, SUMMARY};
+use shakedown_results::store::directory::{LATEST, newest, written_at};
+use shakedown_results::store::journal::{Journal, SUMMARY};
 
 use super::run::{found, stored_reduction};
 use super::{CliError, program};

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use shakedown_checkers::parallel;
 use shakedown_history::internal::quoted;
 use shakedown_processes::maelstrom::{Maelstrom, Options, Tested, link_latest};
-use shakedown_results::worth::Worth;
+use shakedown_results::record::worth::Worth;
 use shakedown_results::{Outcomes, RunRecord, VerdictWord, plural};
 
 use super::{CliError, print, print_line, program, real, seeds, warn};

@@ -6,9 +6,10 @@ use std::time::Instant;
 
 use clap::Args;
 use shakedown_engine::campaign::{self, KEPT_PER_CAUSE, cause};
-use shakedown_results::index::Again;
-use shakedown_results::journal::{Journal, Lock, write_whole};
-use shakedown_results::{RunRecord, Tally, VerdictWord, directory};
+use shakedown_results::page::index::Again;
+use shakedown_results::store::directory;
+use shakedown_results::store::journal::{Journal, Lock, write_whole};
+use shakedown_results::{RunRecord, Tally, VerdictWord};
 
 use super::against::EarlierCampaign;
 use super::ending::{Ending, warn_if_unlinked};

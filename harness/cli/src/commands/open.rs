@@ -5,8 +5,8 @@ use std::process::{Command, Stdio};
 use std::{env, io};
 
 use clap::Args;
-use shakedown_results::directory::{LATEST, written_at};
-use shakedown_results::journal::INDEX;
+use shakedown_results::store::directory::{LATEST, written_at};
+use shakedown_results::store::journal::INDEX;
 
 use super::{CliError, Status, latest, print_line, warn};
 

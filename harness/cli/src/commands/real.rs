@@ -11,9 +11,10 @@ use shakedown_engine::plan::Plan;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::search::Scenario;
 use shakedown_processes::{Definition, INCLUDED, Origin, Programs, REFUSALS, RESTARTS, missing_namespaces};
+use shakedown_results::record::worth::Worth;
+use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
-use shakedown_results::worth::Worth;
-use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, directory, plural};
+use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural};
 
 use super::selection::{Selected, split_name};
 use super::{CliError, Status, print, print_line, program, warn};

@@ -13,11 +13,11 @@ use shakedown_engine::plan::{Moment, Plan};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::{Repetitions, Replay, RunError};
 use shakedown_processes::Programs;
-use shakedown_results::directory::{self, write_lines};
 use shakedown_results::record::reduced_name;
-use shakedown_results::replay::ReplayCommand;
+use shakedown_results::record::replay::ReplayCommand;
+use shakedown_results::record::worth::Worth;
+use shakedown_results::store::directory::{self, write_lines};
 use shakedown_results::terminal::{headline, still_overloaded};
-use shakedown_results::worth::Worth;
 use shakedown_results::{RunRecord, VerdictWord};
 
 use super::{CliError, Status, kept, latest, limits, print, print_line, real, unknown, warn};

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use shakedown_checkers::parallel;
-use shakedown_results::directory::{self, Drawing};
-use shakedown_results::export::Reports;
-use shakedown_results::journal::{JOURNAL, Journal, SUMMARY};
-use shakedown_results::{Place, VerdictWord, plural};
+use shakedown_results::export::{Drawing, Reports};
+use shakedown_results::store::directory;
+use shakedown_results::store::journal::{JOURNAL, Journal, SUMMARY};
+use shakedown_results::{Place, VerdictWord, export, plural};
 
 use crate::turning::turning_point;
 
@@ -83,7 +83,7 @@ pub(super) fn report(arguments: &ReportArguments) -> Result<Status, CliError> {
             }));
         }
         if let Some(index) = arguments.operation {
-            print(directory::trace_of(folder, index)?);
+            print(export::trace_of(folder, index)?);
             continue;
         }
         let drawing = match arguments.form {
@@ -94,7 +94,7 @@ pub(super) fn report(arguments: &ReportArguments) -> Result<Status, CliError> {
             Form::Otlp => Drawing::Otlp,
             Form::OpenMetrics => Drawing::OpenMetrics,
             Form::Prometheus => {
-                print_line(directory::draw_final_metrics(folder)?.display());
+                print_line(export::draw_final_metrics(folder)?.display());
                 continue;
             }
             Form::Sarif | Form::Gitlab => {
@@ -105,7 +105,7 @@ pub(super) fn report(arguments: &ReportArguments) -> Result<Status, CliError> {
         if arguments.turning_point {
             look_for_turning_point(folder)?;
         }
-        print_line(directory::draw(folder, drawing)?.display());
+        print_line(export::draw(folder, drawing)?.display());
     }
     Ok(Status::Held)
 }

@@ -24,10 +24,11 @@ use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::Effort;
 use shakedown_engine::search::Scenario;
 use shakedown_processes::Programs;
-use shakedown_results::directory::WriteError;
-use shakedown_results::index::Again;
-use shakedown_results::journal::{CAMPAIGN_SCHEMA, CampaignRecord, Subject, write_whole};
-use shakedown_results::{RunRecord, Tally, VerdictWord, directory, plural};
+use shakedown_results::page::index::Again;
+use shakedown_results::store::directory;
+use shakedown_results::store::directory::WriteError;
+use shakedown_results::store::journal::{CAMPAIGN_SCHEMA, CampaignRecord, Subject, write_whole};
+use shakedown_results::{RunRecord, Tally, VerdictWord, plural};
 use shakedown_workloads::OpenLoad;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 

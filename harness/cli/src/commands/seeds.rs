@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use shakedown_results::journal::MOST_SEEDS;
+use shakedown_results::store::journal::MOST_SEEDS;
 
 use super::CliError;
 

@@ -9,7 +9,8 @@ use shakedown_engine::campaign;
 use shakedown_engine::run::catalogue::JudgedRun;
 use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions};
 use shakedown_processes::Programs;
-use shakedown_results::{RunRecord, VerdictWord, directory};
+use shakedown_results::store::directory;
+use shakedown_results::{RunRecord, VerdictWord};
 
 use crate::turning::quick_turning_point;
 

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use shakedown_checkers::history::write_json_lines;
 use shakedown_results::TraceLine;
-use shakedown_results::trace::MessageLine;
+use shakedown_results::record::trace::MessageLine;
 
 use crate::plan::{Plan, PlanError};
 use crate::run::catalogue::{JudgedRun, Pairing, plan_text};

@@ -23,7 +23,7 @@ mod redis;
 #[cfg(test)]
 mod tests;
 
-use shakedown_results::traffic::Traffic;
+use shakedown_results::record::traffic::Traffic;
 
 use crate::plan::{Plan, PlanError};
 use crate::run::catalogue::{JudgedRun, Pairing};

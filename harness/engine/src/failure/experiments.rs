@@ -15,8 +15,8 @@ mod operations;
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Outcome, parallel};
-use shakedown_results::explanation::{Change, Experiment, NearestPass, Timings, Trial};
-use shakedown_results::traffic::Traffic;
+use shakedown_results::explain::explanation::{Change, Experiment, NearestPass, Timings, Trial};
+use shakedown_results::record::traffic::Traffic;
 use shakedown_results::{FaultRecord, VerdictWord};
 
 use crate::failure::capture;

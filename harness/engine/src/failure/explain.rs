@@ -10,10 +10,10 @@ mod choices;
 
 use std::collections::BTreeSet;
 
-use shakedown_results::cause::Cause;
-use shakedown_results::diagram::Diagram;
-use shakedown_results::explanation::{Change, Experiment, Explanation, Original, Trial};
-use shakedown_results::traffic::{Message, Traffic};
+use shakedown_results::explain::cause::Cause;
+use shakedown_results::explain::diagram::Diagram;
+use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Original, Trial};
+use shakedown_results::record::traffic::{Message, Traffic};
 use shakedown_results::{AnomalyRecord, TraceLine, VerdictWord, describe_events};
 use shakedown_system::{FailedRun, Observation};
 

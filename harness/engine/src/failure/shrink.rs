@@ -23,7 +23,7 @@ mod steady;
 use std::collections::HashSet;
 
 use shakedown_checkers::parallel;
-use shakedown_results::explanation::{Change, Original};
+use shakedown_results::explain::explanation::{Change, Original};
 use shakedown_results::record::reduced_name;
 use shakedown_results::{FaultRecord, Phases, ShrunkRecord};
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
 
 use shakedown_checkers::Claim;
-use shakedown_results::directory::{self, Run, WriteError};
+use shakedown_results::store::directory::{self, Run, WriteError};
 use shakedown_results::{RunRecord, VerdictWord, terminal};
 use shakedown_system::{Design, ModeInfo, System, SystemInfo, SystemWithModes};
 use shakedown_workloads::{Invoke, Workload};

@@ -12,7 +12,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{
     Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, Question, Undecided, Verdict, check,
 };
-use shakedown_results::replay::ReplayCommand;
+use shakedown_results::record::replay::ReplayCommand;
 use shakedown_results::{
     AnomalyRecord, ClaimRecord, ExplanationRecord, FaultRecord, Outcomes, RUN_SCHEMA, RuledOut, RunRecord, VerdictWord,
 };

@@ -3,7 +3,7 @@
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_results::traffic::COMMITTED;
+use shakedown_results::record::traffic::COMMITTED;
 use shakedown_system::ModeInfo;
 use shakedown_workloads::OpenLoad;
 

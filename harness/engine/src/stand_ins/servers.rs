@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use shakedown_results::traffic::{COMMITTED, LOCK_WAIT};
+use shakedown_results::record::traffic::{COMMITTED, LOCK_WAIT};
 
 use super::StandIn;
 use crate::faults::{Kind, Need, THERE};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use shakedown_checkers::{Outcome, parallel};
 use shakedown_history::internal::quoted;
-use shakedown_results::directory::{self, WriteError};
+use shakedown_results::store::directory::{self, WriteError};
 use shakedown_results::{RunRecord, VerdictWord};
 
 use super::plans::Plans;
@@ -23,9 +23,9 @@ use crate::simulation::host::real_resources;
 use crate::stand_ins::STUCK;
 
 /// A run's directory, or a `plan.json`: runs this plan instead of the test's seeds.
-pub const REPLAY: &str = shakedown_results::replay::REPLAY_VARIABLE;
+pub const REPLAY: &str = shakedown_results::record::replay::REPLAY_VARIABLE;
 /// The same, to keep the failure of that plan as a test.
-pub const KEEP: &str = shakedown_results::replay::KEEP_VARIABLE;
+pub const KEEP: &str = shakedown_results::record::replay::KEEP_VARIABLE;
 /// Selects the test to replay, from 1, when one function runs several.
 pub const CALL: &str = "SHAKEDOWN_CALL";
 

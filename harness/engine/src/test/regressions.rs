@@ -9,9 +9,10 @@ use std::process::Command;
 use std::sync::LazyLock;
 use std::time::Instant;
 
-use shakedown_results::journal::JUNIT;
-use shakedown_results::kept::{self, KeptResult, KeptStatus};
-use shakedown_results::{RunRecord, VerdictWord, directory};
+use shakedown_results::record::kept::{self, KeptResult, KeptStatus};
+use shakedown_results::store::directory;
+use shakedown_results::store::journal::JUNIT;
+use shakedown_results::{RunRecord, VerdictWord};
 
 use super::execution::ErasedTest;
 use super::program::{MAIN, name_of_program, target_of};

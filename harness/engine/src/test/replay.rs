@@ -7,7 +7,8 @@ use std::process::Command;
 use std::time::Instant;
 
 use shakedown_checkers::parallel;
-use shakedown_results::{VerdictWord, directory};
+use shakedown_results::VerdictWord;
+use shakedown_results::store::directory;
 
 use super::execution::{CALL, ErasedTest, KEEP, REPLAY, does_not_repeat};
 use super::program::MAIN;

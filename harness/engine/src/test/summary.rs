@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use shakedown_checkers::Level;
-use shakedown_results::worth::Worth;
+use shakedown_results::record::worth::Worth;
 use shakedown_results::{AnomalyRecord, RunRecord, plural, visible};
 
 use crate::run::runner::is_warning;

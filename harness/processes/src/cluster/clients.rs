@@ -15,7 +15,7 @@ use shakedown_engine::run::clients::Phase;
 use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_engine::simulation::host::host_context::{FieldValue, current_operation};
-use shakedown_results::traffic::Message;
+use shakedown_results::record::traffic::Message;
 use shakedown_system::Local;
 use tokio::io::AsyncWriteExt;
 use tokio::net::unix::pipe;

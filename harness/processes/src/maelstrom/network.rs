@@ -17,7 +17,7 @@ use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_engine::simulation::host::host_context::now;
 use shakedown_engine::simulation::host::{Delivery, LinkRules};
-use shakedown_results::traffic::Message;
+use shakedown_results::record::traffic::Message;
 use shakedown_system::SeededRng;
 use tokio::sync::{Notify, oneshot};
 

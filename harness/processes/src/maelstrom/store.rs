@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Operation, Outcome};
 use shakedown_engine::campaign;
-use shakedown_results::owned::Folder;
-use shakedown_results::{VerdictWord, directory, jepsen};
+use shakedown_results::VerdictWord;
+use shakedown_results::export::jepsen;
+use shakedown_results::store::directory;
+use shakedown_results::store::owned::Folder;
 
 use super::Tested;
 use crate::workloads::checks::{AVAILABLE, by_function, never_succeeded, requests};

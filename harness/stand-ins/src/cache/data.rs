@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use redis_protocol::resp2::types::OwnedFrame as Frame;
-use shakedown_results::trace::START_SECONDS;
+use shakedown_results::record::trace::START_SECONDS;
 use shakedown_system::Clock;
 
 pub type Key = Vec<u8>;

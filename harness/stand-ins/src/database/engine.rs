@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::io;
 
-use shakedown_results::trace::START_SECONDS;
+use shakedown_results::record::trace::START_SECONDS;
 use shakedown_system::Node;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::Instant;

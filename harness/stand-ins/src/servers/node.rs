@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use shakedown_engine::stand_ins::{Listener, ServerEvent, Stream, unsupported};
 use shakedown_machine::unsimulated;
-use shakedown_results::trace::START_SECONDS;
+use shakedown_results::record::trace::START_SECONDS;
 use shakedown_system::{Failure, Node};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_engine::stand_ins::ServerBuild;
 use shakedown_engine::stand_ins::installed::Scratch;
-use shakedown_results::trace::START_SECONDS;
+use shakedown_results::record::trace::START_SECONDS;
 use shakedown_system::SeededRng;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use shakedown_results::owned::LIST;
+use shakedown_results::store::owned::LIST;
 
 use super::{folder, shakedown, text, trouble};
 

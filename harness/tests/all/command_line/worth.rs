@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value as Json;
 use shakedown_results::comparison::{MeasuredMode, Study};
-use shakedown_results::worth::{PREFIX, Worth};
+use shakedown_results::record::worth::{PREFIX, Worth};
 use shakedown_results::{RunRecord, Tally};
 
 use super::{folder, shakedown, text};

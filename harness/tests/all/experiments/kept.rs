@@ -11,7 +11,7 @@ use shakedown::plan::Plan;
 use shakedown::scenario::{Rollout, Scenario};
 use shakedown::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
-use shakedown_results::explanation::{Change, Experiment};
+use shakedown_results::explain::explanation::{Change, Experiment};
 
 /// Relative to the package, where tests run.
 const FILE: &str = "tests/all/experiments/kept.jsonl";

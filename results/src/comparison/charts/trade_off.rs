@@ -5,7 +5,7 @@ use askama::Template;
 use super::Axis;
 use crate::comparison::cell::{number, percent};
 use crate::comparison::{Figure, MeasuredMode, Study};
-use crate::page::text::visible;
+use crate::text::visible;
 
 const WIDTH: f64 = 1_000.0;
 const LEFT: f64 = 56.0;

@@ -3,7 +3,7 @@
 use super::{cell, median};
 use crate::comparison::table::{NO_TOPIC, Table};
 use crate::comparison::{MeasuredMode, Study};
-use crate::page::text::{grouped, listed, visible};
+use crate::text::{grouped, listed, visible};
 
 const COLUMNS: [(&str, &str, &str); 5] = [
     ("pairs of", "writes", "pairs"),

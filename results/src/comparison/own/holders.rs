@@ -4,7 +4,7 @@ use super::median;
 use crate::comparison::cell::{Cell, duration, percent};
 use crate::comparison::table::{NO_TOPIC, Table};
 use crate::comparison::{MeasuredMode, ModeRecord, Study};
-use crate::page::text::{counted, listed, visible};
+use crate::text::{counted, listed, visible};
 
 const HARMLESS: &str = "Two holders are harmless where the resource refuses or cuts off a former holder";
 

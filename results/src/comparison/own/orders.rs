@@ -4,7 +4,7 @@ use super::median;
 use crate::comparison::cell::Cell;
 use crate::comparison::table::{NO_TOPIC, Table};
 use crate::comparison::{Figure, MeasuredMode, ModeRecord, Study};
-use crate::page::text::listed;
+use crate::text::listed;
 
 const ORDERS: &str = "calm-orders";
 const COMPENSATED: &str = "calm-orders-compensated";

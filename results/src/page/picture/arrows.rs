@@ -13,7 +13,7 @@
 use super::bars::{Area, BAR, Place, WIDE_ROW};
 use super::shapes::{Arrow, px};
 use super::{LEFT, RIGHT, SMALL_CHARACTER};
-use crate::page::cycle::EdgeRow;
+use crate::explain::cycle::EdgeRow;
 
 type Point = (f64, f64);
 

@@ -1,7 +1,7 @@
 //! The time axis of the chart.
 
 use super::shapes::{Tick, px};
-use crate::page::text::seconds;
+use crate::text::seconds;
 
 /// The width of a wide chart, and the edges of its plot area, in pixels.
 pub const WIDTH: f64 = 880.0;

@@ -6,8 +6,8 @@ use shakedown_checkers::sorting::SharedSort;
 
 use super::shapes::{Bar, Label, px};
 use super::{CHARACTER, Canvas, LEFT, SMALL_CHARACTER};
-use crate::page::text::clipped;
-use crate::page::witness::Proof;
+use crate::explain::witness::Proof;
+use crate::text::clipped;
 
 /// Row heights, without and with room for arrows below.
 const ROW: f64 = 47.0;

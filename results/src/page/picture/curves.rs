@@ -8,7 +8,7 @@ use shakedown_checkers::{History, Outcome};
 use super::shapes::{Curve, Label, px};
 use super::{Canvas, LEFT, RIGHT};
 use crate::page::performance::{milliseconds, quantile};
-use crate::trace::TraceLine;
+use crate::record::trace::TraceLine;
 
 const LATENCY: f64 = 96.0;
 const TOTALS: f64 = 96.0;

@@ -8,10 +8,10 @@ use shakedown_checkers::sorting::SharedSort;
 use super::axis::Axis;
 use super::shapes::{Label, Rect, Tick, px};
 use super::{LEFT, RIGHT, SMALL_CHARACTER, WIDTH};
+use crate::explain::roles::Band;
 use crate::page::knowledge::Knowledge;
-use crate::page::roles::Band;
-use crate::page::text::{clipped, seconds};
-use crate::trace::MessageLine;
+use crate::record::trace::MessageLine;
+use crate::text::{clipped, seconds};
 
 /// The distance between nodes, and the height of the bars that show their roles.
 const ROW: f64 = 46.0;

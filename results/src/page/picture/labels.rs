@@ -2,7 +2,7 @@
 
 use super::SMALL_CHARACTER;
 use super::shapes::Picture;
-use crate::page::text::visible;
+use crate::text::visible;
 
 /// Shortens a text at the end of a word, or at a comma. A few letters say nothing, so the text is left out then; the
 /// tooltip has all of it.

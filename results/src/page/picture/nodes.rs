@@ -3,11 +3,11 @@
 use super::labels::text_width;
 use super::shapes::{Rect, px};
 use super::{Canvas, LEFT, SMALL_CHARACTER, STRIP, Scene};
-use crate::page::happened::words;
-use crate::page::roles::{Band, State};
-use crate::page::text::clipped;
-use crate::trace::TraceLine;
-use crate::transactions::Transaction;
+use crate::explain::events::words;
+use crate::explain::roles::{Band, State};
+use crate::explain::transactions::Transaction;
+use crate::record::trace::TraceLine;
+use crate::text::clipped;
 
 /// The largest cluster of which all nodes are shown.
 const NODES: usize = 7;

@@ -5,8 +5,8 @@ use shakedown_checkers::check::{AllWrong, QuestionSpec, Unconfirmed, Wrong};
 use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Anomaly, Answer, Consistency, History, Level, Undecided, Verdict};
 use shakedown_engine::run::judge;
-use shakedown_results::names::common_name_in;
-use shakedown_results::nemesis::{self, RecordedFault};
+use shakedown_results::record::names::common_name_in;
+use shakedown_results::record::nemesis::{self, RecordedFault};
 use shakedown_results::{ExplanationRecord, RuledOut, terminal, visible};
 
 use crate::commands::{CliError, Status};

@@ -7,7 +7,8 @@ use clap::{Args, ValueEnum};
 use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::history::{write_edn, write_json_lines};
 use shakedown_checkers::{Answer, History};
-use shakedown_results::{owned::write_named, visible};
+use shakedown_results::store::owned::write_named;
+use shakedown_results::visible;
 
 use super::reduction;
 use crate::commands::CliError;

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 use shakedown_checkers::{Anomaly, Consistency, Verdict};
 use shakedown_engine::run::judge;
 use shakedown_results::page::{self, RunPage};
-use shakedown_results::record::ONLY_MODE;
-use shakedown_results::{
-    ClaimRecord, EXPECTED_TOTAL, Messages, Outcomes, Phases, RUN_SCHEMA, RunRecord, VerdictWord, directory, nemesis,
-};
+use shakedown_results::record::{ONLY_MODE, nemesis};
+use shakedown_results::store::directory;
+use shakedown_results::{ClaimRecord, EXPECTED_TOTAL, Messages, Outcomes, Phases, RUN_SCHEMA, RunRecord, VerdictWord};
 
 use super::file_result::FileResult;
 use crate::commands::{CliError, command};

@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 use indexmap::IndexSet;
 use shakedown_engine::parse_shard;
 use shakedown_engine::run::catalogue::Pairing;
-use shakedown_results::journal::MOST_SEEDS;
+use shakedown_results::store::journal::MOST_SEEDS;
 
 use crate::commands::selection::{ScenarioArguments, Selected, is_default_suite};
 use crate::commands::{CliError, seeds, unknown};

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use shakedown_engine::campaign;
-use shakedown_results::directory::{self, Root};
-use shakedown_results::journal::{CampaignRecord, Journal, Lock, Subject, Takeover, Writer};
+use shakedown_results::store::directory::{self, Root};
+use shakedown_results::store::journal::{CampaignRecord, Journal, Lock, Subject, Takeover, Writer};
 use shakedown_results::{RunRecord, plural};
 
 use super::{Keep, RunArguments};

@@ -6,8 +6,8 @@ use std::sync::PoisonError;
 use shakedown_engine::campaign::cause;
 use shakedown_engine::run::catalogue::JudgedRun;
 use shakedown_results::VerdictWord;
-use shakedown_results::directory::WriteError;
-use shakedown_results::journal::Writer;
+use shakedown_results::store::directory::WriteError;
+use shakedown_results::store::journal::Writer;
 
 use crate::commands::progress::Progress;
 use crate::commands::{print, program, warn};

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use shakedown_results::traffic::{Label, SessionStep};
+use shakedown_results::record::traffic::{Label, SessionStep};
 
 use super::{http, http2, plain, postgres, redis};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use shakedown_results::traffic::{Label, Message, SessionStep};
+use shakedown_results::record::traffic::{Label, Message, SessionStep};
 
 use super::connection::{self, Segment, Side};
 use super::{label, plain};

@@ -1,7 +1,7 @@
 //! Describes the recorded syncs and changes of files.
 
 use shakedown_results::plural;
-use shakedown_results::traffic::{DiskSync, FileChange};
+use shakedown_results::record::traffic::{DiskSync, FileChange};
 
 use super::{label, plain};
 use crate::run::runner::{MILLISECOND, host_name};

@@ -1,7 +1,7 @@
 //! Labels a JSON message with its type and its scalar fields.
 
 use serde_json::Value;
-use shakedown_results::traffic::Label;
+use shakedown_results::record::traffic::Label;
 
 use super::label;
 

@@ -1,7 +1,7 @@
 //! Builds labels that fit beside an arrow.
 
 use shakedown_history::internal::printable;
-use shakedown_results::traffic::Label;
+use shakedown_results::record::traffic::Label;
 use shakedown_system::WholeMessage;
 
 /// The maximum number of characters of a kind.

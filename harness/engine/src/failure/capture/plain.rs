@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use serde::de::IgnoredAny;
-use shakedown_results::traffic::Label;
+use shakedown_results::record::traffic::Label;
 
 use super::connection::{Frame, Stream};
 use super::cursor::Cursor;

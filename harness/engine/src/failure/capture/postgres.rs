@@ -7,7 +7,7 @@ mod values;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use shakedown_results::traffic::{Label, Part, SessionStep};
+use shakedown_results::record::traffic::{Label, Part, SessionStep};
 
 use super::connection::{Frame, Stream};
 use super::cursor::Cursor;

@@ -1,6 +1,6 @@
 //! Labels the protocol of Redis (RESP 2 and 3): a command with its arguments, and its reply.
 
-use shakedown_results::traffic::{Part, SessionStep};
+use shakedown_results::record::traffic::{Part, SessionStep};
 
 use super::connection::{Frame, Stream};
 use super::cursor::Cursor;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_results::traffic::{Message, TASK_YIELDED, THREAD_PREEMPTED, Traffic, WRITE_SPLIT};
+use shakedown_results::record::traffic::{Message, TASK_YIELDED, THREAD_PREEMPTED, Traffic, WRITE_SPLIT};
 use shakedown_results::{TraceLine, event_words};
 
 use crate::run::catalogue::JudgedRun;

@@ -1,6 +1,6 @@
 //! Applies a [`Change`] to the plan of a failing run.
 
-use shakedown_results::explanation::Change;
+use shakedown_results::explain::explanation::Change;
 
 use crate::failure::shrink::{lasting_until, without_operation};
 use crate::plan::{Branch, Moment, Plan};

@@ -4,8 +4,8 @@
 //! one node in the same millisecond are compared, and the results of the same request.
 
 use shakedown_checkers::{Operation, Outcome};
-use shakedown_results::explanation::{Action, Difference};
-use shakedown_results::traffic::Traffic;
+use shakedown_results::explain::explanation::{Action, Difference};
+use shakedown_results::record::traffic::Traffic;
 
 use super::actions::{self, Act};
 use super::operations;

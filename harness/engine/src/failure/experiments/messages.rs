@@ -1,8 +1,8 @@
 //! Tests single messages: one matters if the run passes when it is lost.
 
 use shakedown_checkers::parallel;
-use shakedown_results::explanation::Trial;
-use shakedown_results::traffic::Message;
+use shakedown_results::explain::explanation::Trial;
+use shakedown_results::record::traffic::Message;
 
 use super::{is_small, result};
 use crate::failure::shrink::Failure;

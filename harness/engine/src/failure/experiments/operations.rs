@@ -2,7 +2,7 @@
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome, Value};
-use shakedown_results::cause::wrong_operation;
+use shakedown_results::explain::cause::wrong_operation;
 
 use crate::failure::shrink::Failure;
 use crate::run::catalogue::JudgedRun;

@@ -1,6 +1,6 @@
 //! Says which choices of the harsh simulation a failure needs.
 
-use shakedown_results::traffic::SHORT_WRITE;
+use shakedown_results::record::traffic::SHORT_WRITE;
 use shakedown_results::{TraceLine, VerdictWord, event_words};
 
 use crate::run::catalogue::{JudgedRun, Pairing};

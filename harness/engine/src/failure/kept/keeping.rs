@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use shakedown_checkers::parallel;
-use shakedown_results::{RunRecord, VerdictWord, directory};
+use shakedown_results::store::directory;
+use shakedown_results::{RunRecord, VerdictWord};
 
 use super::trial::variant;
 use super::{Acceptance, KeptError, KeptFailure, KeptFile, Needs, Original, SCHEMA, TestName};

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use shakedown_checkers::{Outcome, parallel};
-use shakedown_results::kept::{KeptResult, KeptStatus};
+use shakedown_results::record::kept::{KeptResult, KeptStatus};
 use shakedown_results::{RunRecord, VerdictWord, plural};
 
 use super::{KeptError, KeptFailure, KeptFile, Needs};

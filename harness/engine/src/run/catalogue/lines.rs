@@ -7,8 +7,8 @@ use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_results::TraceLine;
 use shakedown_results::record::ONLY_MODE;
-use shakedown_results::spans::{SpanId, SpanKind, SpanLine};
-use shakedown_results::trace::MessageLine;
+use shakedown_results::record::spans::{SpanId, SpanKind, SpanLine};
+use shakedown_results::record::trace::MessageLine;
 
 use super::JudgedRun;
 use crate::run::runner::{MILLISECOND, Passage, host_name};

@@ -2,7 +2,7 @@
 
 use shakedown_checkers::{Outcome, read_back};
 use shakedown_results::FaultRecord;
-use shakedown_results::worth::Worth;
+use shakedown_results::record::worth::Worth;
 use shakedown_system::ModeInfo;
 
 use super::leaders::Leaders;

@@ -8,7 +8,7 @@
 //!                            leads and serves   succeeds
 //! ```
 
-use shakedown_results::real::Waited;
+use shakedown_results::record::real::Waited;
 
 use super::{ActiveFault, Nemesis};
 use crate::faults::{Impact, LinkRule};

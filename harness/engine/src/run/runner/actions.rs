@@ -1,6 +1,6 @@
 //! Carries out the actions of the nemesis on processes, disks and clocks.
 
-use shakedown_results::traffic::CONNECTIONS_LOST;
+use shakedown_results::record::traffic::CONNECTIONS_LOST;
 
 use super::Run;
 use crate::faults::DiskLoss;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use shakedown_checkers::history::EventPosition;
 use shakedown_checkers::{Claim, History, Verdict};
-use shakedown_results::explanation::Explanation;
+use shakedown_results::explain::explanation::Explanation;
 use shakedown_results::{AnomalyRecord, FaultRecord, Messages, Phases, TraceLine};
 use shakedown_system::{Glossary, Invariant};
 

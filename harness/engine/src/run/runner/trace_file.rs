@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use shakedown_results::TraceLine;
-use shakedown_results::directory::GROWING_TRACE;
-use shakedown_results::owned::{Folder, GrowingFile};
+use shakedown_results::store::directory::GROWING_TRACE;
+use shakedown_results::store::owned::{Folder, GrowingFile};
 
 use super::TraceEvent;
 use super::trace_line::Line;
@@ -100,7 +100,7 @@ impl Drop for Storage {
 
 #[cfg(test)]
 mod tests {
-    use shakedown_results::owned::LIST;
+    use shakedown_results::store::owned::LIST;
 
     use super::*;
     use crate::simulation::host::host_context::FieldValue;

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use shakedown_results::spans::SpanId;
+use shakedown_results::record::spans::SpanId;
 use turmoil::{Protocol, Segment, SentRef, Sim};
 
 use super::{Engine, Process, StepError, simulation};

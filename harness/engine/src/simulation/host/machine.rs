@@ -15,7 +15,7 @@ use cpu_time::ThreadTime;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_machine::{Answers, simulate};
-use shakedown_results::trace::START_SECONDS;
+use shakedown_results::record::trace::START_SECONDS;
 use shakedown_system::Clock;
 
 use super::real_resources::opens;

@@ -5,7 +5,7 @@
 //! therefore does not affect messages of other steps. Messages in flight when a partition starts still arrive.
 
 use shakedown_results::Messages;
-use shakedown_results::spans::SpanContext;
+use shakedown_results::record::spans::SpanContext;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::simulation::chance::mix;

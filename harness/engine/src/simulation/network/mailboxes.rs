@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 
 use rustc_hash::FxHashMap;
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_results::spans::{SpanContext, SpanId};
+use shakedown_results::record::spans::{SpanContext, SpanId};
 use shakedown_system::{Address, Datagrams, Sent, Socket};
 
 use super::boundaries::{self, Boundary};

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
-use shakedown_results::traffic::{TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
+use shakedown_results::record::traffic::{TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::simulation::chance::mix;

@@ -8,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
-use shakedown_results::spans::{SpanContext, SpanId, SpanKind};
+use shakedown_results::record::spans::{SpanContext, SpanId, SpanKind};
 use tokio::task;
 use tracing::Metadata;
 

@@ -1,6 +1,6 @@
 //! Shows the parameters and columns of PostgreSQL as SQL writes them.
 
-use shakedown_results::trace::START_SECONDS;
+use shakedown_results::record::trace::START_SECONDS;
 
 use crate::failure::capture::cursor::Cursor;
 use crate::failure::capture::label;

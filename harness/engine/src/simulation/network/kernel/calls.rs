@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::task::{Context, Poll, Waker, ready};
 
 use shakedown_machine::kernel::{KernelSocket, Options, Status};
-use shakedown_results::traffic::SHORT_WRITE;
+use shakedown_results::record::traffic::SHORT_WRITE;
 
 use super::Kernel;
 use super::packet::{Endpoint, Kind, Packet, Route, SocketId};

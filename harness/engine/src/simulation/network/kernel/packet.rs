@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use shakedown_results::spans::SpanContext;
+use shakedown_results::record::spans::SpanContext;
 
 use crate::simulation::host::Host;
 

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::task::Waker;
 
 use shakedown_machine::kernel::{Options, Status};
-use shakedown_results::spans::SpanContext;
+use shakedown_results::record::spans::SpanContext;
 
 use super::packet::{Packet, SocketId};
 use super::tcp::Connection;

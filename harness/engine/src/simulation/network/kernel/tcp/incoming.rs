@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use shakedown_machine::kernel::Options;
-use shakedown_results::spans::{SpanContext, SpanId};
+use shakedown_results::record::spans::{SpanContext, SpanId};
 
 use crate::simulation::network::kernel::packet::{Ack, Kind, Link, Packet};
 

@@ -1,0 +1,15 @@
+//! Explains a failure: its cause, the operations that prove it, and the messages that led to it. Pages and the terminal
+//! show the same explanation.
+
+pub mod cause;
+pub(crate) mod cycle;
+#[doc(hidden)]
+pub mod diagram;
+pub(crate) mod events;
+#[doc(hidden)]
+pub mod explanation;
+pub(crate) mod nearest;
+pub(crate) mod roles;
+pub(crate) mod transactions;
+pub(crate) mod verdict;
+pub(crate) mod witness;

@@ -1,0 +1,103 @@
+//! The results of experiments in words. A fault is named only if the failure went away without it, under every
+//! timing that was tried.
+
+use crate::explain::explanation::{Change, Experiment, Trial};
+use crate::record::traffic::CONNECTIONS_LOST;
+use crate::record::{FaultRecord, RunRecord};
+use crate::text::{clipped, counted, seconds};
+
+/// Returns a sentence for each conclusion from the experiments. Without experiments, it names no fault.
+pub fn sentences(record: &RunRecord, experiments: &[Experiment]) -> Vec<String> {
+    if record.applied_faults.iter().all(|fault| fault.began.is_none()) {
+        return vec!["No fault is needed".to_owned()];
+    }
+    let without = |result: Trial| -> Vec<&FaultRecord> {
+        let alike = experiments.iter().filter(|experiment| experiment.result == result && !experiment.fails_retimed);
+        let left_out = alike.filter_map(|experiment| match experiment.change {
+            Change::Without { fault } => fault_of(record, fault),
+            _ => None,
+        });
+        left_out.collect()
+    };
+    let (passed, changed) = (without(Trial::Passed), without(Trial::FailedOtherwise));
+    let mut sentences = Vec::new();
+    sentences.extend(without_each(&passed).map(|without| format!("The run passes {without}")));
+    sentences.extend(without_each(&changed).map(|without| format!("The run fails in another way {without}")));
+    for experiment in experiments.iter().filter(|experiment| !experiment.fails_retimed) {
+        let Change::Milder { fault, kind } = &experiment.change else { continue };
+        let Some(fault) = passed.iter().chain(&changed).find(|needed| needed.id == *fault) else { continue };
+        sentences.extend(milder(fault, kind, experiment.result, passed.len() + changed.len() == 1));
+    }
+
+    let other = if sentences.is_empty() { "fault" } else { "other fault" };
+    let of_timing = experiments.iter().filter(|one| one.fails_retimed && matches!(one.change, Change::Without { .. }));
+    for (count, fails) in
+        [(without(Trial::Failed).len(), "It still fails"), (of_timing.count(), "With other latencies, it fails")]
+    {
+        let any = if count > 1 { "any one of " } else { "" };
+        sentences.extend((count > 0).then(|| format!("{fails} without {any}{}", counted(count as u64, other))));
+    }
+    sentences
+}
+
+/// Says whether the difference between a fault and its milder kind matters.
+fn milder(fault: &FaultRecord, kind: &str, result: Trial, is_only: bool) -> Option<String> {
+    let place = match is_only {
+        true => "in its place".to_owned(),
+        false => format!("in place of the {} at {} s", fault.kind, seconds(fault.began?)),
+    };
+    match result {
+        Trial::Passed => {
+            let detail = losses(fault).map(|losses| format!(": the failure needs {losses}"));
+            Some(format!("With a {kind} {place}, it passes too{}", detail.unwrap_or_default()))
+        }
+        Trial::Failed => Some(format!("With a {kind} {place}, it fails alike")),
+        Trial::FailedOtherwise | Trial::Undecided => None,
+    }
+}
+
+/// What a power loss or a wipe did beyond ending the process.
+fn losses(fault: &FaultRecord) -> Option<String> {
+    let mut losses = Vec::new();
+    if let Some(&bytes @ 1..) = fault.effects.get("bytes lost") {
+        let data = if fault.kind == "wipe" { "the disk" } else { "unsynced data" };
+        losses.push(format!("the loss of {data} ({} in all)", counted(bytes, "byte")));
+    }
+    if let Some(&connections @ 1..) = fault.effects.get(CONNECTIONS_LOST) {
+        losses.push(format!("a machine that goes silent (it left {} half-open)", counted(connections, "connection")));
+    }
+    (!losses.is_empty()).then(|| losses.join(", or "))
+}
+
+/// Describes a change of the plan: `without the kill (n2, 0.300..0.310 s)`.
+pub fn change(record: &RunRecord, change: &Change) -> String {
+    let named = |id: &u32| fault_of(record, *id).map_or_else(|| format!("fault {id}"), named);
+    match change {
+        Change::Without { fault } => format!("without {}", named(fault)),
+        Change::Milder { fault, kind } => format!("with a {kind} in place of {}", named(fault)),
+        Change::Shorter { fault, lasts_ms } => format!("with {} ending after {lasts_ms} ms", named(fault)),
+        Change::Retimed { .. } => "with other latencies".to_owned(),
+        Change::WithoutOperation { operation } => format!("without operation #{operation}"),
+    }
+}
+
+fn fault_of(record: &RunRecord, id: u32) -> Option<&FaultRecord> {
+    record.applied_faults.iter().find(|fault| fault.id == id)
+}
+
+/// Each fault was removed alone, so each gets a "without" of its own.
+fn without_each(faults: &[&FaultRecord]) -> Option<String> {
+    let parts: Vec<String> = faults.iter().map(|fault| format!("without {}", named(fault))).collect();
+    let (last, others) = parts.split_last()?;
+    Some(if others.is_empty() { last.clone() } else { format!("{}, or {last}", others.join(", ")) })
+}
+
+/// Example: `the kill (n2, 0.300..0.310 s)`.
+fn named(fault: &FaultRecord) -> String {
+    let time = match (fault.began.unwrap_or_default(), fault.ended) {
+        (began, Some(ended)) if ended > began => format!("{}..{} s", seconds(began), seconds(ended)),
+        (began, Some(_)) => format!("at {} s", seconds(began)),
+        (began, None) => format!("from {} s on", seconds(began)),
+    };
+    format!("the {} ({}, {time})", clipped(&fault.kind, 40), clipped(&fault.description, 100))
+}

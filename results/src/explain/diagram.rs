@@ -1,0 +1,241 @@
+//! The message diagram of a failure: the messages, syncs, events and faults that led to it, one to a row.
+//!
+//! ```text
+//!   scene ──► past ──► items ──► fold ──► relevance ──► rows ──► Diagram ──► drawing    HTML
+//!     └──► values ───────┘                                               ──► lines      the terminal
+//! ```
+//!
+//! A [`Diagram`] keeps its rows with their ranks, so each output shows as many of the most relevant ones as fit. It is
+//! read back from `explanation.json`, so the outputs trust none of its content.
+
+mod drawing;
+mod fold;
+mod items;
+mod lines;
+mod past;
+mod relevance;
+mod rows;
+mod sample;
+mod scene;
+mod statements;
+mod subject;
+mod trails;
+mod values;
+mod view;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use shakedown_checkers::History;
+
+use crate::explain::cause::Cause;
+use crate::record::RunRecord;
+use crate::record::trace::TraceLine;
+use crate::record::traffic::{Message, Traffic};
+use past::Past;
+use scene::Scene;
+use values::Values;
+use view::View;
+
+/// The number of rows on the first screen of a page.
+const SHORT: usize = 20;
+/// The number of rows that are kept.
+const LONG: usize = 150;
+
+/// The messages, syncs and events that led to a failure.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Diagram {
+    /// Clients first, then nodes.
+    lanes: Vec<Lane>,
+    /// In order of time.
+    rows: Vec<Row>,
+    /// The size of the failure's past, including the items that have no row.
+    totals: BTreeMap<Kind, u64>,
+    /// The statements that databases and caches received, in order of time.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    statements: Vec<statements::Cell>,
+    /// The number of cells for which `statements` has no room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    statements_left_out: Option<usize>,
+    /// Sentences on where the followed values went.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) trails: Vec<String>,
+}
+
+/// A node or a client.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Lane {
+    name: String,
+    is_client: bool,
+    /// In order of time.
+    states: Vec<LaneState>,
+}
+
+/// The state of a node from `from` until its next state.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct LaneState {
+    from: u64,
+    condition: Condition,
+    /// Example: `leader, term 2`. Empty for a running node without a role.
+    words: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Condition {
+    Running,
+    /// In a role that at most one node should have.
+    Leading,
+    /// Stopped or paused.
+    Down,
+}
+
+/// One item, or several that were folded. Times are in simulated nanoseconds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Row {
+    at: u64,
+    /// The most relevant row has rank 0.
+    rank: usize,
+    kind: Kind,
+    /// The lanes that the row marks. Empty if it has arrows.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    lanes: Vec<String>,
+    /// All have the same sender. An invocation has its request here, and a completion its response.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    arrows: Vec<Arrow>,
+    /// The letter or number of an operation of the proof, also on its messages.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    letter: String,
+    /// The operation, the kind of message or fault, or the name of the failure.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    title: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    text: String,
+    /// The number of items in the row.
+    count: u64,
+    /// The time of the last repetition, or the end of a fault.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until: Option<u64>,
+    /// The start of a sync, or the sending time of a late message. `at` is then the sync's end or the message's arrival.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<u64>,
+    /// True for a copy of a message that a fault added.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_duplicate: bool,
+    /// True for the wrong result, or for the row of the failure if no operation is to blame.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_wrong: bool,
+    /// True if the repetitions have other texts than the first item.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_mixed: bool,
+    /// True for a message without which the run passes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_needed: bool,
+    /// The followed values that the row's content has.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    values: Vec<String>,
+    /// The response to a statement.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    answer: String,
+    /// The whole message, or all fields of an event.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    whole: String,
+    /// The place in the code: `main.rs:12`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    source: String,
+    /// The times of a message, from sending to arrival.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transit: Option<[u64; 2]>,
+    /// The index of the operation that begins or ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operation: Option<u64>,
+}
+
+/// Rows with equal times are in this order: a node reports an event before it sends the messages that follow from it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Kind {
+    Fault,
+    Sync,
+    File,
+    #[default]
+    Event,
+    Log,
+    Completion,
+    Invocation,
+    Message,
+    Failure,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Arrow {
+    from: String,
+    to: String,
+    delivery: Delivery,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Delivery {
+    Arrived,
+    /// Delayed by a fault.
+    Late,
+    /// Still on its way at the time of the failure.
+    Pending,
+    Lost,
+}
+
+/// Tells for each message whether the failure needs it, if that is known.
+pub type MessageTest<'a> = &'a dyn Fn(&[&Message]) -> Vec<Option<bool>>;
+
+impl Diagram {
+    /// The number of rows that a diagram keeps.
+    pub const MOST_ROWS: usize = LONG;
+
+    /// Selects the rows. The diagram of a failure without operations ends at `cause.trigger`. Without a trigger, it
+    /// covers the past of all nodes. Returns `None` if the run did not fail.
+    pub fn of(
+        record: &RunRecord,
+        history: &History,
+        trace: &[TraceLine],
+        traffic: &Traffic,
+        cause: &Cause,
+    ) -> Option<Diagram> {
+        Diagram::tested(record, history, trace, traffic, cause, &|_| Vec::new())
+    }
+
+    /// Like [`Diagram::of`]. If no value can be followed between the nodes, their last messages are tested instead.
+    pub fn tested(
+        record: &RunRecord,
+        history: &History,
+        trace: &[TraceLine],
+        traffic: &Traffic,
+        cause: &Cause,
+        test: MessageTest<'_>,
+    ) -> Option<Diagram> {
+        let scene = Scene::of(record, history, trace, traffic, cause)?;
+        let values = Values::of(&scene);
+
+        let mut items = items::collect(&scene, &Past::of(&scene), &values);
+        if !items.iter().any(|item| item.values.is_any() && !item.has_client()) {
+            items::test_messages(&scene, &mut items, test);
+        }
+
+        let ranked = relevance::ranked(&scene, fold::fold(&scene, items));
+        Some(rows::diagram(&scene, &values, &ranked))
+    }
+
+    /// Draws the most relevant rows, with a legend, and the longer version in a `<details>`.
+    pub fn html(&self) -> String {
+        let long = (self.rows.len() > SHORT).then(|| View::of(self, LONG));
+        drawing::html(&View::of(self, SHORT), long.as_ref())
+    }
+
+    /// Returns the diagram in at most twelve lines. They have at most 78 columns, so they can be indented by two.
+    pub fn lines(&self) -> Vec<String> {
+        lines::lines(self)
+    }
+}

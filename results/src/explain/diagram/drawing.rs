@@ -1,0 +1,201 @@
+//! Draws the diagram as SVG: a column for each lane, and time downwards, not to scale.
+//!
+//! A row has a single label, which may extend over other lanes, so no two labels can overlap.
+
+mod columns;
+mod label;
+
+use askama::Template;
+use shakedown_checkers::sorting::SharedSort;
+
+use super::statements::{self, Table};
+use super::view::View;
+use super::{Arrow, Condition, Delivery, Kind, Row};
+use crate::text::{seconds, visible};
+use columns::{Columns, Heading};
+use label::Label;
+
+/// Lengths are in pixels.
+const WIDTH: i32 = 860;
+/// The width of the column of times.
+const MARGIN: i32 = 50;
+const HEADER: i32 = 32;
+const ROW: i32 = 21;
+/// The distance of an arrow from the top of its row. The label is above it.
+const ARROW: i32 = 16;
+
+#[derive(Template)]
+#[template(path = "diagram.html")]
+struct Figure {
+    short: Picture,
+    long: Option<Picture>,
+    legend: Vec<&'static str>,
+    table: Table,
+}
+
+struct Picture {
+    /// True if the picture must scroll, because it has too many lanes to be scaled down.
+    is_wide: bool,
+    width: i32,
+    height: i32,
+    headings: Vec<Heading>,
+    /// Drawn behind the rows.
+    background: Vec<Shape>,
+    rows: Vec<DrawnRow>,
+    left_out: Option<String>,
+}
+
+struct Shape {
+    class: &'static str,
+    path: String,
+}
+
+struct DrawnRow {
+    sentence: String,
+    whole: String,
+    /// The fragment that selects the row in the timeline and the trace: `op=3`, or `t=1.20..1.35`.
+    selects: String,
+    top: i32,
+    /// Empty if the previous row has the same time.
+    time: String,
+    shapes: Vec<Shape>,
+    label: Label,
+}
+
+pub fn html(short: &View<'_>, long: Option<&View<'_>>) -> String {
+    if short.rows.is_empty() {
+        return String::new();
+    }
+    let table = statements::table(&short.diagram.statements, short.diagram.statements_left_out.unwrap_or(0));
+    let figure = Figure { short: picture(short), long: long.map(picture), legend: legend(short), table };
+    figure.render().expect("writing to memory does not fail")
+}
+
+/// Explains the signs that the view uses and that have no label.
+fn legend(view: &View<'_>) -> Vec<&'static str> {
+    let has = |test: &dyn Fn(&Row) -> bool| view.rows.iter().any(|row| test(row));
+    let is_in = |condition| {
+        let lanes = &view.diagram.lanes;
+        has(&|row| lanes.iter().any(|lane| lane.state_at(row.at).is_some_and(|state| state.condition == condition)))
+    };
+    let signs = [
+        (has(&|row| !row.values.is_empty()), "highlighted: has a value of the proof"),
+        (has(&|row| row.is_needed), "needed: the run passes if it is lost"),
+        (has(&|row| row.has(Delivery::Lost)), "✕ lost"),
+        (has(&|row| row.has(Delivery::Late) || row.has(Delivery::Pending)), "dashed arrow: late"),
+        (has(&|row| row.kind == Kind::Log), "“log line”"),
+        (is_in(Condition::Leading), "thick lane: leads"),
+        (is_in(Condition::Down), "dotted lane: down or paused"),
+        (has(&|row| row.kind == Kind::Fault && !row.lanes.is_empty()), "shaded lane: under a fault"),
+    ];
+    signs.into_iter().filter_map(|(is_used, words)| is_used.then_some(words)).collect()
+}
+
+fn top(position: usize) -> i32 {
+    HEADER + ROW * position as i32
+}
+
+fn rectangle(class: &'static str, x: i32, y: i32, width: i32, height: i32) -> Shape {
+    Shape { class, path: format!("M{x} {y}h{width}v{height}h{}z", -width) }
+}
+
+fn picture(view: &View<'_>) -> Picture {
+    let columns = Columns::of(view);
+    let mut background = bands(view, &columns);
+    background.extend(lifelines(view, &columns));
+    let rows = view.rows.iter().enumerate().map(|(position, row)| {
+        let is_new_time = position == 0 || seconds(view.rows[position - 1].at) != seconds(row.at);
+        DrawnRow {
+            sentence: row.sentence(),
+            whole: row.whole.lines().map(visible).collect::<Vec<_>>().join("\n"),
+            selects: selection(row),
+            top: top(position),
+            time: if is_new_time { seconds(row.at) } else { String::new() },
+            shapes: shapes(row, &columns, top(position)),
+            label: Label::of(row, &columns, top(position)),
+        }
+    });
+    Picture {
+        is_wide: columns.width > WIDTH,
+        width: columns.width,
+        height: top(view.rows.len()) + 3,
+        headings: columns.headings(view.rows.first().map_or(0, |row| row.at)),
+        background,
+        rows: rows.collect(),
+        left_out: view.left_out(),
+    }
+}
+
+fn selection(row: &Row) -> String {
+    let [from, to] = row.transit.unwrap_or([row.since.unwrap_or(row.at), row.at]);
+    match row.operation {
+        Some(index) => format!("op={index}"),
+        None => format!("t={}..{}", seconds(from), seconds(to.max(row.until.unwrap_or(0)))),
+    }
+}
+
+/// Shades the rows of faults and of the failure, and the lanes of a fault's targets while it lasts.
+fn bands(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
+    let mut shapes = Vec::new();
+    for (position, row) in view.rows.iter().enumerate() {
+        let across = |class| rectangle(class, 0, top(position) + 1, columns.width, ROW - 1);
+        if row.is_wrong {
+            shapes.push(across("wrong-row"));
+        } else if row.kind == Kind::Fault {
+            shapes.push(across("fault-row"));
+            let during =
+                view.rows[position + 1..].iter().take_while(|later| row.until.is_none_or(|end| later.at < end));
+            let height = ROW * during.count() as i32;
+            let targets = row.lanes.iter().map(|lane| columns.x(lane));
+            shapes.extend(targets.map(|x| rectangle("fault-row", x - 7, top(position + 1), 14, height)));
+        }
+    }
+    shapes
+}
+
+fn lifelines(view: &View<'_>, columns: &Columns<'_>) -> Vec<Shape> {
+    let mut shapes = Vec::new();
+    for (x, lane) in columns.all() {
+        let condition = |row: &Row| lane.and_then(|lane| lane.state_at(row.at)).map(|state| state.condition);
+        let mut position = 0;
+        for stretch in view.rows.chunk_by(|one, other| condition(one) == condition(other)) {
+            let class = match condition(stretch[0]) {
+                Some(Condition::Leading) => "life leads",
+                Some(Condition::Down) => "life halted",
+                Some(Condition::Running) | None => "life",
+            };
+            shapes.push(Shape { class, path: format!("M{x} {}V{}", top(position), top(position + stretch.len())) });
+            position += stretch.len();
+        }
+    }
+    shapes
+}
+
+fn shapes(row: &Row, columns: &Columns<'_>, top: i32) -> Vec<Shape> {
+    let middle = top + ROW / 2;
+    let marks = row.lanes.iter().map(|lane| columns.x(lane)).filter_map(|x| match row.kind {
+        Kind::Fault => None,
+        Kind::Sync => Some(rectangle("dot", x - 4, middle - 3, 8, 7)),
+        _ => Some(Shape { class: "dot", path: format!("M{} {middle}a3 3 0 1 0 6 0a3 3 0 1 0-6 0", x - 3) }),
+    });
+    // Longer arrows come first, so that they don't cover the tips of shorter ones.
+    let mut arrows: Vec<&Arrow> = row.arrows.iter().collect();
+    arrows.shared_sort_by_key(|arrow| -(columns.x(&arrow.to) - columns.x(&arrow.from)).abs());
+    marks.chain(arrows.into_iter().flat_map(|one| arrow(one, columns, top + ARROW))).collect()
+}
+
+fn arrow(arrow: &Arrow, columns: &Columns<'_>, y: i32) -> [Shape; 2] {
+    let (from, to) = (columns.x(&arrow.from), columns.x(&arrow.to));
+    let direction = if to < from { -1 } else { 1 };
+    // A message that did not arrive ends short of its receiver. One between lanes that share a
+    // column comes from the left.
+    let gap = if matches!(arrow.delivery, Delivery::Lost | Delivery::Pending) { 14 } else { 2 };
+    let (start, end) = (if from == to { from - 24 } else { from }, to - direction * gap);
+    let tip = format!("M{end} {y}l{} -3v6z", -7 * direction);
+    let (line, head) = match arrow.delivery {
+        Delivery::Arrived => ("wire", Shape { class: "head", path: tip }),
+        Delivery::Late | Delivery::Pending => ("wire delayed", Shape { class: "head delayed", path: tip }),
+        Delivery::Lost => ("wire lost", Shape { class: "cross", path: format!("M{} {}l7 7m0-7l-7 7", end - 3, y - 3) }),
+    };
+    [Shape { class: line, path: format!("M{start} {y}.5H{end}") }, head]
+}

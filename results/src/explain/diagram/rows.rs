@@ -1,0 +1,218 @@
+//! Puts the most relevant items into words.
+
+use std::collections::{BTreeMap, HashSet};
+
+use shakedown_checkers::sorting::SharedSort;
+use shakedown_checkers::{Operation, Outcome, Value};
+
+use super::items::{Item, Source};
+use super::scene::{Actor, Scene};
+use super::values::{Values, content_of};
+use super::{Arrow, Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Row, statements, trails};
+use crate::explain::events;
+use crate::explain::roles::{self, Band, State};
+use crate::explain::transactions::{ShortNames, Transaction, transactions};
+use crate::explain::witness::Proof;
+use crate::record::trace::TraceLine;
+use crate::record::traffic::{DiskSync, Message};
+use crate::text;
+
+/// The number of characters that are kept of a text.
+const LONGEST: usize = 300;
+
+pub fn diagram(scene: &Scene<'_>, values: &Values, items: &[(usize, Item<'_>)]) -> Diagram {
+    let mut totals = BTreeMap::new();
+    for (_, item) in items {
+        *totals.entry(item.kind()).or_default() += item.count;
+    }
+    let kept = || items.iter().filter(|(rank, _)| *rank < LONG);
+    let transactions = transactions(scene.trace);
+    let names = ShortNames::of(&transactions);
+
+    let mut rows = Vec::new();
+    for (rank, item) in kept() {
+        let row = row(scene, item, &transactions);
+        let [title, text] = [&row.title, &row.text].map(|words| text::clipped(&names.apply(words), LONGEST));
+        rows.push(Row {
+            rank: *rank,
+            title,
+            text,
+            whole: names.apply(&row.whole),
+            values: values.names(item.values),
+            ..row
+        });
+    }
+
+    let places = kept().flat_map(|(_, item)| &item.places);
+    let actors = places.flat_map(|place| [Some(place.actor), place.receiver.map(|(to, _)| to)]).flatten().collect();
+    let (statements, left_out) = statements::collect(scene);
+    let statements_left_out = (left_out > 0).then_some(left_out);
+    Diagram {
+        lanes: lanes(scene, actors, &rows),
+        rows,
+        totals,
+        statements,
+        statements_left_out,
+        trails: trails::of(scene, values),
+    }
+}
+
+fn row(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> Row {
+    let mut row = Row {
+        at: item.at,
+        kind: item.kind(),
+        count: item.count,
+        is_mixed: item.is_mixed,
+        ..content(scene, item, transactions)
+    };
+    row.until = row.until.or((item.until > item.at).then_some(item.until));
+
+    for place in &item.places {
+        match place.receiver {
+            Some((to, delivery)) => row.arrows.push(Arrow { from: place.actor.name(), to: to.name(), delivery }),
+            None => row.lanes.push(place.actor.name()),
+        }
+    }
+    if let (Some(proof), Kind::Message | Kind::Invocation | Kind::Completion) = (scene.proof(item.operation), row.kind)
+    {
+        row.letter.clone_from(&proof.letter);
+    }
+    row
+}
+
+/// The parts of a row that depend on its kind.
+fn content(scene: &Scene<'_>, item: &Item<'_>, transactions: &[Transaction<'_>]) -> Row {
+    let plain = |text: String| Row { text, ..Row::default() };
+    let at = |source: Option<&str>, row: Row| Row { source: source.unwrap_or_default().to_owned(), ..row };
+
+    match item.source {
+        Source::Message(message) => {
+            let mut row = Row::of_message(message);
+            row.since = item.has(Delivery::Late).then_some(message.sent);
+            row.is_needed = item.is_needed == Some(true);
+            if let Some(answer) = item.answer {
+                row.answer = answer.label.to_string();
+                row.whole = format!("{}\n→ {}", row.whole, Row::of_message(answer).whole);
+            }
+            row
+        }
+        Source::Sync(sync) => Row {
+            since: (sync.began < item.at && item.count == 1).then_some(sync.began),
+            ..plain(sync_words(sync, scene.end))
+        },
+        Source::File(change, _) => plain(change.words.clone()),
+        Source::Event(line) => {
+            let whole = format!("{} {}", line.event, content_of(line));
+            at(scene.source_of(line), Row { whole, ..plain(events::words(line, transactions)) })
+        }
+        Source::Log(line) => at(line.text("source"), Row { whole: content_of(line), ..plain(log_words(line)) }),
+        Source::Fault(fault) => {
+            Row { title: fault.kind.clone(), until: fault.ended, ..plain(fault.description.clone()) }
+        }
+        Source::Invocation(proof, request) => of_operation(
+            proof,
+            scene.operations.get(&proof.index).copied().map(invocation_words).unwrap_or_default(),
+            request,
+        ),
+        Source::Completion(proof, response) => Row {
+            // Of two replicas that disagree, either may be the wrong one.
+            is_wrong: scene.wrong == Some(proof.index)
+                && proof.outcome != Outcome::Info
+                && scene.anomaly.name != "divergence",
+            ..of_operation(proof, completion_words(proof), response)
+        },
+        Source::Failure => {
+            let title = text::anomaly_words(&scene.anomaly.name);
+            let source = scene.place.or_else(|| scene.source_of(scene.trigger?));
+            at(source, Row { title, is_wrong: true, ..plain(scene.anomaly.sentence.clone()) })
+        }
+    }
+}
+
+impl Row {
+    pub(super) fn of_message(message: &Message) -> Row {
+        let Message { label, sent, arrived, .. } = message;
+        let connection = message.session.map(|step| format!("c{} ", step.name())).unwrap_or_default();
+        Row {
+            title: connection + &label.kind,
+            text: label.detail.clone(),
+            whole: format!("{} {}", label.kind, label.content()),
+            transit: Some([*sent, arrived.unwrap_or(*sent)]),
+            is_duplicate: message.is_duplicate,
+            ..Row::default()
+        }
+    }
+}
+
+fn of_operation(proof: &Proof, title: String, message: Option<&Message>) -> Row {
+    let text = message.map(|message| message.label.to_string()).unwrap_or_default();
+    Row { title, text, operation: Some(proof.index), ..message.map(Row::of_message).unwrap_or_default() }
+}
+
+fn invocation_words(operation: Operation<'_>) -> String {
+    let function = operation.function();
+    match (operation.key(), operation.argument()) {
+        (Some(key), Value::Nil) if function != "write" => format!("{function} {key}"),
+        (Some(key), argument) => format!("{function} {key}={argument}"),
+        (None, Value::Nil) => function.to_owned(),
+        (None, argument) => format!("{function} {argument}"),
+    }
+}
+
+fn completion_words(proof: &Proof) -> String {
+    let outcome = match proof.outcome {
+        Outcome::Ok => "ok",
+        Outcome::Fail => "failed",
+        Outcome::Info => "unknown",
+    };
+    let error = proof.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
+    format!("{outcome}: {}{error}", proof.words)
+}
+
+fn sync_words(sync: &DiskSync, end: u64) -> String {
+    let file = sync.file.as_deref().unwrap_or("its disk");
+    match sync.ended {
+        _ if sync.is_faulty => format!("tried to sync {file}, which a fault prevented"),
+        None => format!("began to sync {file}, and never finished"),
+        Some(ended) if ended > end => format!("began to sync {file}, and finished at {}", text::seconds(ended)),
+        Some(_) => format!("synced {file}"),
+    }
+}
+
+/// Returns the message of a log line, followed by its fields.
+fn log_words(line: &TraceLine) -> String {
+    let mut fields = line.fields.clone();
+    fields.retain(|name, _| !matches!(name.as_str(), "message" | "level" | "source"));
+    let words = format!("{} {}", line.text("message").unwrap_or_default(), text::fields(&fields));
+    words.trim().to_owned()
+}
+
+fn lanes(scene: &Scene<'_>, actors: HashSet<Actor<'_>>, rows: &[Row]) -> Vec<Lane> {
+    let bands = roles::bands(scene.record, scene.trace, scene.end);
+    let position = |actor: &Actor<'_>| bands.iter().position(|(node, _)| Actor::Machine(node) == *actor);
+    let mut actors: Vec<_> = actors.into_iter().map(|actor| (!actor.is_client(), position(&actor), actor)).collect();
+    actors.shared_sort_by(Ord::cmp);
+    let lane = |(is_node, position, actor): (bool, Option<usize>, Actor<'_>)| Lane {
+        name: actor.name(),
+        is_client: !is_node,
+        states: position.map(|position| states(&bands[position].1, rows)).unwrap_or_default(),
+    };
+    actors.into_iter().map(lane).collect()
+}
+
+/// Returns the states that a node has at the times of the rows.
+fn states(bands: &[Band<'_>], rows: &[Row]) -> Vec<LaneState> {
+    let current = |row: &Row| bands[..bands.partition_point(|band| band.from <= row.at)].last();
+    let mut bands: Vec<&Band<'_>> = rows.iter().filter_map(current).collect();
+    bands.dedup();
+    let state = |band: &Band<'_>| LaneState {
+        from: band.from,
+        condition: match band.state {
+            State::Holds(_) => Condition::Leading,
+            State::HoldsStill(_) | State::Still | State::Down => Condition::Down,
+            State::Up | State::Passes(_) | State::Usual(_) => Condition::Running,
+        },
+        words: if band.state == State::Up && band.version.is_none() { String::new() } else { band.words() },
+    };
+    bands.into_iter().map(state).collect()
+}

@@ -1,0 +1,146 @@
+//! The failure that a diagram explains, with the data of its run.
+
+use std::collections::HashMap;
+
+use shakedown_checkers::{History, Operation};
+
+use super::Delivery;
+use super::subject::Subject;
+use crate::explain::cause::{Cause, wrong_operation};
+use crate::explain::witness::{Proof, Witness};
+use crate::explain::{roles, verdict};
+use crate::record::trace::TraceLine;
+use crate::record::traffic::{Message, Traffic};
+use crate::record::{AnomalyRecord, RunRecord};
+
+/// The machine that all clients share.
+pub const CLIENTS: &str = "clients";
+
+/// The owner of a lane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Actor<'a> {
+    /// A client, by its process.
+    Client(u32),
+    /// A node, or [`CLIENTS`] if the client is unknown.
+    Machine(&'a str),
+}
+
+impl Actor<'_> {
+    pub fn name(self) -> String {
+        match self {
+            Actor::Client(process) => format!("process {process}"),
+            Actor::Machine(name) => name.to_owned(),
+        }
+    }
+
+    pub fn is_client(self) -> bool {
+        matches!(self, Actor::Client(_) | Actor::Machine(CLIENTS))
+    }
+}
+
+pub struct Scene<'a> {
+    pub record: &'a RunRecord,
+    pub trace: &'a [TraceLine],
+    pub traffic: &'a Traffic,
+    pub anomaly: &'a AnomalyRecord,
+    /// The operations of the anomaly.
+    pub proofs: Vec<Proof>,
+    /// The index of the operation to blame.
+    pub wrong: Option<u64>,
+    /// The node whose event broke an invariant, or whose process ended.
+    pub detected_on: Option<&'a str>,
+    /// The place of a panic.
+    pub place: Option<&'a str>,
+    pub trigger: Option<&'a TraceLine>,
+    /// The events that prove violations of invariants.
+    pub evidence: &'a [TraceLine],
+    pub subject: Subject<'a>,
+    /// The time of the failure.
+    pub end: u64,
+    /// All operations, by their index.
+    pub operations: HashMap<u64, Operation<'a>>,
+    /// Positions in `proofs`, by the index of the operation.
+    positions: HashMap<u64, usize>,
+}
+
+impl<'a> Scene<'a> {
+    pub fn of(
+        record: &'a RunRecord,
+        history: &'a History,
+        trace: &'a [TraceLine],
+        traffic: &'a Traffic,
+        cause: &'a Cause,
+    ) -> Option<Scene<'a>> {
+        let anomaly = verdict::failing(record)?;
+        let proofs = Witness::of(anomaly, history, &roles::answers(trace)).map_or_else(Vec::new, |found| found.proofs);
+        let wrong = wrong_operation(anomaly, history);
+        let last = proofs.iter().map(|proof| proof.to.unwrap_or(proof.from)).max();
+        let trigger = cause.trigger.as_ref();
+        let end = last.or(trigger.map(|trigger| trigger.time)).or(anomaly.at).unwrap_or(record.phases.ended);
+        let subject = match wrong {
+            Some(wrong) => Subject::of_operation(wrong),
+            None => Subject::of_trigger(trigger),
+        };
+        Some(Scene {
+            record,
+            trace,
+            traffic,
+            anomaly,
+            wrong: wrong.map(|wrong| wrong.index()),
+            detected_on: trigger.map(|trigger| &*trigger.node),
+            place: cause.place.as_deref(),
+            trigger,
+            evidence: &cause.evidence,
+            subject,
+            end,
+            operations: history.operations().map(|operation| (operation.index(), operation)).collect(),
+            positions: proofs.iter().enumerate().map(|(position, proof)| (proof.index, position)).collect(),
+            proofs,
+        })
+    }
+
+    /// Returns an operation if it belongs to the anomaly.
+    pub fn proof(&self, operation: Option<u64>) -> Option<&Proof> {
+        self.proofs.get(*self.positions.get(&operation?)?)
+    }
+
+    /// False for the setup, the probes and the final reads.
+    pub fn is_planned(&self, operation: Operation<'_>) -> bool {
+        operation.invoked_at().is_some_and(|at| (self.record.phases.begun..self.record.phases.healed).contains(&at))
+    }
+
+    /// The place in the code that emitted an event.
+    pub fn source_of(&self, line: &TraceLine) -> Option<&'a str> {
+        let sources =
+            &self.traffic.sources[self.traffic.sources.partition_point(|(other, _)| other.time < line.time)..];
+        let is_same = |other: &TraceLine| {
+            (&other.node, &other.event) == (&line.node, &line.event)
+                && other.fields.iter().all(|(name, value)| line.fields.get(name) == Some(value))
+        };
+        let mut simultaneous = sources.iter().take_while(|(other, _)| other.time == line.time);
+        simultaneous.find(|(other, _)| is_same(other)).map(|(_, source)| &**source)
+    }
+
+    /// Returns the client of `operation` for the machine of the clients, and any other machine unchanged.
+    pub fn actor(&self, machine: &'a str, operation: Option<u64>) -> Actor<'a> {
+        if machine != CLIENTS {
+            return Actor::Machine(machine);
+        }
+        let operation = operation.and_then(|index| self.operations.get(&index));
+        operation.map_or(Actor::Machine(CLIENTS), |operation| Actor::Client(operation.process()))
+    }
+
+    /// Returns the sender and the receiver.
+    pub fn ends(&self, message: &'a Message) -> (Actor<'a>, Actor<'a>) {
+        (self.actor(&message.from, message.operation), self.actor(&message.to, message.operation))
+    }
+
+    pub fn delivery(&self, message: &Message) -> Delivery {
+        match message.arrived {
+            None => Delivery::Lost,
+            Some(arrived) if arrived > self.end => Delivery::Pending,
+            Some(_) if message.is_late => Delivery::Late,
+            Some(_) => Delivery::Arrived,
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! The events that led to a failure, in plain words: `voted for n1 in term 3`.
+//!
+//! An event is shown by its `message`, by a description, or else with its name and fields.
+
+use serde_json::Value as Json;
+
+use crate::explain::transactions::{Transaction, transactions};
+use crate::record::trace::TraceLine;
+use crate::record::traffic::{SHORT_WRITE, TASK_YIELDED, THREAD_PREEMPTED, WRITE_SPLIT};
+use crate::text;
+
+/// An event of a node.
+pub struct Happening {
+    /// In seconds.
+    pub time: String,
+    pub node: String,
+    /// The event in plain words, without the node.
+    pub words: String,
+    /// The name of the event, for finding the code that emits it.
+    pub event: String,
+}
+
+impl Happening {
+    pub fn of(line: &TraceLine, transactions: &[Transaction<'_>]) -> Happening {
+        Happening {
+            time: text::seconds(line.time),
+            node: text::clipped(&line.node, 40),
+            words: text::shortened(&words(line, transactions), 200),
+            event: text::clipped(&line.event, 60),
+        }
+    }
+}
+
+/// Describes events that are similar to an anomaly, in order of time. Of those that a node repeats, only the last one is
+/// kept.
+pub fn distinct(lines: &[&TraceLine], transactions: &[Transaction<'_>]) -> Vec<Happening> {
+    let mut all: Vec<Happening> = Vec::new();
+    for happening in lines.iter().map(|line| Happening::of(line, transactions)) {
+        all.retain(|known| (&known.node, &known.words) != (&happening.node, &happening.words));
+        all.push(happening);
+    }
+    all
+}
+
+/// The descriptions of the events that `docs/campaigns/read-a-failure.md` lists, in the syntax of a system's glossary.
+const DESCRIPTIONS: &[(&str, &str)] = &[
+    ("role", "became {role}[ of term {term}]"),
+    ("answered", "answered operation #{operation}[ as {role}][ of term {term}][ with version {version}]"),
+    ("started", "started"),
+    ("stopped", "stopped[: {message}]"),
+    ("terminated", "got SIGTERM"),
+    ("unsupported", "used what is not simulated: {what}"),
+    ("paused", "was paused"),
+    ("resumed", "was resumed"),
+    ("lost-power", "lost power, and with it {bytes|byte} not yet durable"),
+    (TASK_YIELDED, "let {task} yield after {after|ready await}[, and wait for {wait_ms} ms]"),
+    (TASK_YIELDED, "ran other tasks before {task}[, which waited for {wait_ms} ms]"),
+    (THREAD_PREEMPTED, "ended the turn of a thread {when} its {call}[ of {file}][, for {wait_ms} ms]"),
+    (WRITE_SPLIT, "wrote {bytes|byte}, which TCP split after {after|byte}"),
+    (SHORT_WRITE, "tried to write {bytes|byte}, but the socket's buffer took only {written|byte}"),
+    ("wiped", "lost its disk"),
+    ("installed", "got version {version}, for its next start"),
+    ("collects", "began {transaction} as coordinator"),
+    ("voted", "voted {vote} on {transaction}"),
+    ("decided", "decided on {transaction}: {outcome}"),
+    ("ended", "ended {transaction}: {outcome}"),
+    ("in-doubt", "did not know how {transaction} had ended"),
+    ("recovered-prepared", "found {transaction} on its disk, and that it had promised to commit it"),
+    ("defect-bit", "behaved differently because of the planted bug"),
+];
+
+/// Describes an event as what its node did.
+pub fn words(line: &TraceLine, transactions: &[Transaction<'_>]) -> String {
+    described(line, DESCRIPTIONS, transactions).unwrap_or_else(|| {
+        let mut fields = line.fields.clone();
+        if let Some(transaction) = transactions.iter().find(|known| Some(known.id) == line.number("transaction")) {
+            fields.insert("transaction".to_owned(), transaction.name().into());
+        }
+        match fields.shift_remove(MESSAGE) {
+            Some(Json::String(message)) => format!("{message} {}", text::fields(&fields)),
+            _ => format!("{} {}", line.event.replace('-', " "), text::fields(&fields)),
+        }
+        .trim_end()
+        .to_owned()
+    })
+}
+
+/// The field in which `tracing` puts the text of an event.
+const MESSAGE: &str = "message";
+/// The field in which [`describe_events`] puts the words of a system's glossary.
+const WORDS: &str = "shakedown:words";
+
+/// Gives events the words of a system's glossary, which [`event_words`] then returns. `trace` is the whole
+/// trace, which numbers the transactions.
+pub fn describe_events(events: &mut [TraceLine], trace: &[TraceLine], glossary: &[(&str, &str)]) {
+    let transactions = transactions(trace);
+    for line in events {
+        let words = described(line, glossary, &transactions);
+        line.fields.extend(words.map(|words| (WORDS.to_owned(), words.into())));
+    }
+}
+
+fn described(line: &TraceLine, descriptions: &[(&str, &str)], transactions: &[Transaction<'_>]) -> Option<String> {
+    let field = |name: &str| field_words(line, name, transactions);
+    let mut descriptions = descriptions.iter().filter(|(name, _)| *name == line.event);
+    line.text(WORDS)
+        .map(str::to_owned)
+        .or_else(|| descriptions.find_map(|(_, description)| filled(description, &field)))
+}
+
+/// Like `words`, but names transactions by their identifiers. Short names such as `T1` can differ between two runs.
+pub fn event_words(line: &TraceLine) -> String {
+    words(line, &[])
+}
+
+/// Returns a field as text. Transactions have short names: `transaction T1`.
+fn field_words(line: &TraceLine, name: &str, transactions: &[Transaction<'_>]) -> Option<String> {
+    if matches!(name, "transaction" | "prepared") {
+        let id = line.number(name)?;
+        let known = transactions.iter().find(|transaction| transaction.id == id);
+        return Some(format!("transaction {}", known.map_or_else(|| id.to_string(), Transaction::name)));
+    }
+    let value = line.fields.get(name)?;
+    Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+}
+
+/// Puts the fields of an event into a text. Parts in brackets are left out if the event lacks their fields. Returns `None`
+/// if another field is missing. `{bytes|byte}` is a number with its noun.
+fn filled(template: &str, field: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+    let mut text = String::new();
+    let mut rest = template;
+    while let Some(at) = rest.find(['{', '[']) {
+        text.push_str(&rest[..at]);
+        let close = if rest[at..].starts_with('{') { '}' } else { ']' };
+        let (inner, after) = rest[at + 1..].split_once(close)?;
+        match close {
+            '}' => match inner.split_once('|') {
+                Some((name, noun)) => text.push_str(&text::counted(field(name)?.parse().ok()?, noun)),
+                None => text.push_str(&field(inner)?),
+            },
+            _ => text.push_str(&filled(inner, field).unwrap_or_default()),
+        }
+        rest = after;
+    }
+    Some(text + rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn events_are_told_in_words() {
+        let words = |event: &str, fields: serde_json::Value| {
+            let fields = fields.as_object().cloned().unwrap_or_default();
+            words(&TraceLine { time: 0, node: "n1".to_owned(), event: event.to_owned(), fields }, &[])
+        };
+        assert_eq!(words("role", json!({"role": "leader", "term": 3})), "became leader of term 3");
+        assert_eq!(words("role", json!({"role": "standby"})), "became standby");
+        assert_eq!(words("voted", json!({"transaction": 9, "vote": "yes"})), "voted yes on transaction 9");
+        assert_eq!(words("queue-full", json!({"length": 9})), "queue full length=9");
+        assert_eq!(words("log", json!({"message": "sold a seat", "seat": 7})), "sold a seat seat=7");
+        assert_eq!(words("in-doubt", json!({})), "in doubt", "a field is missing");
+    }
+
+    #[test]
+    fn a_glossary_describes_the_events_whose_fields_it_has() {
+        let line = |fields: serde_json::Value| {
+            let fields = fields.as_object().cloned().unwrap_or_default();
+            TraceLine { time: 0, node: "n1".to_owned(), event: "sold".to_owned(), fields }
+        };
+        let mut trace = [json!({"count": 2, "to": "ann"}), json!({"count": 1}), json!({"to": "bob"})].map(line);
+        describe_events(&mut trace, &[], &[("sold", "sold {count|seat}[ to {to}]")]);
+        assert_eq!(trace.map(|line| words(&line, &[])), ["sold 2 seats to ann", "sold 1 seat", "sold to=bob"]);
+    }
+}

@@ -1,0 +1,48 @@
+//! The nearest run that passes: its change of the plan, and the steps that have other values in it.
+
+use crate::explain::cause::{capitalised, tested};
+use crate::explain::explanation::{Action, Explanation};
+use crate::record::RunRecord;
+use crate::text::{clipped, seconds, shortened};
+
+pub struct Nearest {
+    /// Example: `Without the kill (n2, 0.300..0.310 s)`.
+    pub change: String,
+    pub differences: Vec<Divergence>,
+}
+
+/// The next actions of one node in both runs.
+pub struct Divergence {
+    pub node: String,
+    pub failing: Vec<Row>,
+    pub passing: Vec<Row>,
+}
+
+impl Divergence {
+    /// Both runs, each with its CSS class and its label.
+    pub fn sides(&self) -> [(&str, &str, &[Row]); 2] {
+        [("invalid", "fails", &self.failing), ("valid", "passes", &self.passing)]
+    }
+}
+
+pub struct Row {
+    /// In seconds.
+    pub time: String,
+    pub words: String,
+}
+
+impl Nearest {
+    pub fn of(record: &RunRecord, explanation: &Explanation) -> Option<Nearest> {
+        let nearest = explanation.nearest.as_ref().filter(|nearest| !nearest.differences.is_empty())?;
+        let row = |action: &Action| Row { time: seconds(action.at), words: shortened(&action.words, 120) };
+        let differences = nearest.differences.iter().map(|difference| Divergence {
+            node: clipped(&difference.node, 40),
+            failing: difference.failing.iter().map(row).collect(),
+            passing: difference.passing.iter().map(row).collect(),
+        });
+        Some(Nearest {
+            change: capitalised(&tested::change(record, &nearest.change)),
+            differences: differences.collect(),
+        })
+    }
+}

@@ -1,0 +1,224 @@
+//! The roles that nodes believed to have over time, derived from the trace.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+
+use serde_json::Value as Json;
+use shakedown_checkers::History;
+
+use crate::record::RunRecord;
+use crate::record::trace::TraceLine;
+use crate::text::visible;
+
+/// The state of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State<'a> {
+    /// Running, without a reported role.
+    Up,
+    /// In a role that at most one node should have at a time: `leader`, `primary`.
+    Holds(&'a str),
+    /// In a temporary role: `candidate`.
+    Passes(&'a str),
+    /// In the role that most nodes have most of the time: `follower`.
+    Usual(&'a str),
+    /// Paused in a role that at most one node should have. Another node may hold the role when this one resumes.
+    HoldsStill(&'a str),
+    /// Paused.
+    Still,
+    /// Not running.
+    Down,
+}
+
+impl State<'_> {
+    /// Returns the text shown on the page.
+    pub fn word(self) -> String {
+        match self {
+            State::Up => "up".to_owned(),
+            State::Holds(role) | State::Passes(role) | State::Usual(role) => visible(role),
+            State::HoldsStill(role) => format!("paused {}", visible(role)),
+            State::Still => "paused".to_owned(),
+            State::Down => "down".to_owned(),
+        }
+    }
+
+    fn is_paused(self) -> bool {
+        matches!(self, State::Still | State::HoldsStill(_))
+    }
+
+    /// Returns the CSS class.
+    pub fn class(self) -> &'static str {
+        match self {
+            State::Up => "up",
+            State::Holds(_) | State::HoldsStill(_) => "leader",
+            State::Passes(_) => "candidate",
+            State::Usual(_) => "follower",
+            State::Still | State::Down => "down",
+        }
+    }
+}
+
+/// A time range in which a node kept its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Band<'a> {
+    /// In simulated nanoseconds.
+    pub from: u64,
+    /// In simulated nanoseconds.
+    pub to: u64,
+    pub state: State<'a>,
+    pub epoch: Option<Epoch>,
+    /// The version of the process, if versions change during the run.
+    pub version: Option<u64>,
+}
+
+impl Band<'_> {
+    /// Example: `v2 leader`.
+    pub fn word(&self) -> String {
+        let version = self.version.map(|version| format!("v{version} ")).unwrap_or_default();
+        version + &self.state.word()
+    }
+
+    /// Example: `v2 leader, term 3`.
+    pub fn words(&self) -> String {
+        let epoch = self.epoch.map(|epoch| format!(", {epoch}")).unwrap_or_default();
+        self.word() + &epoch
+    }
+}
+
+/// The number of a leadership period, such as `term 3`, or of the token of a lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Epoch {
+    /// The word for it: `term`, `epoch` or `token`.
+    pub name: &'static str,
+    pub number: u64,
+}
+
+impl fmt::Display for Epoch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.name, self.number)
+    }
+}
+
+impl Epoch {
+    pub fn of(line: &TraceLine) -> Option<Epoch> {
+        // The holder of a lock reports its token in the field for terms.
+        let holds_lock = line.text("role") == Some("holder");
+        let named = |field| {
+            let number = line.fields.get(field).and_then(Json::as_u64)?;
+            Some(Epoch { name: if holds_lock { "token" } else { field }, number })
+        };
+        ["term", "epoch"].into_iter().find_map(named)
+    }
+}
+
+/// Returns the states of each node in order, up to `end`.
+pub fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64) -> Vec<(&'a str, Vec<Band<'a>>)> {
+    let rows: HashMap<&str, usize> = record.nodes.iter().enumerate().map(|(row, node)| (node.as_str(), row)).collect();
+    let mut bands: Vec<Vec<Band<'a>>> = vec![Vec::new(); record.nodes.len()];
+    let changes_versions = trace.iter().any(|line| line.event == "installed");
+    let mut versions: Vec<Option<u64>> = vec![changes_versions.then_some(1); record.nodes.len()];
+    if changes_versions {
+        // Every node gets a lane, even if it reports no role.
+        let first = Band { from: 0, to: end, state: State::Up, epoch: None, version: Some(1) };
+        bands.iter_mut().for_each(|bands| bands.push(first));
+    }
+    // The state of each node before it was paused.
+    let mut before: Vec<(State<'a>, Option<Epoch>)> = vec![(State::Up, None); record.nodes.len()];
+    for line in trace {
+        let Some(&row) = rows.get(line.node.as_str()) else { continue };
+        let (state, epoch) = match (line.event.as_str(), line.fields.get("role").and_then(Json::as_str)) {
+            ("installed", _) => {
+                versions[row] = line.number("version");
+                continue;
+            }
+            ("started", _) => (State::Up, None),
+            ("stopped", _) => (State::Down, None),
+            ("role", Some(role)) if record.roles.iter().any(|held| held == role) => {
+                (State::Holds(role), Epoch::of(line))
+            }
+            ("role", Some(role)) => (State::Passes(role), Epoch::of(line)),
+            ("paused", _) => match bands[row].last() {
+                Some(Band { state: State::Holds(role), epoch, .. }) => (State::HoldsStill(role), *epoch),
+                _ => (State::Still, None),
+            },
+            ("resumed", _) if bands[row].last().is_some_and(|last| last.state.is_paused()) => before[row],
+            _ => continue,
+        };
+        let bands = &mut bands[row];
+        if let Some(last) = bands.last()
+            && state.is_paused()
+            && !last.state.is_paused()
+        {
+            before[row] = (last.state, last.epoch);
+        }
+        if let Some(last) = bands.last_mut() {
+            if last.state == state && last.epoch == epoch {
+                continue;
+            }
+            last.to = line.time;
+            if last.from == last.to {
+                bands.pop();
+            }
+        }
+        bands.push(Band { from: line.time, to: end.max(line.time), state, epoch, version: versions[row] });
+    }
+    let usual = usual(&bands);
+    for band in bands.iter_mut().flatten() {
+        if let State::Passes(role) = band.state
+            && usual == Some(role)
+        {
+            band.state = State::Usual(role);
+        }
+    }
+    record.nodes.iter().map(String::as_str).zip(bands).collect()
+}
+
+/// Returns the role that nodes spent the most time in, except for exclusive ones.
+fn usual<'a>(bands: &[Vec<Band<'a>>]) -> Option<&'a str> {
+    let mut times: BTreeMap<&'a str, u64> = BTreeMap::new();
+    for band in bands.iter().flatten() {
+        if let State::Passes(role) = band.state {
+            *times.entry(role).or_default() += band.to - band.from;
+        }
+    }
+    times.into_iter().max_by_key(|(_, time)| *time).map(|(role, _)| role)
+}
+
+/// The node that answered an operation, with the role it believed to have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Answer<'a> {
+    pub node: &'a str,
+    pub role: Option<&'a str>,
+    pub epoch: Option<Epoch>,
+}
+
+impl Answer<'_> {
+    /// Example: `n1, leader of term 2`.
+    pub fn words(&self) -> String {
+        let node = visible(self.node);
+        match (self.role, self.epoch) {
+            (Some(role), Some(epoch)) => format!("{node}, {} of {epoch}", visible(role)),
+            (Some(role), None) => format!("{node}, {}", visible(role)),
+            (None, Some(epoch)) => format!("{node}, in {epoch}"),
+            (None, None) => node,
+        }
+    }
+}
+
+/// Returns the nodes that a checked file names, with the index of each operation.
+pub fn recorded_answers(history: &History) -> impl Iterator<Item = (u64, Answer<'_>)> {
+    let answer = |node| Answer { node, role: None, epoch: None };
+    history.operations().filter_map(move |operation| Some((operation.index(), answer(operation.node()?))))
+}
+
+/// Returns the last answer to each operation, by the operation's index.
+pub fn answers(trace: &[TraceLine]) -> HashMap<u64, Answer<'_>> {
+    trace
+        .iter()
+        .filter(|line| line.event == "answered")
+        .filter_map(|line| {
+            let operation = line.fields.get("operation")?.as_u64()?;
+            let role = line.fields.get("role").and_then(Json::as_str);
+            Some((operation, Answer { node: &line.node, role, epoch: Epoch::of(line) }))
+        })
+        .collect()
+}

@@ -1,0 +1,243 @@
+//! The transactions of a run, as reported by the nodes of an atomic commitment protocol.
+//!
+//! ```text
+//!   collects           the coordinator asks the participants for their votes
+//!   voted vote=yes     a participant is prepared, and in doubt from now on
+//!   decided outcome=…  the coordinator decides
+//!   ended outcome=…    a participant commits or aborts
+//! ```
+
+use crate::text::listed;
+use std::collections::HashMap;
+
+use crate::record::trace::TraceLine;
+
+/// A transaction with the events of all nodes.
+pub(crate) struct Transaction<'a> {
+    /// The identifier in the trace.
+    pub id: u64,
+    /// The position among all transactions of the run, from 1. It's shown as `T1`, because identifiers are long.
+    pub number: usize,
+    /// The node that collected the votes or decided.
+    pub coordinator: Option<&'a str>,
+    /// In order of time.
+    pub steps: Vec<Step<'a>>,
+}
+
+/// A time range in which a node kept its state of a transaction.
+pub(crate) struct Stretch {
+    /// In simulated nanoseconds.
+    pub from: u64,
+    /// `None` until the end of the run.
+    pub to: Option<u64>,
+    pub words: String,
+    /// The CSS class.
+    pub class: &'static str,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Step<'a> {
+    /// In simulated nanoseconds.
+    pub time: u64,
+    pub node: &'a str,
+    pub kind: StepKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StepKind {
+    /// The coordinator asked for votes.
+    Collects,
+    /// True for a vote to commit.
+    Voted(bool),
+    /// The participant was still waiting for the decision, possibly after a restart.
+    InDoubt,
+    /// The coordinator's decision, true for commit.
+    Decided(bool),
+    /// The participant's end of the transaction, true for commit.
+    Ended(bool),
+}
+
+/// Returns all transactions, in the order of their first events.
+pub(crate) fn transactions(trace: &[TraceLine]) -> Vec<Transaction<'_>> {
+    let mut places: HashMap<u64, usize> = HashMap::new();
+    let mut found: Vec<Transaction<'_>> = Vec::new();
+    for line in trace {
+        let Some(id) = line.number("transaction") else { continue };
+        let commits = || line.text("outcome") == Some("commit");
+        let kind = match line.event.as_str() {
+            "collects" => StepKind::Collects,
+            // A read-only participant does not wait for the decision.
+            "voted" if line.text("vote") == Some("read-only") => continue,
+            "voted" => StepKind::Voted(line.text("vote") != Some("no")),
+            "in-doubt" | "recovered-prepared" => StepKind::InDoubt,
+            "decided" => StepKind::Decided(commits()),
+            "ended" => StepKind::Ended(commits()),
+            _ => continue,
+        };
+        let place = *places.entry(id).or_insert_with(|| {
+            found.push(Transaction { id, number: found.len() + 1, coordinator: None, steps: Vec::new() });
+            found.len() - 1
+        });
+        let transaction = &mut found[place];
+        if matches!(kind, StepKind::Collects | StepKind::Decided(_)) {
+            transaction.coordinator.get_or_insert(&line.node);
+        }
+        transaction.steps.push(Step { time: line.time, node: &line.node, kind });
+    }
+    found
+}
+
+/// Returns the transaction that an event is about.
+pub(crate) fn transaction_of<'t, 'a>(line: &TraceLine, all: &'t [Transaction<'a>]) -> Option<&'t Transaction<'a>> {
+    let id = line.number("transaction")?;
+    all.iter().find(|transaction| transaction.id == id)
+}
+
+/// Gives transactions their short names in the texts of a system.
+pub(crate) struct ShortNames(HashMap<u64, String>);
+
+impl ShortNames {
+    pub fn of(all: &[Transaction<'_>]) -> ShortNames {
+        ShortNames(all.iter().map(|transaction| (transaction.id, transaction.name())).collect())
+    }
+
+    /// Replaces each identifier that follows the word `transaction`, or is too long to be any other number.
+    pub fn apply(&self, text: &str) -> String {
+        if self.0.is_empty() {
+            return text.to_owned();
+        }
+
+        let mut named = String::with_capacity(text.len());
+        let mut previous = "";
+        for piece in text.split_inclusive(|c: char| !c.is_alphanumeric()) {
+            let word = piece.trim_end_matches(|c: char| !c.is_alphanumeric());
+            let is_certain = |id: &u64| *id > u32::MAX.into() || matches!(previous, "transaction" | "prepared");
+            let name = word.parse().ok().filter(is_certain).and_then(|id| self.0.get(&id));
+
+            named.extend([name.map_or(word, String::as_str), &piece[word.len()..]]);
+            previous = word;
+        }
+        named
+    }
+}
+
+/// A transaction whose participants waited for a stopped coordinator.
+pub(crate) struct Blocked<'t, 'a> {
+    pub transaction: &'t Transaction<'a>,
+    coordinator: &'a str,
+    waiting: Vec<&'a str>,
+    /// In nanoseconds.
+    pub lasted: u64,
+}
+
+/// Returns the transaction that was blocked for the longest time, if any was.
+pub(crate) fn longest_blocked<'t, 'a>(
+    transactions: &'t [Transaction<'a>],
+    trace: &[TraceLine],
+    end: u64,
+) -> Option<Blocked<'t, 'a>> {
+    let stops: Vec<&TraceLine> = trace.iter().filter(|line| line.event == "stopped").collect();
+    let blocked = |transaction: &'t Transaction<'a>| -> Option<Blocked<'t, 'a>> {
+        let coordinator = transaction.coordinator?;
+        let decided = transaction.steps.iter().find(|step| matches!(step.kind, StepKind::Decided(_)));
+        let (begun, decided) = (transaction.steps.first()?.time, decided.map_or(end, |step| step.time));
+        let stop = stops.iter().find(|line| line.node == coordinator && (begun..decided).contains(&line.time))?.time;
+        let mut waiting = transaction.nodes(StepKind::Voted(true));
+        waiting.retain(|node| *node != coordinator);
+        let ended = |node: &&str| {
+            let is_end = |step: &&Step<'a>| step.node == *node && matches!(step.kind, StepKind::Ended(_));
+            transaction.steps.iter().find(is_end).map_or(end, |step| step.time)
+        };
+        let lasted = waiting.iter().map(ended).max()?.checked_sub(stop)?;
+        Some(Blocked { transaction, coordinator, waiting, lasted })
+    };
+    transactions.iter().filter_map(blocked).max_by_key(|blocked| blocked.lasted)
+}
+
+impl Blocked<'_, '_> {
+    /// Example: `T1 was blocked for 526 ms: its coordinator n1 stopped before it had decided, and n2 and n3 kept their
+    /// locks.`
+    pub fn sentence(&self) -> String {
+        let Blocked { transaction, coordinator, waiting, lasted } = self;
+        format!(
+            "{} was blocked for {} ms: its coordinator {coordinator} stopped before it had decided, and {} kept {} locks.",
+            transaction.name(),
+            lasted / 1_000_000,
+            listed(waiting),
+            if waiting.len() == 1 { "its" } else { "their" },
+        )
+    }
+}
+
+impl<'a> Transaction<'a> {
+    /// The short name: `T1`.
+    pub fn name(&self) -> String {
+        format!("T{}", self.number)
+    }
+
+    /// Returns the times between which its chart shows what happened: from its first step to the anomaly, or to its last
+    /// step if the time of the anomaly is unknown. Some time follows, so that there is room for the outcomes.
+    pub fn span(&self, at: Option<u64>) -> (u64, u64) {
+        let [first, last] = [self.steps.first(), self.steps.last()].map(|step| step.map_or(0, |step| step.time));
+        let end = at.unwrap_or(last).max(first);
+        (first, end + (end - first) / 5)
+    }
+
+    /// Returns the nodes that took a step, without repetitions.
+    pub fn nodes(&self, kind: StepKind) -> Vec<&'a str> {
+        let mut nodes = Vec::new();
+        for step in self.steps.iter().filter(|step| step.kind == kind) {
+            if !nodes.contains(&step.node) {
+                nodes.push(step.node);
+            }
+        }
+        nodes
+    }
+
+    /// Returns the states of each participant, and those of the coordinator before them.
+    pub fn lanes(&self, trace: &[TraceLine]) -> Vec<(String, Vec<Stretch>)> {
+        let name = self.name();
+        let mut lanes: Vec<(String, Vec<Stretch>)> = Vec::new();
+        let mut enter = |lane: String, from: u64, words: String, class: &'static str| {
+            let place = lanes.iter().position(|(label, _)| *label == lane).unwrap_or(lanes.len());
+            if place == lanes.len() {
+                lanes.push((lane, Vec::new()));
+            }
+            let stretches = &mut lanes[place].1;
+            if let Some(last) = stretches.last_mut().filter(|last| last.to.is_none()) {
+                if last.words == words {
+                    return;
+                }
+                last.to = Some(from);
+            }
+            stretches.push(Stretch { from, to: None, words, class });
+        };
+        for step in &self.steps {
+            let (node, coordinator) = (step.node.to_owned(), format!("{} decides", step.node));
+            match step.kind {
+                StepKind::Collects => enter(coordinator, step.time, format!("{name}: asks for votes"), "candidate"),
+                StepKind::Decided(true) => enter(coordinator, step.time, "commit".to_owned(), "leader"),
+                StepKind::Decided(false) => enter(coordinator, step.time, "abort".to_owned(), "aborted"),
+                StepKind::Voted(true) | StepKind::InDoubt => {
+                    enter(node, step.time, "voted yes, in doubt".to_owned(), "candidate");
+                }
+                StepKind::Voted(false) => enter(node, step.time, "voted no".to_owned(), "aborted"),
+                StepKind::Ended(true) => enter(node, step.time, "committed".to_owned(), "leader"),
+                StepKind::Ended(false) => enter(node, step.time, "aborted".to_owned(), "aborted"),
+            }
+        }
+        // A process that stops isn't in doubt until it restores the transaction.
+        for (lane, stretches) in &mut lanes {
+            let node = lane.split(' ').next().unwrap_or_default();
+            for stretch in stretches.iter_mut().filter(|stretch| stretch.class == "candidate") {
+                let is_stop =
+                    |line: &&TraceLine| line.event == "stopped" && line.node == node && line.time >= stretch.from;
+                let stopped = trace.iter().find(is_stop).map(|line| line.time);
+                if let Some(stopped) = stopped.filter(|stopped| stretch.to.is_none_or(|to| *stopped < to)) {
+                    stretch.to = Some(stopped);
+                }
+            }
+        }
+        lanes
+    }
+}

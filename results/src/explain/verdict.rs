@@ -1,0 +1,128 @@
+//! The headline of a page: the claim and the verdict.
+
+use shakedown_checkers::requests::RECOVERS;
+
+use crate::record::{AnomalyRecord, ONLY_MODE, RunRecord, VerdictWord};
+use crate::text::{anomaly_words, clipped, visible};
+
+/// Returns the anomaly that made the run fail, which is the first that violates a claim.
+pub fn failing(record: &RunRecord) -> Option<&AnomalyRecord> {
+    match record.verdict {
+        VerdictWord::Invalid => record.anomalies.iter().find(|anomaly| anomaly.claimed).or(record.anomalies.first()),
+        VerdictWord::Valid | VerdictWord::Unknown => None,
+    }
+}
+
+/// Returns the verdict and the rest of the headline: `raft-kv in mode leader-local claims linearizable; it is not
+/// (stale read)`.
+pub fn line(record: &RunRecord) -> (&'static str, String) {
+    let subject = subject(record);
+    let rest = match record.verdict {
+        VerdictWord::Invalid => broken(record, &subject),
+        VerdictWord::Valid => held(record, &subject),
+        VerdictWord::Unknown => undecided(record, &subject),
+    };
+    (record.verdict.heading(), rest)
+}
+
+/// Returns true if the anomaly broke an invariant that protects its claim, and no client has seen the claim broken.
+pub fn is_precaution(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
+    let is_harm = |other: &AnomalyRecord| {
+        other.claimed && other.breaks == anomaly.breaks && (!other.operations.is_empty() || other.name == other.breaks)
+    };
+    let is_invariant = anomaly.breaks != RECOVERS.name && anomaly.breaks != "determinism";
+    is_invariant && anomaly.operations.is_empty() && !record.anomalies.iter().any(is_harm)
+}
+
+/// Example: `raft-kv in mode log`. The mode is omitted in systems with a single one.
+pub fn subject(record: &RunRecord) -> String {
+    match record.mode.as_str() {
+        ONLY_MODE => clipped(&record.system, 80),
+        mode => format!("{} in mode {}", clipped(&record.system, 40), clipped(mode, 40)),
+    }
+}
+
+/// A system claims its guarantees; a history file was only checked for them.
+fn promises(record: &RunRecord) -> &'static str {
+    if record.nodes.is_empty() { "was checked for" } else { "claims" }
+}
+
+pub fn no_recovery(record: &RunRecord) -> &'static str {
+    match record.applied_faults.iter().any(|fault| fault.began.is_some()) {
+        true => "did not recover after the faults had ended",
+        false => "was unavailable without any fault",
+    }
+}
+
+fn broken(record: &RunRecord, subject: &str) -> String {
+    let promises = promises(record);
+    let Some(anomaly) = failing(record) else {
+        return match record.claims.iter().find(|claim| claim.verdict == VerdictWord::Invalid) {
+            Some(claim) => format!("{subject} {promises} {}; {}", visible(&claim.claim), negation(&claim.claim)),
+            None if !record.recovered => format!("{subject} {}", no_recovery(record)),
+            None => format!("{subject} failed, and no reason was recorded"),
+        };
+    };
+    let words = anomaly_words(&anomaly.name);
+    match anomaly.name.as_str() {
+        "panic" => format!("{subject}: a node panicked"),
+        "no-recovery" => format!("{subject} {}", no_recovery(record)),
+        _ if record.claims.iter().any(|claim| claim.claim == anomaly.name) => {
+            format!("{subject} {promises} {}; {}", visible(&anomaly.name), negation(&anomaly.name))
+        }
+        _ if anomaly.breaks == anomaly.name || is_precaution(record, anomaly) => {
+            format!("{subject} violates its invariant “{words}”")
+        }
+        // The headline has plain words for the codes of the literature, such as `G-single-item`.
+        code if code.starts_with(|first: char| first.is_ascii_uppercase()) => {
+            format!("{subject} {promises} {}; {}", visible(&anomaly.breaks), negation(&anomaly.breaks))
+        }
+        _ => format!("{subject} {promises} {}; {} ({words})", visible(&anomaly.breaks), negation(&anomaly.breaks)),
+    }
+}
+
+/// Returns the metastable failure of a run, if the mode allows it.
+pub fn allowed_overload(record: &RunRecord) -> Option<&AnomalyRecord> {
+    record.anomalies.iter().find(|anomaly| !anomaly.claimed && anomaly.name == "metastable-failure")
+}
+
+fn held(record: &RunRecord, subject: &str) -> String {
+    let promises = promises(record);
+    let claims: Vec<String> = record.claims.iter().map(|claim| visible(&claim.claim)).collect();
+    if allowed_overload(record).is_some() {
+        let claims = if claims.is_empty() { "nothing".to_owned() } else { format!("only {}", claims.join(", ")) };
+        return format!(
+            "{subject} stayed overloaded after the fault had ended, a metastable failure; it {promises} {claims}"
+        );
+    }
+    let idle: Vec<String> = record.unexercised().map(visible).collect();
+    match &claims[..] {
+        claims if !idle.is_empty() => {
+            format!("{subject} {promises} {}; none broke; not exercised: {}", claims.join(", "), idle.join(", "))
+        }
+        [] => format!("{subject} {promises} nothing; no errors were found"),
+        [claim] => format!("{subject} {promises} {claim}; it held"),
+        claims => format!("{subject} {promises} {}; they held", claims.join(", ")),
+    }
+}
+
+fn undecided(record: &RunRecord, subject: &str) -> String {
+    let promises = promises(record);
+    let open: Vec<String> = record
+        .claims
+        .iter()
+        .filter(|claim| claim.verdict == VerdictWord::Unknown)
+        .map(|claim| visible(&claim.claim))
+        .collect();
+    match &open[..] {
+        [] => format!("{subject} is undecided"),
+        open => format!("{subject} {promises} {}; undecided", open.join(", ")),
+    }
+}
+
+/// Names of guarantees are adjectives (`linearizable`) or nouns (`monotonic-reads`).
+fn negation(guarantee: &str) -> &'static str {
+    let adjective =
+        guarantee.ends_with("serializable") || matches!(guarantee, "linearizable" | "sequential" | "causal");
+    if adjective { "it is not" } else { "it does not hold" }
+}

@@ -1,0 +1,138 @@
+//! The results of kept failures, and the marks of the runs that belong to them.
+
+use askama::Template;
+use serde::{Deserialize, Serialize};
+
+use crate::record::replay::ReplayCommand;
+use crate::record::{RunRecord, VerdictWord};
+use crate::visible;
+
+/// The figure of a run whose failures are all accepted.
+const ACCEPTED: &str = "accepted-failure";
+/// The figure of a run that a kept failure has led to.
+const KEPT: &str = "kept-failure";
+
+/// The result of one file.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KeptResult {
+    /// The path as it was given.
+    pub file: String,
+    /// The result in one word.
+    pub status: KeptStatus,
+    /// The result as a sentence without its subject: `passed 60 runs`.
+    pub sentence: String,
+    /// The terminal's text for the failing run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finding: Option<String>,
+    /// The cause of the failing run, as a summary names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// The directory in which the failing run was saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<String>,
+}
+
+/// The result of a kept failure in one word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum KeptStatus {
+    /// No run failed.
+    Passed,
+    /// A run failed.
+    Failed,
+    /// A run failed, as its file expects.
+    Accepted,
+    /// No run failed, although its file expects that.
+    NoLongerFails,
+    /// The file can't be read, or its runs say nothing about the present code.
+    Unfit,
+}
+
+impl KeptResult {
+    /// The effect on a campaign or a test.
+    pub fn verdict(&self) -> VerdictWord {
+        match self.status {
+            KeptStatus::Failed => VerdictWord::Invalid,
+            KeptStatus::Unfit => VerdictWord::Unknown,
+            KeptStatus::Passed | KeptStatus::Accepted | KeptStatus::NoLongerFails => VerdictWord::Valid,
+        }
+    }
+
+    /// The file with its result.
+    pub fn line(&self) -> String {
+        visible(&format!("{} {}", self.file, self.sentence))
+    }
+
+    /// The line, and the failing run below it.
+    pub fn text(&self) -> String {
+        let finding = self.finding.iter().flat_map(|finding| finding.lines().map(visible));
+        [self.line()].into_iter().chain(finding).collect::<Vec<_>>().join("\n")
+    }
+
+    fn junit_element(&self) -> Option<&'static str> {
+        match self.status {
+            KeptStatus::Failed => Some("failure"),
+            KeptStatus::Unfit => Some("error"),
+            KeptStatus::Accepted => Some("skipped"),
+            KeptStatus::Passed | KeptStatus::NoLongerFails => None,
+        }
+    }
+}
+
+/// A line for each result that needs attention, and one for all others.
+pub fn lines(results: &[KeptResult]) -> Vec<String> {
+    let notable = results.iter().filter(|result| result.status != KeptStatus::Passed);
+    let mut lines: Vec<String> = notable.map(KeptResult::line).collect();
+
+    let passed = results.len() - lines.len();
+    lines.extend((passed > 0).then(|| format!("{} passed", crate::plural(passed, "kept failure"))));
+    lines
+}
+
+#[derive(Template)]
+#[template(path = "kept.xml")]
+struct Junit<'a> {
+    suite: String,
+    results: &'a [KeptResult],
+}
+
+impl Junit<'_> {
+    fn count(&self, element: &str) -> usize {
+        self.results.iter().filter(|result| result.junit_element() == Some(element)).count()
+    }
+}
+
+/// A JUnit report for a test. The library that campaigns use would lengthen the build of every user.
+pub fn junit(test: &str, results: &[KeptResult]) -> String {
+    Junit { suite: visible(test), results }.render().expect("writing to memory does not fail")
+}
+
+#[doc(hidden)]
+impl RunRecord {
+    /// True if the run has failed, but only in ways that the user has accepted.
+    pub fn is_accepted(&self) -> bool {
+        self.figures.contains_key(ACCEPTED)
+    }
+
+    pub fn set_accepted(&mut self, is_accepted: bool) {
+        match is_accepted {
+            true => self.figures.insert(ACCEPTED.to_owned(), 1),
+            false => self.figures.remove(ACCEPTED),
+        };
+    }
+
+    /// The effect on a campaign or a test, for which an accepted failure is a pass.
+    pub fn effect(&self) -> VerdictWord {
+        if self.is_accepted() { VerdictWord::Valid } else { self.verdict }
+    }
+
+    pub fn set_kept(&mut self) {
+        self.figures.insert(KEPT.to_owned(), 1);
+    }
+
+    /// The command that keeps the failure, if a report should offer it. Real runs are reduced only on request.
+    pub(crate) fn keep_command(&self, program: &str) -> Option<String> {
+        let is_new = self.effect() == VerdictWord::Invalid && !self.figures.contains_key(KEPT);
+        if is_new && (self.is_reduced() || self.is_real()) { ReplayCommand::of(self).keep(program) } else { None }
+    }
+}

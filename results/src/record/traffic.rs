@@ -1,0 +1,162 @@
+//! The messages, syncs and log lines of a run, in the detail that its explanation needs.
+//!
+//! Recording them is slow, so a failing plan is run once more for it.
+
+use std::fmt;
+
+use crate::record::trace::TraceLine;
+
+/// The event of a real server whose answer to a transaction or a command is about to leave.
+pub const COMMITTED: &str = "server-committed";
+/// The event of a real server in which a statement waits. Its fields are `connection`, `lock` and `behind`.
+pub const LOCK_WAIT: &str = "server-lock-wait";
+/// The event of a task that the plan makes yield. Its fields are `task`, `after` and `wait_ms`.
+pub const TASK_YIELDED: &str = "task-yielded";
+/// The event of a thread whose turn the plan ends. Its fields are `when`, `call`, `file` and `wait_ms`.
+pub const THREAD_PREEMPTED: &str = "thread-preempted";
+/// The event of a write that the plan splits. Its fields are `bytes`, `after` and `wait_ms`.
+pub const WRITE_SPLIT: &str = "write-split";
+/// The event of a connection's first write that did not fit into its buffer. Its fields are `written` and `bytes`.
+pub const SHORT_WRITE: &str = "short-write";
+/// The effect of a power loss on connections whose peers get neither FIN nor RST.
+pub const CONNECTIONS_LOST: &str = "connections lost without notice";
+
+/// A recording of one run. Times are in simulated nanoseconds.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Traffic {
+    /// In the order of sending.
+    pub messages: Vec<Message>,
+    /// In the order of their start.
+    pub syncs: Vec<DiskSync>,
+    /// The `tracing` events that the trace leaves out, such as `info!("sold seat {seat}")`, as events named `log`.
+    /// The field `message` holds the text, and `source` the place in the code, such as `main.rs:12`.
+    pub logs: Vec<TraceLine>,
+    /// In order of time.
+    pub files: Vec<FileChange>,
+    /// The events of the service in order of time, each with its place in the code. The trace has no places, because it
+    /// would change with every edit.
+    pub sources: Vec<(TraceLine, String)>,
+}
+
+/// A datagram, or a request or response on a stream.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Message {
+    /// A node, or `clients`.
+    pub from: String,
+    /// A node, or `clients`.
+    pub to: String,
+    /// The time of sending. On a stream, that of the last segment.
+    pub sent: u64,
+    /// `None` if the message was lost.
+    pub arrived: Option<u64>,
+    /// True if a fault delayed the message, or held it back.
+    pub is_late: bool,
+    /// True for a copy that a fault added. The original is another message with the same time of sending.
+    pub is_duplicate: bool,
+    /// True for bookkeeping of a connection, such as `connect`, `close` or the handshake of a driver.
+    pub is_overhead: bool,
+    /// The operation for which it was sent, by the index of its invocation, if that is known.
+    pub operation: Option<u64>,
+    /// The content in short.
+    pub label: Label,
+    /// The place on its connection, if that leads to a database or a cache.
+    pub session: Option<SessionStep>,
+}
+
+/// The place of a message on a connection to a database or a cache.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SessionStep {
+    /// The position of the connection among those of its server.
+    pub connection: u32,
+    /// The server's own number for the connection: the process id of a backend of PostgreSQL.
+    pub backend: Option<u32>,
+    /// The position of the statement on the connection. A response has that of its request.
+    pub statement: usize,
+    /// The part that the message plays.
+    pub part: Part,
+}
+
+/// The part of a message in a session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// A statement or a command.
+    Request,
+    /// The complete answer to a request.
+    Response {
+        /// True if a transaction stays open.
+        in_transaction: bool,
+    },
+    /// Other output of the server, such as a notification, or the error with which it closes the connection.
+    Notice,
+}
+
+impl SessionStep {
+    /// The number of the connection in reports.
+    pub fn name(self) -> u32 {
+        self.backend.unwrap_or(self.connection)
+    }
+
+    /// The statement that this message answers.
+    pub fn answers(self) -> Option<usize> {
+        matches!(self.part, Part::Response { .. }).then_some(self.statement)
+    }
+}
+
+/// The content of a message in short: `Append` with `term=2 entries=1`, or `PUT` with `/seats/7`. Control characters
+/// are already made visible.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Label {
+    /// The type of message, which is the same for all heartbeats.
+    pub kind: String,
+    /// The main fields. May be empty.
+    pub detail: String,
+    /// The whole content, up to a few thousand characters. Empty if there is no more than the label.
+    pub whole: String,
+}
+
+impl Label {
+    /// The most that is known of the content.
+    pub fn content(&self) -> &str {
+        if self.whole.is_empty() { &self.detail } else { &self.whole }
+    }
+}
+
+impl fmt::Display for Label {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", self.kind, if self.detail.is_empty() { "" } else { " " }, self.detail)
+    }
+}
+
+/// A sync of a node's disk.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DiskSync {
+    /// The owner of the disk.
+    pub node: String,
+    /// The time of the call.
+    pub began: u64,
+    /// `None` if the process ended first.
+    pub ended: Option<u64>,
+    /// True if a fault made the sync fail, or succeed without persisting.
+    pub is_faulty: bool,
+    /// The file, if it is known.
+    pub file: Option<String>,
+    /// The number of [`Traffic::files`] before the call.
+    pub changes_before: usize,
+}
+
+/// A change of a service's files, or its undoing by a power loss.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FileChange {
+    /// The owner of the disk.
+    pub node: String,
+    /// The time of the call or of the power loss.
+    pub at: u64,
+    /// The verb of `words`.
+    pub action: &'static str,
+    /// Example: `renamed counter.new to counter`.
+    pub words: String,
+    /// The beginning of the data that was written, moved or lost.
+    pub bytes: Vec<u8>,
+    /// True for the effect of a power loss.
+    pub is_loss: bool,
+}

@@ -1,0 +1,191 @@
+//! The evidence behind a pass: the operations that ran, the faults that took effect, the failovers, and the writes that
+//! were read back. The released [`RunRecord`] has no field for it, so this file stores a [`Worth`] among its figures.
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use crate::record::RunRecord;
+use crate::text::{counted, grouped, visible, wrap_words};
+
+/// The beginning of the names of all these figures.
+pub const PREFIX: &str = "worth-";
+const PLANNED: &str = "worth-operations-planned";
+const RUN: &str = "worth-operations-run";
+const OK: &str = "worth-operations-ok";
+/// The kind of fault follows.
+const EFFECTIVE: &str = "worth-faults-effective:";
+const FAILOVERS: &str = "worth-failovers";
+const AT_LEADER: &str = "worth-faults-at-leader";
+const READ_BACK: &str = "worth-writes-read-back";
+
+/// The number of effective kinds of faults that the terminal names. It counts more than these.
+const NAMED_KINDS: usize = 10;
+
+/// The evidence of one run, or the sum over several.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Worth {
+    /// The number of runs in the sum.
+    pub runs: u64,
+    pub operations_planned: u64,
+    /// Without the setup, the probes and the final reads.
+    pub operations_run: u64,
+    pub operations_ok: u64,
+    pub faults_planned: u64,
+    /// For each planned kind, the number of faults that took effect.
+    pub faults_effective: BTreeMap<String, u64>,
+    /// `None` if no leader was observed.
+    pub failovers: Option<u64>,
+    pub faults_at_leader: u64,
+    /// A lower bound. `None` if the history does not allow a count.
+    pub writes_read_back: Option<u64>,
+}
+
+impl Worth {
+    /// Returns `None` for the record of a checked file, or of an earlier release.
+    pub fn of(record: &RunRecord) -> Option<Worth> {
+        let figures = &record.figures;
+        let kinds = figures.iter().filter_map(|(name, count)| Some((name.strip_prefix(EFFECTIVE)?.to_owned(), *count)));
+
+        Some(Worth {
+            runs: 1,
+            operations_planned: *figures.get(PLANNED)?,
+            operations_run: *figures.get(RUN)?,
+            operations_ok: *figures.get(OK)?,
+            faults_planned: record.faults as u64,
+            faults_effective: kinds.collect(),
+            failovers: figures.get(FAILOVERS).copied(),
+            faults_at_leader: figures.get(AT_LEADER).copied().unwrap_or(0),
+            writes_read_back: figures.get(READ_BACK).copied(),
+        })
+    }
+
+    /// The figures that store the evidence of one run.
+    pub fn figures(&self) -> Vec<(String, u64)> {
+        let counts = [
+            (PLANNED, Some(self.operations_planned)),
+            (RUN, Some(self.operations_run)),
+            (OK, Some(self.operations_ok)),
+            (FAILOVERS, self.failovers),
+            (AT_LEADER, self.failovers.and(Some(self.faults_at_leader))),
+            (READ_BACK, self.writes_read_back),
+        ];
+
+        let counts = counts.into_iter().filter_map(|(name, count)| Some((name.to_owned(), count?)));
+        let kinds = self.faults_effective.iter().map(|(kind, count)| (format!("{EFFECTIVE}{kind}"), *count));
+        counts.chain(kinds).collect()
+    }
+
+    /// Adds the evidence of a run, if its record has any.
+    pub fn add(&mut self, record: &RunRecord) {
+        let Some(run) = Worth::of(record) else { return };
+
+        self.runs += 1;
+        increase(&mut self.operations_planned, run.operations_planned);
+        increase(&mut self.operations_run, run.operations_run);
+        increase(&mut self.operations_ok, run.operations_ok);
+        increase(&mut self.faults_planned, run.faults_planned);
+        increase(&mut self.faults_at_leader, run.faults_at_leader);
+
+        for (kind, count) in run.faults_effective {
+            increase(self.faults_effective.entry(kind).or_default(), count);
+        }
+        if let Some(count) = run.failovers {
+            increase(self.failovers.get_or_insert(0), count);
+        }
+        if let Some(count) = run.writes_read_back {
+            increase(self.writes_read_back.get_or_insert(0), count);
+        }
+    }
+
+    /// Two or three labelled lines, wrapped at 80 columns. None without runs.
+    pub fn lines(&self) -> Vec<String> {
+        if self.runs == 0 {
+            return Vec::new();
+        }
+
+        let mut lines = labelled("Ran", &self.operations());
+        lines.extend(labelled("Faults", &self.faults()));
+        if let Some(effects) = self.effects() {
+            lines.extend(labelled("Effects", &effects));
+        }
+        lines
+    }
+
+    /// The text for the page of a run, which has a table of the faults.
+    pub(crate) fn sentence(&self) -> String {
+        match self.effects() {
+            Some(effects) => format!("{}; {effects}.", self.operations()),
+            None => format!("{}.", self.operations()),
+        }
+    }
+
+    fn operations(&self) -> String {
+        let run = grouped(self.operations_run);
+        let planned = counted(self.operations_planned, "planned operation");
+        let ok = grouped(self.operations_ok);
+
+        match self.operations_run.cmp(&self.operations_planned) {
+            // Clients wait for answers, so a plan usually has more operations than its time allows.
+            Ordering::Less => format!("{run} of {planned} in the time given ({ok} ok)"),
+            Ordering::Equal => format!("{run} of {planned} ({ok} ok)"),
+            Ordering::Greater => format!("{run} requests for {planned} ({ok} ok)"),
+        }
+    }
+
+    fn faults(&self) -> String {
+        if self.faults_planned == 0 {
+            return "none planned".to_owned();
+        }
+
+        let mut text = format!("{} of {} took effect", grouped(self.effective()), grouped(self.faults_planned));
+        let (effective, idle): (Vec<&str>, Vec<&str>) =
+            self.faults_effective.keys().map(String::as_str).partition(|kind| self.faults_effective[*kind] > 0);
+        match effective.len() {
+            0 => {}
+            1..=NAMED_KINDS => text += &format!(": {}", effective.join(", ")),
+            kinds if idle.is_empty() => text += &format!(", of all {kinds} planned kinds"),
+            kinds => text += &format!(", of {kinds} kinds"),
+        }
+
+        if !idle.is_empty() {
+            text += &format!("; never: {}", idle.join(", "));
+        }
+        visible(&text)
+    }
+
+    fn effective(&self) -> u64 {
+        self.faults_effective.values().copied().fold(0, u64::saturating_add)
+    }
+
+    fn effects(&self) -> Option<String> {
+        let failovers = match self.failovers {
+            None => "no leader observed".to_owned(),
+            Some(0) if self.faults_at_leader > 0 => "the leader never changed, although faults hit it".to_owned(),
+            Some(0) => "no failover seen".to_owned(),
+            Some(count) => counted(count, "failover"),
+        };
+        if self.effective() == 0 {
+            return (self.failovers > Some(0)).then_some(failovers);
+        }
+
+        let writes = match self.writes_read_back {
+            None => "writes read back can't be counted here".to_owned(),
+            Some(0) => "no write is known to have been read back after a fault".to_owned(),
+            Some(count) => format!("{} read back after a fault", counted(count, "acknowledged write")),
+        };
+        Some(format!("{failovers}; {writes}"))
+    }
+}
+
+/// The figures of a journal may have any size.
+fn increase(sum: &mut u64, count: u64) {
+    *sum = sum.saturating_add(count);
+}
+
+fn labelled(label: &str, text: &str) -> Vec<String> {
+    let words: Vec<String> = text.split(' ').map(str::to_owned).collect();
+    format!("{label:<8}{}", wrap_words(&words, 8, 8, 80)).lines().map(str::to_owned).collect()
+}
