@@ -10,7 +10,7 @@
 
 mod addresses;
 mod clients;
-pub mod clock;
+mod clock;
 mod evidence;
 mod host;
 mod keeper;
@@ -21,10 +21,9 @@ mod router;
 mod run;
 mod servers;
 
-pub use host::{Host, Running, missing_namespaces, missing_sync_filter};
-pub use keeper::family::kill_descendants;
+pub use host::{Host, Running, missing_namespaces};
 pub use keeper::protocol::{Order, Program, Site};
 pub use keeper::serve_if_keeper;
 pub use output::{LONGEST_LINE, Lines, Tail, shortened};
-pub use recipe::{check, outside};
+pub use recipe::{check, impossible, outside};
 pub use run::execute;

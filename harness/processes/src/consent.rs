@@ -14,7 +14,7 @@ use shakedown_history::internal::quoted;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::definition::Definition;
-use crate::included::{INCLUDED, cache};
+use crate::definition::included::{INCLUDED, cache};
 
 // The options with which the user names the programs of a plan.
 #[derive(Args, Default)]
@@ -84,6 +84,24 @@ impl Definition {
     }
 }
 
+#[cfg(unix)]
+impl crate::maelstrom::Maelstrom {
+    /// Notes that the user has named the program, so that its plans may start it.
+    #[doc(hidden)]
+    pub fn note_consent(&self) {
+        note(&self.program_options());
+    }
+}
+
+/// True if a plan is for real processes. It starts and reads nothing.
+pub fn is_real(plan: &Plan) -> bool {
+    #[cfg(unix)]
+    if plan.parameters.get(crate::maelstrom::KEY).is_some() {
+        return true;
+    }
+    RunSpec::decode(plan).is_ok_and(|spec| spec.origin.is_some())
+}
+
 fn is_included(system: &str) -> bool {
     INCLUDED.iter().any(|(name, _)| *name == system)
 }
@@ -149,7 +167,7 @@ fn place_of(named: &str) -> Option<PathBuf> {
 }
 
 /// Without a cache, the user has to name the program again.
-pub fn note(named: &str) {
+fn note(named: &str) {
     if let Some(place) = place_of(named)
         && !is_noted(named)
     {

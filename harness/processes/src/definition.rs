@@ -2,8 +2,11 @@
 //! `docs/processes/system-files.md` describes each key.
 
 mod faults;
+pub mod included;
 mod placeholders;
 mod roles;
+pub mod starter;
+pub mod terms;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,14 +14,15 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use shakedown_checkers::{Claim, Level};
 use shakedown_engine::plan::offered;
+#[doc(inline)]
+pub use shakedown_engine::plan::spec::Origin;
 use shakedown_workloads::set::WRITES_KEPT;
 use toml::Spanned;
 
-use crate::included::INCLUDED;
-use crate::plans::Origin;
-use crate::served::{self, Rules};
-use crate::terms::RECOVERS;
+use crate::definition::included::INCLUDED;
+use crate::definition::terms::RECOVERS;
 use crate::workloads::checks::RULES;
+use crate::workloads::served::{self, Rules};
 pub use faults::{Choice, OwnCommand};
 pub use placeholders::{Address, Circumstances, Placeholders};
 pub use roles::{Node, Probe, Restart, Role};
@@ -27,6 +31,10 @@ pub use roles::{Node, Probe, Restart, Role};
 pub type Words = Vec<String>;
 pub type Table = BTreeMap<String, String>;
 
+/// The time for which the disk hangs before the power fails.
+pub const HANG_MS: u64 = 500;
+
+const USUAL_NODES: usize = 3;
 const MOST_NODES: usize = 50;
 const DETECT: &str = "detect_ms";
 
@@ -229,6 +237,10 @@ impl Definition {
     pub(crate) fn modes(&self) -> impl Iterator<Item = (&str, &Mode)> {
         let ordered = self.modes.iter().map(|(name, mode)| (name.span().start, (name.get_ref().as_str(), mode)));
         ordered.collect::<BTreeMap<_, _>>().into_values()
+    }
+
+    pub(crate) fn usual_nodes(&self, mode: &str) -> usize {
+        self.stated_nodes(mode).unwrap_or(USUAL_NODES).clamp(self.least_nodes, self.most_nodes)
     }
 
     pub(crate) fn mode(&self, name: &str) -> Option<&Mode> {

@@ -19,8 +19,8 @@ use shakedown_system::Local;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::session::{Clients, Session, Transport};
-use crate::terms::Terms;
+use crate::definition::terms::Terms;
+use crate::protocol::session::{Clients, Session, Transport};
 pub use recorder::{Recorder, on_own_thread, until};
 
 /// A problem of the nodes or of the machine, in words for the user.

@@ -6,49 +6,55 @@
 //!                             ├─Plan─► driver ──┤
 //!   flags ──────► maelstrom ──┘          │      └─► maelstrom: nodes on standard input and output
 //!                                        ▼
-//!                     session: operations of workloads as JSON bodies
+//!                     protocol: operations of workloads as JSON bodies
 //! ```
+//!
+//! Each module imports only those above it.
+//!
+//! | module | content |
+//! | --- | --- |
+//! | `process_tree` | finds and signals the descendants of a process |
+//! | `protocol` | requests and replies as JSON lines |
+//! | `workloads` | Maelstrom's workloads, and those that only servers have |
+//! | `definition` | system files, also the included ones and those of `shakedown new` |
+//! | `verdict` | withdraws the failures that an overload explains, and the passes that are in doubt |
+//! | `driver` | takes nodes through the phases of a run, and records it |
+//! | `reduce` | replays and reduces plans by repetition |
+//! | `cluster` | servers and client programs in namespaces, and their faults |
+//! | `pairing` | draws, runs and judges the plans of a system file |
+//! | `maelstrom` | the same for Maelstrom's nodes, with their network and services |
+//! | `consent` | decides which programs a stored plan may start |
 //!
 //! The command `shakedown` is the only user of this package. It must call [`serve_if_keeper`] first.
 
-mod bodies;
-#[cfg_attr(not(unix), path = "no_cluster.rs")]
+#[cfg_attr(not(unix), path = "cluster/unsupported.rs")]
 mod cluster;
 mod consent;
 mod definition;
-#[cfg_attr(not(unix), path = "no_dialogue.rs")]
-mod dialogue;
 #[cfg(unix)]
 mod driver;
-mod further_load;
-mod included;
 #[cfg(unix)]
 pub mod maelstrom;
-mod notes;
-mod overload;
-mod own_model;
 mod pairing;
-mod plans;
+#[cfg(unix)]
+mod process_tree;
+mod protocol;
 mod reduce;
-mod repeat;
-mod served;
-mod session;
-mod starter;
-mod terms;
+mod verdict;
 mod workloads;
 
 pub use cluster::{missing_namespaces, serve_if_keeper};
 #[doc(hidden)]
-pub use consent::Programs;
-pub use definition::Definition;
-pub use dialogue::Dialogue;
-pub use included::INCLUDED;
+pub use consent::{Programs, is_real};
+pub use definition::included::INCLUDED;
+pub use definition::starter::{LANGUAGES, starter_files, starter_model, starter_service};
+pub use definition::{Definition, Origin};
 #[doc(hidden)]
-pub use notes::unused_settings;
+pub use pairing::notes::unused_settings;
+pub use pairing::plans::GRACEFUL_STOP;
+pub use protocol::dialogue::Dialogue;
 #[doc(hidden)]
-pub use own_model::own_model;
+pub use protocol::own_model::own_model;
+pub use reduce::repeat::{Repeated, repeat, shrink};
 #[doc(hidden)]
-pub use pairing::{REFUSALS, RESTARTS, is_real};
-pub use plans::{GRACEFUL_STOP, Origin};
-pub use repeat::{Repeated, repeat, shrink};
-pub use starter::{LANGUAGES, starter_files, starter_model, starter_service};
+pub use verdict::{REFUSALS, RESTARTS};

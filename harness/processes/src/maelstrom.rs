@@ -45,9 +45,9 @@ use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::Workload;
 
-use crate::pairing::conclude;
-use crate::repeat::Sampling;
-use crate::session::Clients;
+use crate::protocol::session::Clients;
+use crate::reduce::repeat::Sampling;
+use crate::verdict::conclude;
 use crate::workloads::checks::requests;
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
 pub use options::Options;
@@ -112,12 +112,6 @@ impl Maelstrom {
     pub fn of(plan: &Plan) -> Option<Result<Maelstrom, String>> {
         let options = Options::deserialize(plan.parameters.get(KEY)?);
         Some(options.map_err(|error| format!("parameters.{KEY}: {error}")).and_then(Maelstrom::new))
-    }
-
-    /// Notes that the user has named the program, so that its plans may start it.
-    #[doc(hidden)]
-    pub fn note_consent(&self) {
-        crate::consent::note(&self.program_options());
     }
 
     /// The options of `replay` that name the program and its arguments.

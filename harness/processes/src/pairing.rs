@@ -1,9 +1,14 @@
 //! Pairs a real system with each workload that its client serves.
 
+pub mod notes;
+pub mod plans;
+
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Rule, read_rounds};
 use shakedown_engine::faults::{Group, Kind, Runner};
 use shakedown_engine::plan::spec::RunSpec;
@@ -12,41 +17,23 @@ use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::ending::{FinalState, NO_RECOVERY};
 use shakedown_engine::run::judge::{judge_by, judged_claims};
 use shakedown_engine::run::reproduce::Reproducer;
-use shakedown_engine::run::runner::Execution;
 use shakedown_engine::search::Scenario;
 use shakedown_history::internal::quoted;
-use shakedown_results::record::real::RealRun;
-use shakedown_results::record::traffic::Traffic;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{Constant, Design, ModeInfo, Properties, SystemInfo};
 use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Bank, Check, Counter, Kv, ListAppend, Registers, RwRegister, Set, Workload, interned};
 
+use crate::cluster;
+use crate::definition::terms::{RECOVERS, Recovery, Terms};
 use crate::definition::{Definition, position};
-use crate::further_load::FurtherLoad;
-use crate::overload::{self, Load};
-use crate::repeat::Sampling;
-use crate::served::lost_commits::{Commits, LOST_COMMIT};
-use crate::served::{Lock, Own, Queue};
-use crate::session::{Clients, Served};
-use crate::terms::{RECOVERS, Recovery, Terms};
+use crate::protocol::session::{Clients, Served};
+use crate::reduce::repeat::Sampling;
+use crate::verdict::{Ran, conclude};
+use crate::workloads::further_load::FurtherLoad;
+use crate::workloads::served::lost_commits::{Commits, LOST_COMMIT};
+use crate::workloads::served::{Lock, Own, Queue, Rules, SystemFile};
 use crate::workloads::{MaelstromWorkload, WorkloadKind};
-use crate::{cluster, notes, plans};
-
-/// The figure that counts the exits after which a server's policy has started it again.
-pub const RESTARTS: &str = "real-restarts";
-/// The figure that counts the nodes which have refused their damaged files.
-pub const REFUSALS: &str = "real-refusals";
-
-/// The recording of a real run.
-pub struct Ran {
-    pub execution: Execution,
-    pub facts: RealRun,
-    pub load: Load,
-    pub traffic: Traffic,
-    /// The reason why the run can't count as a pass.
-    pub doubt: Option<String>,
-}
 
 impl Definition {
     /// A pairing for each of the system's workloads, with the modes whose claims that workload can judge.
@@ -68,7 +55,7 @@ impl Definition {
             pair(system, Queue::default()),
             pair(system, Lock),
         ];
-        all.extend(system.rules.iter().map(|_| pair(system, Own::new(system))));
+        all.extend(system.rules.iter().map(|_| pair(system, Own::new(Arc::<Definition>::clone(system)))));
         for kind in WorkloadKind::value_variants() {
             all.push(pair(system, MaelstromWorkload::for_servers(*kind)));
         }
@@ -135,6 +122,24 @@ impl Definition {
 
     fn invalid(&self, problem: String) -> PlanError {
         PlanError::Nonsense { place: self.origin.system.clone(), problem }
+    }
+}
+
+impl SystemFile for Definition {
+    fn rules(&self) -> Option<&Rules> {
+        self.rules.as_ref()
+    }
+
+    fn client(&self, mode: &str) -> (&[String], Json) {
+        let nodes = self.node_names(self.usual_nodes(mode));
+        let nodes = &nodes[self.serving_role().among(nodes.len())];
+        let init =
+            json!({"type": "init", "node_id": nodes[0], "node_ids": nodes, "timeout_ms": self.client.timeout_ms});
+        (&self.client.start, init)
+    }
+
+    fn command(&self, mode: &str, words: &[String]) -> Result<Command, String> {
+        cluster::outside(self, mode, words)
     }
 }
 
@@ -323,34 +328,4 @@ fn judge(spec: &RunSpec, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran)
         ran.doubt = Some(mistake);
     }
     record
-}
-
-/// True if a plan is for real processes. It starts and reads nothing.
-pub fn is_real(plan: &Plan) -> bool {
-    #[cfg(unix)]
-    if plan.parameters.get(crate::maelstrom::KEY).is_some() {
-        return true;
-    }
-    RunSpec::decode(plan).is_ok_and(|spec| spec.origin.is_some())
-}
-
-/// A violation counts unless an overload explains it. A doubt rules out a pass.
-pub fn conclude(plan: Plan, mut record: RunRecord, ran: Ran) -> JudgedRun {
-    let doubt = overload::review(&plan, &mut record, &ran);
-    let Ran { execution, facts, mut traffic, .. } = ran;
-
-    if doubt.is_some() {
-        let verdicts = record.claims.iter_mut().map(|claim| &mut claim.verdict).chain([&mut record.verdict]);
-        verdicts.for_each(|verdict| *verdict = VerdictWord::Unknown.max(*verdict));
-        record.fingerprint.clear();
-        record.undecided = doubt;
-    }
-    facts.record_in(&mut record, &execution.history);
-
-    // The plan is not reduced, so the requests of other operations would crowd the servers' logs out of the diagram.
-    let proof = record.anomalies.first().map_or(&[][..], |anomaly| &anomaly.operations);
-    traffic.messages.retain(|message| message.operation.is_none_or(|operation| proof.contains(&operation)));
-    let mut judged = JudgedRun { plan, record, execution };
-    judged.explain_with(&traffic);
-    judged
 }

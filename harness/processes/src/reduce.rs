@@ -8,6 +8,7 @@
 //! ```
 
 mod cuts;
+pub mod repeat;
 #[cfg(test)]
 mod tests;
 
@@ -19,7 +20,7 @@ use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, RunError};
 use shakedown_results::{RunRecord, ShrunkRecord};
 
-use crate::repeat::{Sampling, reported};
+use crate::reduce::repeat::{Sampling, reported};
 use cuts::Cuts;
 
 const PLANS_PER_ROUND: usize = 5;

@@ -2,10 +2,12 @@
 
 pub mod checks;
 mod commits;
+pub mod further_load;
 mod generator;
 mod ledger;
 mod logs;
 mod operations;
+pub mod served;
 mod sweep;
 
 use std::cell::Cell;
@@ -27,8 +29,8 @@ use shakedown_workloads::{
 use strum::IntoStaticStr;
 use tokio::time::Instant;
 
-use crate::bodies::UNAVAILABLE;
-use crate::session::{Served, Session};
+use crate::protocol::bodies::UNAVAILABLE;
+use crate::protocol::session::{Served, Session};
 pub use generator::{Generator, Shape};
 pub use ledger::Ledger;
 use logs::Offsets;

@@ -24,9 +24,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::host::{Host, Running};
 use super::keeper::protocol::{Order, Program, Reply};
 use super::output::{LONGEST_LINE, Lines, Tail, shortened};
-use crate::bodies;
 use crate::driver::{Recorder, until};
-use crate::session::{Accept, NoReply, Transport};
+use crate::protocol::bodies;
+use crate::protocol::session::{Accept, NoReply, Transport};
 
 /// A program that is silent for this time beyond its own timeout hangs.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -5,14 +5,9 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::stand_ins::installed::find_program;
 
 use crate::definition::Table;
-
-pub fn is_moved_by(kind: &str) -> bool {
-    Kind::named(kind).is_some_and(|kind| kind.group() == Group::Clock)
-}
 
 pub fn library() -> Result<PathBuf, String> {
     let of_program =

@@ -4,7 +4,6 @@
 //! of its orders, and takes all its processes with it.
 
 mod damage;
-pub mod family;
 mod power;
 pub mod protocol;
 mod segments;
@@ -28,6 +27,7 @@ use shakedown_machine::Namespaces;
 use signal_hook::iterator::Signals;
 
 use super::router::MTU;
+use crate::process_tree;
 use protocol::{ARGUMENT, Answer, Order, Program, Site};
 use segments::Segments;
 use syncs::Syncs;
@@ -45,7 +45,7 @@ fn serve() -> io::Result<()> {
     let keeper = Keeper::new(site, replies.try_clone()?);
     protocol::send(&replies, &(0, keeper.as_ref().map(|_| "")))?;
     let mut keeper = keeper.map_err(io::Error::other)?;
-    family::adopt_orphans()?;
+    process_tree::adopt_orphans()?;
 
     enum Input {
         Order(u64, Order),
@@ -205,13 +205,13 @@ impl Keeper {
     fn signal_all(&self, signal: Signal) -> bool {
         match &self.namespaces {
             Some(namespaces) => namespaces.signal_all(signal.as_raw()),
-            None => family::signal_descendants(signal),
+            None => process_tree::signal_descendants(signal),
         }
     }
 
     /// Stops all processes first, so that none reacts to the death of another.
     fn kill_all(&mut self) -> bool {
-        self.segments.iter_mut().for_each(|segments| segments.processes.extend(family::descendants()));
+        self.segments.iter_mut().for_each(|segments| segments.processes.extend(process_tree::descendants()));
         let has_any = self.signal_all(Signal::STOP) && self.signal_all(Signal::KILL);
         self.reap(WaitOptions::empty());
         self.syncs.iter().for_each(Syncs::forget_processes);

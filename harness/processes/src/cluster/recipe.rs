@@ -8,14 +8,14 @@ use std::os::unix::process::CommandExt;
 use std::path::{Component, Path};
 use std::process::Command;
 
-use shakedown_engine::faults::{AnyFault, Kind};
+use shakedown_engine::faults::{AnyFault, Group, Kind, Need};
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::stand_ins::installed::{find_program, is_open_to_all};
 
 use super::clock;
+use super::host::{missing_namespaces, missing_sync_filter};
 use super::keeper::protocol::Program;
-use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words};
-use crate::{included, plans};
+use crate::definition::{self, Address, Circumstances, Definition, Placeholders, Restart, Table, Words, included};
 
 const PROXIES: [&str; 4] = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "GRPC_PROXY"];
 /// The beginnings of the variables that configure the included servers and their tools.
@@ -57,8 +57,8 @@ pub enum Probe {
 
 /// Checks that this machine can run a plan with these kinds of faults.
 pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<(), String> {
-    kinds.iter().find_map(|kind| plans::impossible(*kind)).map_or(Ok(()), Err)?;
-    if kinds.iter().any(|kind| clock::is_moved_by(kind.name())) {
+    kinds.iter().find_map(|kind| impossible(*kind)).map_or(Ok(()), Err)?;
+    if kinds.iter().any(|kind| kind.group() == Group::Clock) {
         clock::library()?;
     }
 
@@ -77,7 +77,7 @@ pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<
 
 /// A command with the client's environment, for a program that runs without a cluster.
 pub fn outside(definition: &Definition, mode: &str, words: &[String]) -> Result<Command, String> {
-    let nodes = &nowhere(&definition.node_names(plans::usual_nodes(definition, mode)));
+    let nodes = &nowhere(&definition.node_names(definition.usual_nodes(mode)));
     let own = definition.serving_role().among(nodes.len()).start;
     let values = Placeholders { definition, mode, nodes, run: &Circumstances::default(), own };
     let Program { words, env, directory, .. } = program(values, words, &definition.client.env, &definition.here)?;
@@ -220,4 +220,15 @@ fn find(values: Placeholders<'_>, names: &str) -> Result<String, String> {
     };
     let path = found.ok_or_else(|| format!("there is no program `{}`{advice}", names.replace('|', "` or `")))??;
     Ok(path.display().to_string())
+}
+
+/// The reason why this machine can't inject a kind of fault.
+pub fn impossible(kind: Kind) -> Option<String> {
+    if kind.needs(Need::SyncFilter) {
+        return missing_sync_filter().map(|error| format!("{kind} needs the seccomp listeners of Linux 5.19: {error}"));
+    }
+    if !kind.needs(Need::Namespaces) {
+        return None;
+    }
+    missing_namespaces().map(|reason| format!("{kind} needs namespaces, but {reason}"))
 }

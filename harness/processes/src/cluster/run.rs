@@ -13,13 +13,13 @@ use shakedown_results::FaultRecord;
 use super::addresses::Hosts;
 use super::evidence::Evidence;
 use super::servers::{Misled, Servers};
-use super::{clock, missing_namespaces, recipe};
+use super::{missing_namespaces, recipe};
 use crate::definition::Definition;
+use crate::definition::terms::Terms;
 use crate::driver::{Driver, Error, Recorder, doubts, on_own_thread};
-use crate::further_load::FurtherLoad;
-use crate::pairing::{REFUSALS, RESTARTS, Ran};
-use crate::session::Clients;
-use crate::terms::Terms;
+use crate::protocol::session::Clients;
+use crate::verdict::{REFUSALS, RESTARTS, Ran};
+use crate::workloads::further_load::FurtherLoad;
 
 /// Runs a valid plan. If that is not possible, the run counts as aborted.
 pub fn execute(
@@ -51,7 +51,7 @@ pub fn execute(
         (ran, misled.unwrap_or_default())
     });
 
-    for fault in ran.execution.faults.iter_mut().filter(|fault| clock::is_moved_by(&fault.kind)) {
+    for fault in ran.execution.faults.iter_mut().filter(|fault| doubts::moves_clock(&fault.kind)) {
         let during = fault.began.unwrap_or(0) + 1..=fault.ended.unwrap_or(u64::MAX);
         if !misled.iter().any(|(node, at)| during.contains(at) && fault.targets.contains(&spec.nodes[*node])) {
             fault.effects.clear();

@@ -25,7 +25,7 @@ use super::recipe::Recipe;
 use super::router::Router;
 use crate::definition::{Definition, Role};
 use crate::driver::{Error, Nodes, Recorder};
-use crate::session::Transport;
+use crate::protocol::session::Transport;
 
 const SYNCS_FAILED: &str = "syncs failed";
 

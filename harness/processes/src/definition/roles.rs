@@ -7,8 +7,8 @@ use serde::Deserialize;
 use shakedown_engine::stand_ins::migrations::{self, Script};
 
 use super::{Definition, List, MOST_NODES, Table, Words, position};
-use crate::included::INCLUDED;
-use crate::plans::Origin;
+use crate::definition::Origin;
+use crate::definition::included::INCLUDED;
 
 /// The keys of `[node]`, `[follower]` or a role.
 #[derive(Clone, Debug, Default, Deserialize)]

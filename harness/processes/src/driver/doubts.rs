@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use shakedown_checkers::{Operation, Outcome, Value};
-use shakedown_engine::faults::Kind;
+use shakedown_engine::faults::{Group, Kind};
 use shakedown_engine::run::runner::Execution;
 use shakedown_results::{FaultRecord, visible};
 
@@ -16,7 +16,7 @@ pub const SET_BACK: &str = "disks set back";
 /// The first reason why a run of servers shows too little.
 pub fn first(execution: &Execution, workload: &str) -> Option<String> {
     let of_operations = match workload {
-        crate::served::OWN => few_of_a_type(execution),
+        crate::workloads::served::OWN => few_of_a_type(execution),
         _ => few_succeeded(execution).or_else(|| ineffective(execution)),
     };
     of_operations.or_else(|| undisturbed(execution)).or_else(|| nothing_to_lose(execution))
@@ -32,7 +32,7 @@ fn few_of_a_type(execution: &Execution) -> Option<String> {
 
     by_type.into_iter().filter(|(_, all)| all.len() >= 10).find_map(|(kind, all)| {
         let ok = all.iter().filter(|operation| operation.outcome() == Outcome::Ok).count();
-        let answered = ok + all.iter().filter(|operation| crate::served::was_refused(operation)).count();
+        let answered = ok + all.iter().filter(|operation| crate::workloads::served::was_refused(operation)).count();
         (ok == 0 || 10 * answered < all.len() && answered < ENOUGH)
             .then(|| format!("only {ok} of {} `{}` succeeded{}", all.len(), visible(kind), last_error(&all)))
     })
@@ -107,9 +107,7 @@ fn undisturbed(execution: &Execution) -> Option<String> {
     let first = execution.faults.first().filter(|_| execution.faults.iter().all(|fault| fault.effects.is_empty()))?;
     let reason = match first.began {
         None => "never began, for example because no node was found to lead",
-        Some(_) if crate::cluster::clock::is_moved_by(&first.kind) => {
-            "was not seen: the server does not read the date through libfaketime"
-        }
+        Some(_) if moves_clock(&first.kind) => "was not seen: the server does not read the date through libfaketime",
         Some(_) => "changed nothing",
     };
     Some(format!("no fault took effect: {} {} {reason}", first.kind, first.description))
@@ -123,4 +121,8 @@ fn nothing_to_lose(execution: &Execution) -> Option<String> {
     losses.all(|loss| !loss.effects.contains_key(SET_BACK)).then(|| {
         format!("the load changed no file in {{dir}} of {first} before its first power loss: keep the data there, or use power-loss:ROLE")
     })
+}
+
+pub fn moves_clock(kind: &str) -> bool {
+    Kind::named(kind).is_some_and(|kind| kind.group() == Group::Clock)
 }

@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Driver, Error, until};
-use crate::terms::{RECOVERS, Recovery, Terms};
+use crate::definition::terms::{RECOVERS, Recovery, Terms};
 
 /// The default time to converge, once messages flow again.
 const CONVERGENCE_MS: u64 = 10_000;

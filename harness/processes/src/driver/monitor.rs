@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::overload::{Demand, Sample, Worker};
+use crate::verdict::overload::{Demand, Sample, Worker};
 
 /// No round number, so that samples do not keep step with the timers of the nodes.
 const INTERVAL: Duration = Duration::from_millis(97);

@@ -24,8 +24,8 @@ use tokio::task::LocalSet;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::monitor::Monitor;
-use crate::overload::Load;
-use crate::pairing::Ran;
+use crate::verdict::Ran;
+use crate::verdict::overload::Load;
 
 pub struct Recorder {
     pub nodes: Vec<String>,

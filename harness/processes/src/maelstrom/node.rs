@@ -18,9 +18,9 @@ use tokio::time::{sleep, timeout};
 use super::first_error::FirstError;
 use super::network::{Network, Peer};
 use super::schema;
-use crate::bodies::check_type;
 use crate::cluster::{Host, LONGEST_LINE, Lines, Order, Program, Running, Tail, shortened};
 use crate::driver::until;
+use crate::protocol::bodies::check_type;
 use crate::workloads::WorkloadKind;
 
 /// The limit for `init`, as in Maelstrom.

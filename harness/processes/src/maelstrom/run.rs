@@ -27,10 +27,10 @@ use super::program::{self, Launch};
 use super::store::NET_FIGURES;
 use super::transport::MessageTransport;
 use crate::cluster::{Host, Program, Site};
+use crate::definition::terms::Terms;
 use crate::driver::{Driver, Error, Nodes, Recorder, on_own_thread, until};
-use crate::pairing::Ran;
-use crate::session::{Clients, Served, Session, Transport};
-use crate::terms::Terms;
+use crate::protocol::session::{Clients, Served, Session, Transport};
+use crate::verdict::Ran;
 use crate::workloads::checks::{never_succeeded, requests};
 use crate::workloads::{MaelstromWorkload, Operation, Request, WorkloadKind};
 

@@ -10,7 +10,7 @@ use shakedown_system::Local;
 use super::network::{Network, Peer};
 use super::node::Node;
 use crate::cluster::shortened;
-use crate::session::{Accept, NoReply, Transport};
+use crate::protocol::session::{Accept, NoReply, Transport};
 use crate::workloads::WorkloadKind;
 
 pub struct MessageTransport {

@@ -67,7 +67,7 @@ impl Pairing for Flaky {
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
         let plan = scenario.plan(&Set, seed, &self.info);
-        let faults = crate::plans::faults(&plan, &[], 1_000, |_, _| Some(Kind::Kill));
+        let faults = crate::pairing::plans::faults(&plan, &[], 1_000, |_, _| Some(Kind::Kill));
         Ok(plan.with_faults(&faults).sealed())
     }
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value as Json;
 
 use super::commits::LogOffsets;
-use crate::bodies::field;
+use crate::protocol::bodies::field;
 
 /// The pairs of an offset and a message, for each log that has any.
 pub type Polled = BTreeMap<u32, Vec<[i64; 2]>>;

@@ -13,7 +13,7 @@ use shakedown_workloads::{Invocation, Kv, ListAppend, Outcome, Workload as _};
 use super::commits::LogOffsets;
 use super::logs::{Offsets, Polled, committed, polled};
 use super::{Target, WorkloadKind};
-use crate::bodies::{self, Body, NO_SUCH_KEY, field, value};
+use crate::protocol::bodies::{self, Body, NO_SUCH_KEY, field, value};
 
 /// An operation in a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]

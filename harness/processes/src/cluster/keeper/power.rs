@@ -15,7 +15,8 @@ use std::time::{Duration, Instant, SystemTime};
 use rustix::process::Signal;
 
 use super::protocol::PowerCut;
-use super::{Keeper, empty, family};
+use super::{Keeper, empty};
+use crate::process_tree;
 
 /// A thread stops only after its present sync.
 const STOP_LIMIT: Duration = Duration::from_secs(10);
@@ -59,7 +60,7 @@ impl Keeper {
         let began = Instant::now();
         for attempt in 1_u32.. {
             self.signal_all(Signal::STOP);
-            if family::stand_still() {
+            if process_tree::stand_still() {
                 break;
             }
             if began.elapsed() > STOP_LIMIT {

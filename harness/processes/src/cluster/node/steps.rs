@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep};
 
 use super::Node;
 use crate::cluster::keeper::protocol::{Damage, Order, PowerCut};
+use crate::definition::HANG_MS;
 use crate::driver::doubts::SET_BACK;
-use crate::plans::HANG_MS;
 
 const UNDO_INTERVAL: Duration = Duration::from_millis(300);
 

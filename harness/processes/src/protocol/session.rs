@@ -17,7 +17,7 @@ use shakedown_system::Local;
 use shakedown_workloads::{Invoke, Outcome, Workload};
 use tokio::time::Instant;
 
-use crate::bodies::{self, Body};
+use crate::protocol::bodies::{self, Body};
 
 /// Carries the requests of clients to the nodes.
 pub trait Transport {

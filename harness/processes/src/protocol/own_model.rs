@@ -18,8 +18,8 @@ use shakedown_checkers::model::{External, Oracle, Traits};
 use shakedown_checkers::{History, Operation, Outcome, Value};
 use shakedown_results::visible;
 
-use crate::Dialogue;
-use crate::bodies::value;
+use crate::protocol::bodies::value;
+use crate::protocol::dialogue::Dialogue;
 
 /// The time for an answer, and for the first one, before which the program may be compiled.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -10,7 +10,7 @@ use shakedown_engine::plan::Plan;
 use shakedown_engine::run::runner::Execution;
 use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
 
-use crate::pairing::Ran;
+use crate::verdict::Ran;
 use load::Overload;
 pub use load::{Demand, Load, Sample, Worker};
 use shortfall::Throughput;
@@ -99,9 +99,9 @@ impl Deadline {
         match (claim, anomaly) {
             (_, "missing-echo" | "unavailable") => Some(Deadline::Request),
             (_, "garbage-read" | "aborted-read" | "future-read" | "unexpected-element" | "duplicated-element") => None,
-            (_, crate::served::lost_commits::LOST_COMMIT) => None,
+            (_, crate::workloads::served::lost_commits::LOST_COMMIT) => None,
             ("eventual" | "writes-kept" | "delivery" | "counting" | "recovers", _) => Some(Deadline::Ending),
-            (_, "no-recovery" | "divergence" | "lost-message" | crate::served::WRONG_FINAL_STATE) => {
+            (_, "no-recovery" | "divergence" | "lost-message" | crate::workloads::served::WRONG_FINAL_STATE) => {
                 Some(Deadline::Ending)
             }
             _ => None,

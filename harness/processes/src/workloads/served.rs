@@ -13,6 +13,7 @@ use shakedown_workloads::bank::{NO_OVERDRAFT, TOTALS_CONSTANT};
 
 pub use lock::Lock;
 pub use own::{OWN, Own, was_refused};
+pub use program::SystemFile;
 pub use queue::Queue;
 pub use rules::{Rules, WRONG_FINAL_STATE};
 

@@ -1,19 +1,32 @@
 //! A process of the client program that draws operations and judges histories. It runs without a cluster.
 
+use std::process::Command;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use shakedown_results::visible;
 
-use crate::definition::Definition;
-use crate::{Dialogue, bodies, cluster};
+use super::Rules;
+use crate::protocol::bodies;
+use crate::protocol::dialogue::Dialogue;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
+/// The parts of a system file that its own workload needs.
+pub trait SystemFile: Send + Sync {
+    fn rules(&self) -> Option<&Rules>;
+
+    /// The command line of the client program, and its first request.
+    fn client(&self, mode: &str) -> (&[String], Json);
+
+    /// Fills in the placeholders of a command that runs outside the cluster.
+    fn command(&self, mode: &str, words: &[String]) -> Result<Command, String>;
+}
+
 pub struct Program {
-    pub definition: Arc<Definition>,
+    pub file: Arc<dyn SystemFile>,
     mode: String,
     /// `None` until the first question.
     dialogue: Mutex<Option<Dialogue>>,
@@ -22,13 +35,13 @@ pub struct Program {
 }
 
 impl Program {
-    pub fn new(definition: &Arc<Definition>, mode: &str, mistake: Arc<OnceLock<String>>) -> Program {
-        Program { definition: Arc::clone(definition), mode: mode.to_owned(), dialogue: Mutex::default(), mistake }
+    pub fn new(file: Arc<dyn SystemFile>, mode: &str, mistake: Arc<OnceLock<String>>) -> Program {
+        Program { file, mode: mode.to_owned(), dialogue: Mutex::default(), mistake }
     }
 
     /// Starts any command of the system file.
     pub fn start(&self, words: &[String]) -> Result<Dialogue, String> {
-        let mut command = cluster::outside(&self.definition, &self.mode, words)?;
+        let mut command = self.file.command(&self.mode, words)?;
         Dialogue::with(&mut command).map_err(|error| format!("`{}` did not start: {error}", words[0]))
     }
 
@@ -50,13 +63,8 @@ impl Program {
     }
 
     fn greet(&self) -> Result<Dialogue, String> {
-        let definition = &*self.definition;
-        let nodes = definition.node_names(crate::plans::usual_nodes(definition, &self.mode));
-        let nodes = &nodes[definition.serving_role().among(nodes.len())];
-        let init =
-            json!({"type": "init", "node_id": nodes[0], "node_ids": nodes, "timeout_ms": definition.client.timeout_ms});
-
-        let mut dialogue = self.start(&definition.client.start)?;
+        let (words, init) = self.file.client(&self.mode);
+        let mut dialogue = self.start(words)?;
         let greeted = exchange::<Json>(&mut dialogue, &[init]);
         greeted.map_err(|mistake| format!("{mistake}. To draw and to judge, it must start without a server"))?;
         Ok(dialogue)

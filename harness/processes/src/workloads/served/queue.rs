@@ -15,8 +15,8 @@ use shakedown_workloads::set::WRITES_KEPT;
 use shakedown_workloads::{Check, Invocation, Outcome, Workload, unique, unique_for_probe};
 use tokio::time::{Instant, sleep};
 
-use crate::bodies;
-use crate::session::{Served, Session};
+use crate::protocol::bodies;
+use crate::protocol::session::{Served, Session};
 
 pub const EXACTLY_ONCE: Rule =
     Rule { name: "exactly-once", summary: "every enqueued element is dequeued exactly once" };

@@ -10,7 +10,7 @@ use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, ExitStatus};
 use std::time::{Duration, Instant};
 
-use crate::cluster::kill_descendants;
+use crate::process_tree::kill_descendants;
 
 /// The bytes that are sent before the answers are read. They fit into the socket, so that neither side can block the other.
 const BATCH: usize = if cfg!(target_os = "linux") { 64 << 10 } else { 4 << 10 };

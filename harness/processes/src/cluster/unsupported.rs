@@ -6,10 +6,10 @@ use shakedown_engine::faults::Kind;
 use shakedown_engine::plan::spec::RunSpec;
 
 use crate::definition::Definition;
-use crate::further_load::FurtherLoad;
-use crate::pairing::Ran;
-use crate::session::Clients;
-use crate::terms::Terms;
+use crate::definition::terms::Terms;
+use crate::protocol::session::Clients;
+use crate::verdict::Ran;
+use crate::workloads::further_load::FurtherLoad;
 
 const REFUSAL: &str = "runs of real processes need Linux or macOS";
 
@@ -21,8 +21,8 @@ pub fn missing_namespaces() -> Option<&'static str> {
     Some(REFUSAL)
 }
 
-pub fn missing_sync_filter() -> Option<&'static str> {
-    Some(REFUSAL)
+pub fn impossible(_: Kind) -> Option<String> {
+    Some(REFUSAL.to_owned())
 }
 
 pub fn outside(_: &Definition, _: &str, _: &[String]) -> Result<std::process::Command, String> {

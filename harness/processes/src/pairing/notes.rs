@@ -7,7 +7,7 @@ use shakedown_engine::search::Scenario;
 use shakedown_results::plural;
 
 use crate::definition::Definition;
-use crate::plans;
+use crate::pairing::plans;
 
 /// The conflicts between a system file and the options of a campaign.
 pub fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> {

@@ -10,21 +10,21 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The name and the file of each included system.
 pub const INCLUDED: [(&str, &str); 4] = [
-    ("postgres", include_str!("../systems/postgres.toml")),
-    ("etcd", include_str!("../systems/etcd.toml")),
-    ("valkey", include_str!("../systems/valkey.toml")),
-    ("mariadb", include_str!("../systems/mariadb.toml")),
+    ("postgres", include_str!("../../systems/postgres.toml")),
+    ("etcd", include_str!("../../systems/etcd.toml")),
+    ("valkey", include_str!("../../systems/valkey.toml")),
+    ("mariadb", include_str!("../../systems/mariadb.toml")),
 ];
 
 /// The package `harness/clients`. The folder has links, because cargo publishes no package inside another one.
 const SOURCES: [(&str, &str); 7] = [
-    ("Cargo.toml", include_str!("../client-sources/manifest.toml")),
-    ("Cargo.lock", include_str!("../client-sources/lock.toml")),
-    ("src/lib.rs", include_str!("../client-sources/src/lib.rs")),
-    ("src/bin/etcd.rs", include_str!("../client-sources/src/bin/etcd.rs")),
-    ("src/bin/mariadb.rs", include_str!("../client-sources/src/bin/mariadb.rs")),
-    ("src/bin/postgres.rs", include_str!("../client-sources/src/bin/postgres.rs")),
-    ("src/bin/valkey.rs", include_str!("../client-sources/src/bin/valkey.rs")),
+    ("Cargo.toml", include_str!("../../client-sources/manifest.toml")),
+    ("Cargo.lock", include_str!("../../client-sources/lock.toml")),
+    ("src/lib.rs", include_str!("../../client-sources/src/lib.rs")),
+    ("src/bin/etcd.rs", include_str!("../../client-sources/src/bin/etcd.rs")),
+    ("src/bin/mariadb.rs", include_str!("../../client-sources/src/bin/mariadb.rs")),
+    ("src/bin/postgres.rs", include_str!("../../client-sources/src/bin/postgres.rs")),
+    ("src/bin/valkey.rs", include_str!("../../client-sources/src/bin/valkey.rs")),
 ];
 
 fn system_of_client(program: &str) -> Option<&str> {

@@ -14,8 +14,7 @@ use shakedown_workloads::{Check, interned};
 
 use super::own::Own;
 use super::program::Program;
-use crate::definition::Words;
-use crate::own_model;
+use crate::protocol::own_model::own_model;
 
 pub const WRONG_FINAL_STATE: &str = "wrong-final-state";
 const BROKEN_RULE: &str = "broken-rule";
@@ -27,7 +26,7 @@ pub struct Rules {
     always: Vec<String>,
     finally: Vec<String>,
     sometimes: Vec<String>,
-    model: Option<Words>,
+    model: Option<Vec<String>>,
 }
 
 fn named<'a>(names: &'a [String], summary: &'static str) -> impl Iterator<Item = Rule> + 'a {

@@ -13,11 +13,10 @@ use shakedown_workloads::{
     Check, FinalRead, Invocation, Outcome, Reader, Workload, interned, unique, unique_for_probe,
 };
 
-use super::program::Program;
+use super::program::{Program, SystemFile};
 use super::rules::{self, Rules};
-use crate::bodies;
-use crate::definition::Definition;
-use crate::session::{Served, Session};
+use crate::protocol::bodies;
+use crate::protocol::session::{Served, Session};
 
 pub const OWN: &str = "own";
 
@@ -74,12 +73,12 @@ pub fn was_refused(operation: &Operation<'_>) -> bool {
 }
 
 impl Own {
-    pub fn new(definition: &Arc<Definition>) -> Own {
-        Own { program: Arc::new(Program::new(definition, "", Arc::default())), round: Arc::default() }
+    pub fn new(file: Arc<dyn SystemFile>) -> Own {
+        Own { program: Arc::new(Program::new(file, "", Arc::default())), round: Arc::default() }
     }
 
     pub(super) fn rules_of_file(&self) -> &Rules {
-        self.program.definition.rules.as_ref().expect("only a file with rules has this workload")
+        self.program.file.rules().expect("only a file with rules has this workload")
     }
 
     pub(super) fn round(&self) -> MutexGuard<'_, Round> {
@@ -188,7 +187,7 @@ impl Served for Own {
     }
 
     fn in_mode(&self, mode: &str) -> Own {
-        let program = Program::new(&self.program.definition, mode, Arc::clone(&self.program.mistake));
+        let program = Program::new(Arc::clone(&self.program.file), mode, Arc::clone(&self.program.mistake));
         Own { program: Arc::new(program), round: Arc::default() }
     }
 

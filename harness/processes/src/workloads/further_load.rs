@@ -8,7 +8,7 @@ use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::plan::{Plan, Step};
 use shakedown_engine::run::clients::{self, InvokedStep};
 
-use crate::session::Clients;
+use crate::protocol::session::Clients;
 
 #[derive(Clone)]
 pub struct FurtherLoad {

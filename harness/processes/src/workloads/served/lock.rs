@@ -16,8 +16,8 @@ use shakedown_engine::simulation::host::host_context::now;
 use shakedown_workloads::{Check, Invocation, Outcome, Workload, unique, unique_for_probe};
 use tokio::time::sleep;
 
-use crate::bodies;
-use crate::session::{Served, Session};
+use crate::protocol::bodies;
+use crate::protocol::session::{Served, Session};
 
 pub const EXCLUSIVE: Rule =
     Rule { name: "exclusive", summary: "no two clients work under the lock at once, however long one is paused" };

@@ -5,24 +5,18 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Group, Kind, Need, largest_minority};
-#[doc(inline)]
-pub use shakedown_engine::plan::spec::Origin;
 use shakedown_engine::plan::spec::{FaultSpec, Waits};
 use shakedown_engine::plan::{ClientPlan, Moment, Plan, Simulation};
 use shakedown_engine::search::Scenario;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_system::ModeInfo;
 
-use crate::cluster::{missing_namespaces, missing_sync_filter};
-use crate::definition::{Choice, Definition};
+use crate::cluster::impossible;
+use crate::definition::{Choice, Definition, HANG_MS};
 
 /// The name of the fault that sends SIGTERM, and kills only at its end.
 pub const GRACEFUL_STOP: &str = Kind::GracefulStop.name();
 
-/// The time for which the disk hangs before the power fails.
-pub const HANG_MS: u64 = 500;
-
-const USUAL_NODES: usize = 3;
 const USUAL_FAULT_MS: u64 = 2_000;
 /// The duration of a fault that overlaps one without a duration.
 const AROUND_INSTANT_MS: u64 = 1_000;
@@ -47,23 +41,8 @@ const USUAL: [Kind; 14] = [
     Kind::Duplicate,
 ];
 
-/// The reason why this machine can't inject a kind of fault.
-pub fn impossible(kind: Kind) -> Option<String> {
-    if kind.needs(Need::SyncFilter) {
-        return missing_sync_filter().map(|error| format!("{kind} needs the seccomp listeners of Linux 5.19: {error}"));
-    }
-    if !kind.needs(Need::Namespaces) {
-        return None;
-    }
-    missing_namespaces().map(|reason| format!("{kind} needs namespaces, but {reason}"))
-}
-
 pub fn nodes(definition: &Definition, scenario: &Scenario) -> usize {
-    scenario.nodes.map_or(usual_nodes(definition, &scenario.mode), |nodes| nodes as usize)
-}
-
-pub fn usual_nodes(definition: &Definition, mode: &str) -> usize {
-    definition.stated_nodes(mode).unwrap_or(USUAL_NODES).clamp(definition.least_nodes, definition.most_nodes)
+    scenario.nodes.map_or(definition.usual_nodes(&scenario.mode), |nodes| nodes as usize)
 }
 
 /// The planned duration of the load. It has room for one whole fault of the stated duration.

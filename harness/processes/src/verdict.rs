@@ -1,0 +1,49 @@
+//! The verdict on a real run. Unlike a simulated one, it also depends on the machine, and on how much the run has tested.
+
+pub mod overload;
+
+use shakedown_engine::plan::Plan;
+use shakedown_engine::run::catalogue::JudgedRun;
+use shakedown_engine::run::runner::Execution;
+use shakedown_results::record::real::RealRun;
+use shakedown_results::record::traffic::Traffic;
+use shakedown_results::{RunRecord, VerdictWord};
+
+use self::overload::Load;
+
+/// The figure that counts the exits after which a server's policy has started it again.
+pub const RESTARTS: &str = "real-restarts";
+
+/// The figure that counts the nodes which have refused their damaged files.
+pub const REFUSALS: &str = "real-refusals";
+
+/// The recording of a real run.
+pub struct Ran {
+    pub execution: Execution,
+    pub facts: RealRun,
+    pub load: Load,
+    pub traffic: Traffic,
+    /// The reason why the run can't count as a pass.
+    pub doubt: Option<String>,
+}
+
+/// A violation counts unless an overload explains it. A doubt rules out a pass.
+pub fn conclude(plan: Plan, mut record: RunRecord, ran: Ran) -> JudgedRun {
+    let doubt = overload::review(&plan, &mut record, &ran);
+    let Ran { execution, facts, mut traffic, .. } = ran;
+
+    if doubt.is_some() {
+        let verdicts = record.claims.iter_mut().map(|claim| &mut claim.verdict).chain([&mut record.verdict]);
+        verdicts.for_each(|verdict| *verdict = VerdictWord::Unknown.max(*verdict));
+        record.fingerprint.clear();
+        record.undecided = doubt;
+    }
+    facts.record_in(&mut record, &execution.history);
+
+    // The plan is not reduced, so the requests of other operations would crowd the servers' logs out of the diagram.
+    let proof = record.anomalies.first().map_or(&[][..], |anomaly| &anomaly.operations);
+    traffic.messages.retain(|message| message.operation.is_none_or(|operation| proof.contains(&operation)));
+    let mut judged = JudgedRun { plan, record, execution };
+    judged.explain_with(&traffic);
+    judged
+}
