@@ -26,7 +26,7 @@ pub use shakedown_workloads::Look;
 #[cfg(feature = "systems")]
 pub use shakedown_built_in::explore;
 #[cfg(feature = "command-line")]
-pub use shakedown_cli::{self as cli, compare, turning};
+pub use shakedown_cli::{self as cli, compat::compare, compat::turning};
 pub use shakedown_engine::{
     campaign, capture, chance, clients, determinism, experiments, explain, judge, nemesis, runner, shrink, untyped,
 };

@@ -1,91 +1,26 @@
-//! The command line: arguments, output and exit statuses. Each subcommand has a module.
+//! Parses the command line, and calls its subcommand.
 
-mod against;
-mod check;
-mod ci;
-mod compare;
-mod doctor;
-mod durations;
-mod ending;
-mod explore;
 mod guide;
-mod hunt;
-mod init;
-mod interrupts;
-mod keep;
-mod kept;
-mod latest;
-mod learn;
-mod limits;
-mod list;
-#[cfg(unix)]
-mod maelstrom;
-mod merge;
-mod new;
-mod open;
-mod output;
-mod progress;
-mod real;
 #[cfg(test)]
 mod reference;
-mod regions;
-mod replay;
-mod report;
-mod run;
-mod seeds;
-mod selection;
-mod shrink;
-mod suite;
 
-use std::fmt;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
-use shakedown_history::internal::quoted;
-use shakedown_results::VerdictWord;
 
-use self::list::unknown;
-use self::output::{print, print_command, print_line, warn};
-
-/// The exit status of the process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    /// All claims held.
-    Held = 0,
-    /// An anomaly breaks a claim.
-    Broken = 1,
-    /// The usage is wrong, or a file cannot be read or written.
-    Bad = 2,
-    /// A budget ran out before a verdict was reached.
-    Undecided = 3,
-    /// A replayed run differs from the recorded one.
-    Differs = 4,
-}
-
-impl Status {
-    fn of(verdict: VerdictWord) -> Status {
-        match verdict {
-            VerdictWord::Valid => Status::Held,
-            VerdictWord::Invalid => Status::Broken,
-            VerdictWord::Unknown => Status::Undecided,
-        }
-    }
-}
-
-/// An error message for the user.
-#[derive(Debug)]
-pub struct CliError(String);
-
-impl<E: fmt::Display> From<E> for CliError {
-    fn from(error: E) -> CliError {
-        CliError(error.to_string())
-    }
-}
+#[cfg(unix)]
+use crate::campaign::maelstrom;
+use crate::campaign::{doctor, explore, hunt, merge, run};
+use crate::failure::{keep, open, replay, report, shrink};
+use crate::options::list;
+use crate::output::{self, CliError, Status, print};
+use crate::setup::{ci, init, new};
+use crate::{check, compare, learn};
 
 /// Tests distributed systems under faults, and decides which guarantees held
 #[derive(Parser)]
 #[command(name = "shakedown", version, max_term_width = 100)]
-struct Arguments {
+pub(crate) struct Arguments {
     #[command(subcommand)]
     command: Command,
     /// Output format: text, or one JSON object per line
@@ -181,7 +116,7 @@ pub fn main() -> ExitCode {
         Command::Keep(arguments) => keep::keep(&arguments, json),
         Command::Report(arguments) => report::report(&arguments),
         Command::Merge(arguments) => merge::merge(&arguments, json),
-        Command::Ci(arguments) => ci::ci(&arguments),
+        Command::Ci(arguments) => ci::ci(&arguments, Arguments::command()),
         Command::Hunt(arguments) => hunt::hunt(&arguments, json),
         Command::Explore(arguments) => explore::explore(&arguments, json),
         Command::Learn(arguments) => learn::learn(&arguments),
@@ -216,17 +151,6 @@ fn manual() -> Result<Status, CliError> {
     }
     print(String::from_utf8_lossy(&text).trim_end());
     Ok(Status::Held)
-}
-
-/// The command that calls this program, for users to copy: the alias of `.cargo/config.toml` if cargo started it.
-fn program() -> &'static str {
-    if std::env::var_os("CARGO_MANIFEST_DIR").is_some() { "cargo shakedown" } else { "shakedown" }
-}
-
-/// The current command line, for users to copy.
-fn command() -> String {
-    let typed = std::env::args_os().skip(1).map(|argument| quoted(&argument.to_string_lossy()));
-    format!("{} {}", program(), typed.collect::<Vec<_>>().join(" "))
 }
 
 #[cfg(test)]

@@ -1,14 +1,30 @@
 //! The command line of Shakedown: its arguments and its output. The package `shakedown` has the binary, which calls
 //! [`main`].
+//!
+//! Each module imports only those above it.
+//!
+//! | module | content |
+//! | --- | --- |
+//! | `output` | printing, progress, errors and exit statuses |
+//! | `options` | the shared options, which select systems, faults and seeds; `list` |
+//! | `failure` | `open`, `replay`, `shrink`, `keep` and `report` |
+//! | `campaign` | `run`, `merge`, `maelstrom`, `hunt`, `explore` and `doctor` |
+//! | `check`, `compare`, `learn` | one subcommand each |
+//! | `setup` | `init`, `new` and `ci` |
+//! | `commands` | the list of subcommands, and [`main`] |
+//! | `compat` | the paths of earlier releases |
 
+mod campaign;
+mod check;
 mod commands;
+mod compare;
 #[doc(hidden)]
-pub mod turning;
+pub mod compat;
+mod failure;
+mod learn;
+mod options;
+mod output;
+mod setup;
 
-/// The part of `shakedown-compare` that release 0.2.0 offered.
-#[doc(hidden)]
-pub mod compare {
-    pub use shakedown_compare::{Measured, SamePlans};
-}
-
-pub use commands::{CliError, Status, main};
+pub use commands::main;
+pub use output::{CliError, Status};

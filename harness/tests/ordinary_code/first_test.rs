@@ -1,1 +1,1 @@
-../../cli/src/commands/init/first_test.rs
+../../cli/src/setup/init/first_test.rs

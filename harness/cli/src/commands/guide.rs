@@ -1,10 +1,8 @@
-//! The texts that show a new user the way: the first help, and the steps after a pass.
+//! The first help: examples, and the subcommands by task.
 
 use clap::Command;
 
-use super::program;
-
-const A_FAILURE: &str = "run --defect read-without-quorum";
+use crate::campaign::ending::A_FAILURE;
 
 const EXAMPLES: [(&str, &str); 3] = [
     (A_FAILURE, "find a planted bug in Raft"),
@@ -22,7 +20,7 @@ const TASKS: [(&str, &[&str]); 6] = [
 ];
 
 /// Replaces the help of the whole program, because clap lists subcommands under a single heading.
-pub(super) fn with_grouped_help(program: Command) -> Command {
+pub(crate) fn with_grouped_help(program: Command) -> Command {
     let heading = program.get_styles().get_header();
     let literal = program.get_styles().get_literal();
 
@@ -44,16 +42,6 @@ pub(super) fn with_grouped_help(program: Command) -> Command {
         "\n{heading}Options:{heading:#}\n{{options}}\n\n`shakedown help COMMAND` lists the options of a command."
     );
     program.help_template(help)
-}
-
-pub(super) fn next_steps() -> String {
-    let program = program();
-    format!(
-        "
-Next    see a failure   {program} {A_FAILURE}
-        compare modes   {program} compare raft-kv
-        test your own   {program} init (Rust), or {program} new"
-    )
 }
 
 #[cfg(test)]

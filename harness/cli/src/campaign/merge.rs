@@ -1,0 +1,126 @@
+//! `shakedown merge`: combines the shards of a campaign.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use clap::Args;
+use shakedown_engine::campaign::{self, KEPT_PER_CAUSE, cause};
+use shakedown_results::page::index::Again;
+use shakedown_results::store::directory;
+use shakedown_results::store::journal::{Journal, Lock, write_whole};
+use shakedown_results::{RunRecord, Tally, VerdictWord};
+
+use super::against::EarlierCampaign;
+use super::ending::Ending;
+use super::run::take_over;
+use crate::failure::kept;
+use crate::failure::stored::found;
+use crate::output::{CliError, Status, command, warn_if_unlinked};
+
+#[derive(Args)]
+pub(crate) struct MergeArguments {
+    /// The directories of the shards
+    #[arg(required = true, value_name = "DIR")]
+    parts: Vec<PathBuf>,
+    /// Directory for the merged campaign
+    #[arg(long, default_value = "results/runs", value_name = "DIR")]
+    out: PathBuf,
+    /// Report the changes since an earlier campaign: its directory, or a summary.json
+    #[arg(long, value_name = "PATH")]
+    against: Option<PathBuf>,
+    /// States that at least one run of any shard must have reached, comma-separated. If one was never reached, the exit
+    /// status is 3
+    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    require_reach: Vec<String>,
+    /// Print a table of all modes
+    #[arg(long, short)]
+    verbose: bool,
+}
+
+pub(crate) fn merge(arguments: &MergeArguments, json: bool) -> Result<Status, CliError> {
+    let begun = Instant::now();
+    let against = arguments.against.as_deref().map(EarlierCampaign::read).transpose()?.flatten();
+    let parts = arguments.parts.iter().map(|folder| read_part(folder)).collect::<Result<Vec<_>, _>>()?;
+    let (campaign, runs) = Journal::merge(&parts)?;
+
+    let _root = directory::prepare(&arguments.out)?;
+    let lock = Lock::take(&arguments.out)?;
+    let is_out = |part: &Journal| part.folder.canonicalize().ok() == arguments.out.canonicalize().ok();
+    let is_repeated = Journal::campaign_of(&arguments.out).is_some_and(|there| there == campaign);
+    take_over(&lock, is_repeated || parts.iter().any(is_out))?;
+    let smaller = copy_runs(&parts, &runs, &arguments.out)?;
+
+    let mut kept = Vec::new();
+    for part in &parts {
+        kept.extend(kept::copy_results(part, &arguments.out)?);
+    }
+    let mut seen = BTreeSet::new();
+    kept.retain(|result| seen.insert(result.line()));
+
+    write_whole(&arguments.out, &campaign, &runs)?;
+    kept::store(&kept, &campaign, &arguments.out)?;
+    let planned = (campaign.seeds[1] - campaign.seeds[0]) as usize * campaign.subjects.len();
+    let runs = Tally::from_iter(found(runs, &campaign, &arguments.out)).with_kept(kept);
+    let ending = Ending {
+        runs: &runs,
+        smaller: &smaller,
+        planned: if campaign.open_ended { runs.totals().runs } else { planned },
+        interrupted: false,
+        took: begun.elapsed(),
+        out: Some(&arguments.out),
+        again: Again { command: command(), options: " …".to_owned() },
+        marks: &arguments.require_reach,
+        against: against.as_ref(),
+        verbose: arguments.verbose,
+        findings: &BTreeMap::new(),
+        exclusions: None,
+        advice: None,
+    };
+    ending.report(json)
+}
+
+fn read_part(folder: &Path) -> Result<Journal, CliError> {
+    let name = folder.display();
+    if Lock::is_taken(folder) {
+        return Err(CliError(format!("a campaign is still writing to {name}: merge it once it has ended")));
+    }
+    let journal = Journal::read(folder)?;
+    journal.ok_or_else(|| CliError(format!("{name}: there is no runs.jsonl: expected a directory of `shakedown run`")))
+}
+
+/// Copies the directories that a single machine would have kept, and a reduction of each cause if a part has one. Returns
+/// the shrunk runs.
+fn copy_runs(parts: &[Journal], runs: &[RunRecord], out: &Path) -> Result<Vec<RunRecord>, CliError> {
+    let copy = |kept: &RunRecord, name: &str| {
+        directory::copy_as(Path::new(kept.directory.as_deref().unwrap_or_default()), out, name)
+    };
+    let mut causes: BTreeMap<String, usize> = BTreeMap::new();
+    let mut reduced_causes = BTreeSet::new();
+    let mut smaller = Vec::new();
+    for run in runs {
+        let of_cause = causes.entry(cause(run)).or_default();
+        *of_cause += usize::from(run.verdict != VerdictWord::Valid);
+        let is_surplus = run.verdict != VerdictWord::Valid && *of_cause > KEPT_PER_CAUSE;
+        if is_surplus && reduced_causes.contains(&cause(run)) {
+            continue;
+        }
+        let is_same = |kept: &RunRecord| kept.events_hash == run.events_hash;
+        let Some(kept) = parts.iter().find_map(|part| directory::find(&part.folder, &run.run, is_same)) else {
+            continue;
+        };
+        match directory::reduction_of(&kept) {
+            Some(reduced) => {
+                let (original, here) =
+                    (copy(&kept, &run.run)?, copy(&reduced, &shakedown_results::record::reduced_name(&run.run))?);
+                warn_if_unlinked(directory::link_reduction(&original, &here));
+                let (directory, replay) = (Some(here.display().to_string()), campaign::replay(&here));
+                smaller.push(RunRecord { directory, replay, ..reduced });
+                reduced_causes.insert(cause(run));
+            }
+            None if is_surplus => {}
+            None => _ = copy(&kept, &run.run)?,
+        }
+    }
+    Ok(smaller)
+}

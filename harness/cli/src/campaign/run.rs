@@ -1,0 +1,510 @@
+//! `shakedown run`: runs a campaign, judges it, and shrinks the failures.
+
+mod arguments;
+mod destination;
+mod reporter;
+
+use std::collections::{BTreeMap, HashSet};
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use shakedown_built_in::explore::explorers;
+use shakedown_checkers::parallel;
+use shakedown_checkers::sorting::SharedSort;
+use shakedown_engine::campaign::{self, Campaign, Job, cause};
+use shakedown_engine::failure::kept::{Accepting, KeptFile};
+use shakedown_engine::failure::shrink::shrink_and_report;
+use shakedown_engine::plan::Network;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::Effort;
+use shakedown_engine::search::Scenario;
+use shakedown_processes::Programs;
+use shakedown_results::page::index::Again;
+use shakedown_results::store::directory;
+use shakedown_results::store::directory::WriteError;
+use shakedown_results::store::journal::{CAMPAIGN_SCHEMA, CampaignRecord, Subject, write_whole};
+use shakedown_results::{RunRecord, Tally, VerdictWord, plural};
+use shakedown_workloads::OpenLoad;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+
+use crate::failure::stored::stored_reduction;
+use crate::failure::turning::quick_turning_point;
+
+use super::against::EarlierCampaign;
+use super::ending::{Ending, link_to_index, next_steps};
+use crate::failure::kept::{self, Regressions};
+use crate::failure::latest;
+use crate::options::durations::wall_time;
+use crate::options::list::excluded_faults;
+use crate::options::selection::{ScenarioArguments, Selected, wanted};
+use crate::options::{real, suite};
+use crate::output::interrupts::on_interrupt;
+use crate::output::progress::{Activity, Progress};
+use crate::output::{CliError, Status, command, print, program, warn, warn_if_unlinked};
+pub(crate) use arguments::{Keep, RunArguments};
+use destination::Destination;
+pub(crate) use destination::take_over;
+use reporter::Reporter;
+
+/// Set by Ctrl-C, SIGTERM and the end of a terminal session.
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+/// True once all runs have ended and only the summary is left.
+static RUNS_ENDED: AtomicBool = AtomicBool::new(false);
+/// The first failure of each cause, printed if the campaign is interrupted before its summary.
+static FOUND: Mutex<Vec<String>> = Mutex::new(Vec::new());
+/// After an interrupt, running simulations have this time to finish.
+const GRACE_PERIOD: Duration = Duration::from_millis(800);
+/// An interrupted campaign ends with this exit status, whatever its runs found.
+const STATUS_OF_INTERRUPT: i32 = 130;
+
+pub(crate) fn run(arguments: &RunArguments, json: bool) -> Result<Status, CliError> {
+    let (status, is_interrupted) = run_campaign(arguments, json)?;
+    if is_interrupted {
+        std::process::exit(STATUS_OF_INTERRUPT);
+    }
+    Ok(status)
+}
+
+/// Returns the status, and true if the campaign was interrupted before it had run and reduced everything.
+fn run_campaign(arguments: &RunArguments, json: bool) -> Result<(Status, bool), CliError> {
+    let begun = Instant::now();
+    let rows = arguments.suite.as_deref().map_or_else(|| vec![arguments.what.clone()], suite::rows);
+    let modes: Vec<&str> = rows.iter().filter_map(ScenarioArguments::named_mode).collect();
+    let origins: Vec<_> = rows.iter().filter_map(ScenarioArguments::origin).collect();
+    let pairings = real::pairings_that_keep(&modes, &origins, arguments.keep_data)?;
+    let request = Request::read(arguments, &pairings)?;
+    let mut of = request.record()?;
+    // After a change of a system file, `--resume` and `merge` must not mix old and new runs.
+    let files = origins.iter().flat_map(|origin| std::fs::read(&origin.system));
+    of.build.extend(files.map(|file| format!("-{:016x}", xxh3_64(&file))));
+    request.regressions.mark(&mut of)?;
+
+    let mut destination = Destination::open(arguments, &of)?;
+    let kept = match request.shard {
+        (0, _) => request.regressions.run(&request.wanted, kept::effort(threads(arguments)), destination.out),
+        _ => Vec::new(),
+    };
+    if let Some(out) = destination.out.filter(|_| !destination.is_closer_look) {
+        kept::store(&kept, &of, out)?;
+    }
+
+    let Finished { runs, planned, took, unwritten, findings, is_interrupted } =
+        run_missing(arguments, json, begun, &request, &of, &mut destination)?;
+    let runs = runs.with_kept(kept);
+    let out = destination.out;
+    let smaller = match out {
+        Some(out) if !json => shrink_failures(runs.listed(), out, &request.regressions.files, arguments),
+        _ => Vec::new(),
+    };
+    let is_cut_short =
+        !is_interrupted && INTERRUPTED.load(Ordering::Relaxed) && out.is_some() && runs.new_failures() > 0;
+    if arguments.verify_determinism && !json {
+        print_determinism(&runs);
+    }
+    if let Some(out) = out.filter(|_| destination.is_closer_look) {
+        link_to_index(out, runs.listed().iter().chain(&smaller));
+    }
+    let ending = Ending {
+        runs: &runs,
+        smaller: &smaller,
+        planned,
+        interrupted: is_interrupted,
+        took,
+        out: out.filter(|_| !destination.is_closer_look),
+        again: Again { command: command(), options: options(&request.wanted) },
+        marks: &request.marks,
+        against: request.against.as_ref(),
+        verbose: arguments.verbose,
+        findings: &findings,
+        exclusions: exclusions(&request.wanted),
+        advice: advice(arguments, request.seeds.start, runs.listed()),
+    };
+    let status = ending.report(json)?;
+    let status = if unwritten > 0 && status == Status::Held { Status::Bad } else { status };
+    let is_missed = status == Status::Held && runs.with_verdict(VerdictWord::Invalid) == 0 && !runs.has_accepted_kept();
+    if let Some(defect) = arguments.what.defect.as_ref().filter(|_| is_missed && arguments.verbose && !json) {
+        print(format_args!("the defect {defect} was not found in {}", plural(runs.totals().runs, "run")));
+    }
+    if status == Status::Held && arguments.is_trying_out() && !json {
+        print(next_steps());
+    }
+    if is_cut_short {
+        warn("interrupted during the reduction: the reproduction may hold parts that are not needed");
+    }
+    Ok((status, is_interrupted || is_cut_short))
+}
+
+/// The campaign that the arguments describe.
+struct Request<'a> {
+    wanted: Vec<Selected<'a>>,
+    seeds: Range<u64>,
+    /// The number of this shard, from 0, and of all shards.
+    shard: (u64, u64),
+    /// The wall-clock limit.
+    limit: Option<Duration>,
+    stop_after: Option<usize>,
+    /// States that at least one run must reach.
+    marks: Vec<String>,
+    against: Option<EarlierCampaign>,
+    regressions: Regressions,
+}
+
+impl<'a> Request<'a> {
+    fn read(arguments: &RunArguments, pairings: &'a [Box<dyn Pairing>]) -> Result<Request<'a>, CliError> {
+        let (mut wanted, of_suite) = match &arguments.suite {
+            Some(file) => suite::read(file, pairings)?,
+            None => (wanted(&arguments.what, pairings)?, None),
+        };
+        if arguments.is_default_suite() && arguments.what.network.is_none() {
+            add_turmoil_runs(&mut wanted);
+        }
+        if let Some((pairing, _)) = wanted.iter().find(|(pairing, _)| pairing.is_real()) {
+            arguments.verify_determinism.then(|| real::refuse(pairing, "--verify-determinism")).transpose()?;
+            real::note_missing_namespaces();
+        }
+        real::note_settings(&wanted, pairings);
+        note_longer_runs(&wanted);
+        note_regions(&wanted);
+
+        let against = arguments.against.as_deref().map(|typed| latest::campaign(typed, &arguments.out));
+        Ok(Request {
+            seeds: arguments.seeds(of_suite.as_deref(), wanted.len())?,
+            shard: arguments.shard()?,
+            limit: arguments.at_most.as_deref().map(wall_time).transpose()?.map(Duration::from_millis),
+            stop_after: arguments.stop_after.or(arguments.what.defect.as_ref().map(|_| 3)),
+            marks: arguments.required_marks(&wanted)?,
+            against: against.map(EarlierCampaign::read).transpose()?.flatten(),
+            regressions: Regressions::read(arguments.regressions.as_deref())?,
+            wanted,
+        })
+    }
+
+    /// The description of the campaign for its journal.
+    fn record(&self) -> Result<CampaignRecord, CliError> {
+        let (shard, shards) = self.shard;
+        Ok(CampaignRecord {
+            open_ended: self.limit.is_some() || self.stop_after.is_some(),
+            part: (shards > 1).then_some([shard + 1, shards]),
+            ..record_of(&self.wanted, self.seeds.clone())?
+        })
+    }
+}
+
+/// The systems whose first mode the default suite also runs with `--network turmoil`.
+const IN_TURMOIL: [&str; 3] = ["raft-kv", "quorum-cache", "two-phase-commit"];
+
+fn add_turmoil_runs(wanted: &mut Vec<Selected<'_>>) {
+    for system in IN_TURMOIL {
+        let first = wanted.iter().find(|(_, scenario)| scenario.system == system).cloned();
+        wanted.extend(first.map(|(pairing, scenario)| (pairing.with_network(Network::Turmoil), scenario)));
+    }
+}
+
+fn threads(arguments: &RunArguments) -> usize {
+    arguments.jobs.map_or_else(parallel::cores, |jobs| jobs as usize)
+}
+
+/// The runs of a campaign, with those of the interrupted one that `--resume` continues.
+struct Finished {
+    runs: Tally,
+    planned: usize,
+    took: Duration,
+    /// Runs whose files or journal line could not be written.
+    unwritten: usize,
+    /// Descriptions of failing runs whose files were not kept, by run name.
+    findings: BTreeMap<String, String>,
+    is_interrupted: bool,
+}
+
+/// Runs everything that the directory does not hold yet.
+fn run_missing(
+    arguments: &RunArguments,
+    json: bool,
+    begun: Instant,
+    request: &Request<'_>,
+    of: &CampaignRecord,
+    destination: &mut Destination<'_>,
+) -> Result<Finished, CliError> {
+    let (out, known) = (destination.out, std::mem::take(&mut destination.known));
+    let failed_before = known.iter().filter(|record| record.effect() == VerdictWord::Invalid).count();
+    let stop_after = request.stop_after.map(|enough| enough.saturating_sub(failed_before));
+    let files = &request.regressions.files;
+    let subjects: Vec<_> =
+        request.wanted.iter().map(|(pairing, scenario)| (Accepting::new(pairing, files), scenario)).collect();
+    let jobs = match stop_after {
+        Some(0) => Vec::new(),
+        _ => missing_jobs(arguments, &subjects, request.seeds.clone(), request.shard, &known),
+    };
+    handle_interrupts();
+    let campaign = Campaign {
+        out,
+        threads: threads(arguments),
+        verify_determinism: arguments.verify_determinism,
+        stop_after,
+        replay: &campaign::replay,
+        interrupted: &INTERRUPTED,
+    };
+    let progress = Progress::new(jobs.len(), json);
+    let mut reporter = Reporter::new(progress, destination.journal.as_mut(), json, arguments.verbose);
+    let end = request.limit.map(|limit| begun + limit);
+    let wanted = known.len() + jobs.len();
+    // Usually the new runs follow the known ones. If they fill gaps, all are sorted before they are counted.
+    let (mut runs, mut unsorted) = match is_followed_by(&known, jobs.first(), of) {
+        true => (known.into_iter().collect(), None),
+        false => (Tally::default(), Some(known)),
+    };
+    let is_over = run_until(end, &campaign, &jobs, |judged, error| {
+        reporter.take(&judged, error);
+        match &mut unsorted {
+            Some(unsorted) => unsorted.push(judged.record),
+            None => runs.add(judged.record),
+        }
+    });
+    let Reporter { progress, journal, unwritten, findings, .. } = reporter;
+    progress.end();
+    let took = begun.elapsed();
+    if let Some(mut records) = unsorted {
+        records.shared_sort_by_key(|record| position(record.seed, &record.run, of));
+        if let Some(out) = out.filter(|_| journal.is_some()) {
+            write_whole(out, of, &records)?;
+        }
+        runs = records.into_iter().collect();
+    }
+    let done = runs.totals().runs;
+    let is_interrupted = INTERRUPTED.load(Ordering::Relaxed) && done < wanted;
+    let planned = if is_over { done } else { wanted };
+    Ok(Finished { runs, planned, took, unwritten, findings, is_interrupted })
+}
+
+/// Warns about plans that were made longer than requested, to give the system time to recover before the load ends.
+fn note_longer_runs(wanted: &[Selected<'_>]) {
+    let is_longer =
+        |(pairing, scenario): &&Selected<'_>| pairing.has_open_load() && scenario.stop_ms < OpenLoad::MIN_MS;
+    if let Some((pairing, _)) = wanted.iter().find(is_longer) {
+        let (name, least) = (&pairing.system().name, OpenLoad::MIN_MS / 1_000);
+        warn(format_args!("note: {name} runs for {least}s, since the load must go on after a fault"));
+    }
+}
+
+/// States each set of regions, with the factor by which it lengthens the timeouts and the run.
+fn note_regions(wanted: &[Selected<'_>]) {
+    let mut noted = HashSet::new();
+    for (pairing, _) in wanted {
+        let Some(regions) = pairing.regions().filter(|_| noted.insert(pairing.region_arguments())) else { continue };
+        let sizes: Vec<String> = regions.sizes().iter().map(|(name, nodes)| format!("{name}={nodes}")).collect();
+        let (rtt, factor) = (regions.longest_rtt_ms(), pairing.timeout_factor());
+        if factor > 1 {
+            let sizes = sizes.join(",");
+            warn(format_args!(
+                "note: {sizes} are up to {rtt}ms apart, so timeouts and runs are {factor} times as long"
+            ));
+        }
+    }
+}
+
+/// The runs of this shard that have not finished yet. All systems take turns for each seed, so that an interrupted
+/// campaign has covered every system.
+fn missing_jobs<'a>(
+    arguments: &RunArguments,
+    wanted: &'a [(Accepting<'a>, &'a Scenario)],
+    seeds: Range<u64>,
+    shard: (u64, u64),
+    known: &[RunRecord],
+) -> Vec<Job<'a>> {
+    let is_known: HashSet<&str> = known.iter().map(|record| record.run.as_str()).collect();
+    let first = seeds.start;
+    let mut systems = HashSet::new();
+    let firsts: Vec<bool> = wanted.iter().map(|(pairing, _)| systems.insert(&pairing.system().name)).collect();
+    seeds
+        .filter(|seed| seed % shard.1 == shard.0)
+        .flat_map(|seed| {
+            wanted.iter().zip(&firsts).map(move |((pairing, scenario), is_first_of_system)| {
+                let keep = arguments.keeps(seed == first, *is_first_of_system);
+                Job { pairing, scenario, seed, keep }
+            })
+        })
+        .filter(|job| known.is_empty() || !is_known.contains(&*job.run_name()))
+        .collect()
+}
+
+/// Runs the jobs, but starts none after `end`. Returns true if the time was over before the last one.
+fn run_until(
+    end: Option<Instant>,
+    campaign: &Campaign<'_>,
+    jobs: &[Job<'_>],
+    mut finished: impl FnMut(JudgedRun, Option<WriteError>),
+) -> bool {
+    let enough = AtomicBool::new(false);
+    let interrupted = if end.is_some() { &enough } else { campaign.interrupted };
+    let mut is_over = false;
+    Campaign { interrupted, ..*campaign }.for_each(jobs, |judged, error| {
+        is_over |= end.is_some_and(|end| Instant::now() >= end);
+        enough.store(is_over || INTERRUPTED.load(Ordering::Relaxed), Ordering::Relaxed);
+        finished(judged, error);
+    });
+    RUNS_ENDED.store(true, Ordering::SeqCst);
+    is_over
+}
+
+fn print_determinism(runs: &Tally) {
+    let differ = runs.count(|run| run.anomalies.first().is_some_and(|anomaly| anomaly.name == "nondeterminism"));
+    let verb = if differ == 1 { "differs" } else { "differ" };
+    print(format_args!("determinism: {} run twice, {differ} {verb}\n", plural(runs.totals().runs, "plan")));
+}
+
+/// Names the faults that a campaign of one mode has left out, because the mode claims nothing under them.
+fn exclusions(wanted: &[Selected<'_>]) -> Option<String> {
+    let (pairing, first) = wanted.first()?;
+    let is_alike = |scenario: &Scenario| (&scenario.system, &scenario.mode) == (&first.system, &first.mode);
+    let is_one_mode = wanted.iter().all(|(_, scenario)| is_alike(scenario) && scenario.faults.is_none());
+    let excluded = excluded_faults(pairing.system().mode(&first.mode).filter(|_| is_one_mode)?)?;
+    Some(format!("No claims under {excluded}"))
+}
+
+/// Suggests more seeds after a campaign with the default number of seeds.
+fn advice(arguments: &RunArguments, first: u64, records: &[RunRecord]) -> Option<String> {
+    let is_default = arguments.seed.is_none() && arguments.seeds.is_none() && arguments.suite.is_none();
+    let seeds = records.iter().map(|record| record.seed + 1 - first).max()?;
+    let is_defect = arguments.what.defect.is_some();
+    (is_default && arguments.at_most.is_none()).then(|| match is_defect {
+        true => format!("More: --seeds {seeds}..{}{}", 10 * seeds, exploration(&records[0]).unwrap_or_default()),
+        false if seeds == 1 => "1 seed per mode is a smoke test. More: --seeds 0..100".to_owned(),
+        false => format!("{seeds} seeds per mode are a smoke test. More: --seeds 0..100"),
+    })
+}
+
+/// Suggests `explore` for a planted defect, which may need an order of events that few seeds have.
+fn exploration(RunRecord { system, mode, defect, .. }: &RunRecord) -> Option<String> {
+    let explorer = explorers().into_iter().find(|explorer| explorer.system().name == *system)?;
+    let command = format!("{} explore {system}/{mode} --defect {}", program(), defect.as_ref()?);
+    explorer.explores(explorer.system().mode(mode)?).then(|| format!(", or every order of a few events: {command}"))
+}
+
+/// Stops the campaign at the first interrupt, and the process at the second.
+fn handle_interrupts() {
+    on_interrupt(|| {
+        if INTERRUPTED.swap(true, Ordering::SeqCst) {
+            std::process::exit(STATUS_OF_INTERRUPT);
+        }
+        // Runs that take longer are repeated by `--resume`. The journal holds all finished ones.
+        std::thread::spawn(|| {
+            std::thread::sleep(GRACE_PERIOD);
+            if !RUNS_ENDED.load(Ordering::SeqCst) {
+                warn("interrupted; --resume continues with the remaining runs");
+                for finding in &*FOUND.lock().unwrap_or_else(PoisonError::into_inner) {
+                    print(finding);
+                }
+                std::process::exit(STATUS_OF_INTERRUPT);
+            }
+        });
+    });
+}
+
+/// Identifies the running binary. Hashing all of it takes as long as a run, so only the first block is hashed if it
+/// contains the linker's build ID.
+fn hash_of_program() -> io::Result<u64> {
+    let mut program = File::open(std::env::current_exe()?)?;
+    let (mut hasher, mut piece) = (Xxh3::new(), vec![0; 128 << 10]);
+    let mut length = program.read(&mut piece)?;
+    let is_enough = has_build_id(&piece[..length]);
+    while length > 0 {
+        hasher.update(&piece[..length]);
+        length = if is_enough { 0 } else { program.read(&mut piece)? };
+    }
+    Ok(hasher.digest())
+}
+
+/// True if this is the beginning of an ELF file with the note `NT_GNU_BUILD_ID` in its first page.
+fn has_build_id(program: &[u8]) -> bool {
+    const TYPE_AND_OWNER: &[u8] = b"\x03\0\0\0GNU\0";
+    program.starts_with(b"\x7fELF") && program.windows(8).take(4096).any(|bytes| bytes == TYPE_AND_OWNER)
+}
+
+/// The description of the campaign for its journal.
+fn record_of(wanted: &[Selected<'_>], seeds: Range<u64>) -> Result<CampaignRecord, CliError> {
+    let subject = |(pairing, scenario): &Selected<'_>| Subject {
+        runs: pairing.run_name(scenario, "{seed}"),
+        command: pairing.command(scenario, "{seed}"),
+    };
+    Ok(CampaignRecord {
+        schema: CAMPAIGN_SCHEMA.to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        build: format!("{:016x}", hash_of_program()?),
+        seeds: [seeds.start, seeds.end],
+        open_ended: false,
+        subjects: wanted.iter().map(subject).collect(),
+        part: None,
+    })
+}
+
+/// The position that a run would have in an uninterrupted, unsharded campaign.
+fn position(seed: u64, run: &str, of: &CampaignRecord) -> (u64, Option<usize>) {
+    (seed, of.subjects.iter().position(|subject| subject.run(seed) == run))
+}
+
+/// True if the known runs are in order, and the next job comes after all of them.
+fn is_followed_by(known: &[RunRecord], next: Option<&Job<'_>>, of: &CampaignRecord) -> bool {
+    let next = next.map(|job| position(job.seed, &job.run_name(), of));
+    known.iter().map(|record| position(record.seed, &record.run, of)).chain(next).is_sorted()
+}
+
+/// The options that all runs share. Users append them to system, mode and workload.
+fn options(wanted: &[Selected<'_>]) -> String {
+    let mut all: Vec<String> =
+        wanted.iter().map(|(pairing, scenario)| scenario.arguments() + &pairing.arguments()).collect();
+    all.dedup();
+    if let [options] = &*all { options.clone() } else { " …".to_owned() }
+}
+
+/// Number of causes to shrink.
+const SHRUNK_CAUSES: usize = 3;
+
+/// Shrinks the first failing run of each cause. A resumed campaign reuses earlier results. A real run would take
+/// minutes, so that is left to `shakedown shrink`.
+fn shrink_failures(records: &[RunRecord], out: &Path, known: &[KeptFile], arguments: &RunArguments) -> Vec<RunRecord> {
+    let threads = threads(arguments);
+    let mut causes: Vec<String> = Vec::new();
+    let mut smaller = Vec::new();
+    for record in records.iter().filter(|record| record.effect() == VerdictWord::Invalid && !record.is_real()) {
+        let (cause, Some(folder)) = (cause(record), &record.directory) else { continue };
+        if causes.contains(&cause) || causes.len() == SHRUNK_CAUSES || INTERRUPTED.load(Ordering::Relaxed) {
+            continue;
+        }
+        causes.push(cause);
+        if let Some(known) = arguments.resume.then(|| stored_reduction(record)).flatten() {
+            smaller.push(known);
+            continue;
+        }
+        // The files may have been removed since the run.
+        let Ok(crate::failure::replay::Found { plan, pairing, .. }) =
+            crate::failure::replay::find(Path::new(folder), out, &Programs::default())
+        else {
+            continue;
+        };
+        let pairing = Accepting::new(&*pairing, known);
+        let activity = Activity::reducing(&plan);
+        let Ok(failing) = pairing.run(plan) else { continue };
+        let effort = Effort { interrupted: Some(&INTERRUPTED), ..kept::effort(threads) };
+        let shrunk = shrink_and_report(&pairing, failing, effort, &|operations| activity.left(operations));
+        let Some(mut shrunk) = shrunk else { continue };
+        if !INTERRUPTED.load(Ordering::Relaxed) {
+            shrunk.record.turning_point = quick_turning_point(&pairing, &shrunk, threads);
+        }
+        drop(activity);
+        match shrunk.save(out, &campaign::replay) {
+            Ok(reduced) => warn_if_unlinked(directory::link_reduction(Path::new(folder), &reduced)),
+            Err(error) => warn(format_args!("error: {} was not saved: {error}", shrunk.record.run)),
+        }
+        if arguments.verbose {
+            print("minimal reproduction:");
+            print(shrunk.block(program()));
+        }
+        smaller.push(shrunk.record);
+    }
+    smaller
+}

@@ -1,0 +1,148 @@
+//! The options of `shakedown run`.
+
+use std::ops::Range;
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use indexmap::IndexSet;
+use shakedown_engine::parse_shard;
+use shakedown_engine::run::catalogue::Pairing;
+use shakedown_results::store::journal::MOST_SEEDS;
+
+use crate::options::list::unknown;
+use crate::options::seeds;
+use crate::options::selection::{ScenarioArguments, Selected, is_default_suite};
+use crate::output::CliError;
+
+#[derive(Args)]
+pub(crate) struct RunArguments {
+    #[command(flatten)]
+    pub(crate) what: ScenarioArguments,
+    /// Run a single seed
+    #[arg(long, conflicts_with = "seeds", value_name = "N")]
+    pub(crate) seed: Option<u64>,
+    /// Run the first N seeds, or those from A up to but not including B [default: 12; in the default suite and for real processes 4; with
+    /// --defect 200]
+    #[arg(long, visible_alias = "test-count", value_name = "N|A..B")]
+    pub(crate) seeds: Option<String>,
+    /// Add N to every seed, for example to give each night new ones
+    #[arg(long, default_value_t = 0, value_name = "N")]
+    seed_offset: u64,
+    /// Directory of the kept failures, which run first [default: shakedown-regressions]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) regressions: Option<PathBuf>,
+    /// Read the runs from a suite file: see `docs/reference/file-formats.md`
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["system", "system_file", "claim", "mode", "workload", "faults", "nodes", "regions", "rtt", "network", "clients", "operations", "time", "rollout", "heal_all", "defect"])]
+    pub(crate) suite: Option<PathBuf>,
+    /// Continue an interrupted campaign in the same directory, or begin a new one; the time of --for starts over
+    #[arg(long)]
+    pub(crate) resume: bool,
+    /// Report the changes since an earlier campaign: its directory, or a summary.json
+    #[arg(long, value_name = "PATH")]
+    pub(crate) against: Option<PathBuf>,
+    /// Wall-clock limit: 10m, 8h. Without seeds, run as many as fit
+    #[arg(long = "for", value_name = "D")]
+    pub(crate) at_most: Option<String>,
+    /// Run only part K of N of the seeds, to spread a campaign over N machines: 2/8
+    #[arg(long, value_name = "K/N")]
+    pub(crate) shard: Option<String>,
+    /// States that at least one run must reach, comma-separated: see `shakedown list marks`. If one is never reached,
+    /// the exit status is 3
+    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    pub(crate) require_reach: Vec<String>,
+    /// Number of parallel runs [default: the number of cores]
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    pub(crate) jobs: Option<u32>,
+    /// Directory for the runs
+    #[arg(long, default_value = "results/runs", value_name = "DIR")]
+    pub(crate) out: PathBuf,
+    /// The runs to keep: failing runs and the first of each kind, all, or none [default: failing; the default suite keeps
+    /// only one passing run for each system]
+    #[arg(long, value_enum)]
+    pub(crate) keep: Option<Keep>,
+    /// For real processes: pack the data directories of the nodes into each kept run
+    #[arg(long)]
+    pub(crate) keep_data: bool,
+    /// Stop after N failing runs [default: 3 with --defect]
+    #[arg(long, value_name = "N")]
+    pub(crate) stop_after: Option<usize>,
+    /// Run each plan twice and compare the results
+    #[arg(long)]
+    pub(crate) verify_determinism: bool,
+    /// Print each failure as it is found with all details, and a table of all modes
+    #[arg(long, short)]
+    pub(crate) verbose: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Keep {
+    Failing,
+    All,
+    None,
+}
+
+impl RunArguments {
+    /// The seeds of a campaign with `runs` runs for each seed.
+    pub fn seeds(&self, of_suite: Option<&str>, runs: usize) -> Result<Range<u64>, CliError> {
+        let Range { start, end } = self.seeds_without_offset(of_suite, runs)?;
+        let offset = self.seed_offset;
+        let end =
+            end.checked_add(offset).ok_or_else(|| CliError(format!("--seed-offset {offset}: a seed has 64 bits")))?;
+        Ok(start + offset..end)
+    }
+
+    fn seeds_without_offset(&self, of_suite: Option<&str>, runs: usize) -> Result<Range<u64>, CliError> {
+        match (self.seed, self.seeds.as_deref().or(of_suite)) {
+            (Some(seed), _) => Ok(seed..seed.saturating_add(1)),
+            (None, Some(text)) => seeds::range(text),
+            // More seeds than fit into any time limit.
+            (None, None) if self.at_most.is_some() => Ok(0..MOST_SEEDS / runs.max(1) as u64),
+            (None, None) if self.what.defect.is_some() => Ok(0..200),
+            (None, None) if self.is_default_suite() || self.what.origin().is_some() => Ok(0..4),
+            (None, None) => Ok(0..12),
+        }
+    }
+
+    pub fn is_default_suite(&self) -> bool {
+        self.suite.is_none() && is_default_suite(&self.what)
+    }
+
+    /// False for a campaign of somebody who has gone beyond the first steps.
+    pub fn is_trying_out(&self) -> bool {
+        let is_scripted = self.suite.is_some() || self.shard.is_some() || self.resume || self.verbose;
+        !is_scripted && self.what.system_file.is_none() && self.what.defect.is_none()
+    }
+
+    /// True if a passing run is kept. `is_first_seed` and `is_first_of_system` give its place in the campaign.
+    pub fn keeps(&self, is_first_seed: bool, is_first_of_system: bool) -> bool {
+        match self.keep {
+            Some(Keep::All) => true,
+            Some(Keep::None) => false,
+            None if self.is_default_suite() => is_first_seed && is_first_of_system,
+            Some(Keep::Failing) | None => is_first_seed,
+        }
+    }
+
+    /// The shard of this process: its remainder modulo the number of shards, and that number.
+    pub fn shard(&self) -> Result<(u64, u64), CliError> {
+        let Some(text) = &self.shard else { return Ok((0, 1)) };
+        parse_shard(text).map_err(|expected| CliError(format!("--shard {text:?}: {expected}")))
+    }
+
+    /// Checks that some selected system has each required mark. The marks of a real system are its `sometimes` rules.
+    pub fn required_marks(&self, wanted: &[Selected<'_>]) -> Result<Vec<String>, CliError> {
+        let modes = wanted.iter().flat_map(|(pairing, _)| &pairing.system().modes);
+        let mut known: Vec<&str> = modes.flat_map(|mode| mode.marks).map(|(mark, _)| *mark).collect();
+        known.sort_unstable();
+        known.dedup();
+        if let Some(mark) = self.require_reach.iter().find(|mark| !known.contains(&mark.as_str())) {
+            return Err(unknown("mark", mark, &known));
+        }
+
+        let mut required = self.require_reach.clone();
+        let real = wanted.iter().filter(|(pairing, _)| pairing.is_real());
+        required
+            .extend(real.flat_map(|(pairing, _)| pairing.system().modes[0].marks).map(|(goal, _)| (*goal).to_owned()));
+        Ok(IndexSet::<String>::from_iter(required).into_iter().collect())
+    }
+}

@@ -1,0 +1,321 @@
+//! The result of `shakedown check` for one file, as text and as JSON.
+
+use serde::Serialize;
+use shakedown_checkers::check::{AllWrong, QuestionSpec, Unconfirmed, Wrong};
+use shakedown_checkers::measure::{Measure, Unit};
+use shakedown_checkers::{Anomaly, Answer, Consistency, History, Level, Undecided, Verdict};
+use shakedown_engine::run::judge;
+use shakedown_results::record::names::common_name_in;
+use shakedown_results::record::nemesis::{self, RecordedFault};
+use shakedown_results::{ExplanationRecord, RuledOut, terminal, visible};
+
+use crate::output::{CliError, Status};
+
+use super::operation_counts::OperationCounts;
+use super::reading::Reading;
+
+/// Number of anomalies to show in full.
+const SHOWN: usize = 3;
+/// Number of faults to show for each anomaly.
+const FAULTS: usize = 4;
+
+pub(super) struct FileResult {
+    pub file: String,
+    /// Empty if reading exceeded a limit. With `--follow`, the operations that remained at the end.
+    pub history: History,
+    pub model: Option<&'static str>,
+    pub consistency: Consistency,
+    pub guessed: Option<&'static str>,
+    /// The total of a bank, if it was given.
+    pub total: Option<i64>,
+    pub answer: Answer,
+    pub counts: OperationCounts,
+    pub unconfirmed: Unconfirmed,
+    /// Possible causes other than a bug in the system, and the location of requested files.
+    pub hints: Vec<String>,
+    /// All wrong operations, with `--all`.
+    pub all_wrong: Option<AllWrong>,
+    /// `None` if the history was not checked.
+    pub question: Option<QuestionSpec>,
+    /// With `--as`: the whole history in another format.
+    pub converted: Option<String>,
+    pub seconds: f64,
+    pub reading: Reading,
+}
+
+impl FileResult {
+    pub fn status(&self) -> Status {
+        match self.answer.verdict() {
+            Verdict::Valid => Status::Held,
+            Verdict::Invalid(_) => Status::Broken,
+            Verdict::Unknown(_) => Status::Undecided,
+        }
+    }
+
+    /// True if a violation cannot disappear when the history grows. This holds for levels with real-time order, where
+    /// later operations cannot explain earlier answers.
+    pub fn is_final(&self) -> bool {
+        let is_of_time =
+            matches!(self.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
+        is_of_time && self.history.has_real_time()
+    }
+
+    /// The verdict with its first reason.
+    pub fn in_a_sentence(&self) -> String {
+        match self.answer.verdict() {
+            Verdict::Invalid(anomalies) if let Some(first) = anomalies.first() => {
+                format!("invalid, because {:.300}", first.sentence)
+            }
+            Verdict::Unknown(Undecided { reason }) => format!("unknown, because {reason}"),
+            verdict => verdict.word().to_owned(),
+        }
+    }
+
+    fn is_fingerprint(&self) -> bool {
+        self.consistency == Consistency::Fingerprint
+    }
+
+    /// For a fingerprint: the levels directly above the strongest ones that hold.
+    pub fn ruled_out_by(&self) -> Vec<RuledOut> {
+        if self.is_fingerprint() { judge::ruled_out_by(self.answer.fingerprint(), &self.history) } else { Vec::new() }
+    }
+
+    pub fn json(&self) -> Result<String, CliError> {
+        let names = |levels: &[Level]| levels.iter().map(|level| level.name()).collect();
+        let (verdict, fingerprint) = (self.answer.verdict(), self.answer.fingerprint());
+        let consistency = self.consistency.name();
+        let line = Line {
+            schema: "shakedown/verdict/1",
+            file: &self.file,
+            model: self.model,
+            consistency,
+            verdict: verdict.word(),
+            operations: self.counts.operations(),
+            seconds: self.seconds,
+            anomalies: verdict.anomalies().iter().map(|a| AnomalyLine::of(a, consistency, &self.history)).collect(),
+            ruled_out: names(&fingerprint.ruled_out()),
+            strongest: names(&fingerprint.strongest()),
+            undecided: match verdict {
+                Verdict::Unknown(undecided) => Some(&undecided.reason),
+                _ => None,
+            },
+            unrecorded_reads: self.answer.unrecorded_reads(),
+            unread_writes: self.unconfirmed.unread,
+            lost_writes: self.unconfirmed.lost,
+            guessed: self.guessed.is_some(),
+            functions: &self.counts,
+            notes: &[self.history.notes(), &self.reading.notes].concat(),
+            read: self.reading.json(),
+            ruled_out_by: &self.ruled_out_by(),
+            figures: self.answer.figures().iter().map(|(name, count)| ((*name).to_owned(), (*count).into())).collect(),
+            hints: &self.hints,
+            wrong: self.all_wrong.iter().flat_map(|all| &all.operations).map(|one| self.wrong_line(one)).collect(),
+        };
+        Ok(serde_json::to_string(&line)?)
+    }
+
+    /// The text for standard output. If that text is a converted history, the verdict goes to standard error.
+    pub fn text(&self) -> String {
+        match &self.converted {
+            Some(history) => {
+                anstream::eprintln!("{}", self.summary());
+                history.clone()
+            }
+            None => self.summary(),
+        }
+    }
+
+    fn summary(&self) -> String {
+        let verdict = self.answer.verdict();
+        let mut lines = vec![self.reading.headline(&self.file, verdict.word())];
+        if let (Some(guessed), Some(model)) = (self.guessed, self.model) {
+            lines.push(format!("  checked as {model}, {} ({guessed})", self.consistency.name()));
+        }
+        lines.extend(self.reading.lines());
+        lines.extend(self.history.notes().iter().map(|note| terminal::wrapped(&format!("note: {}", visible(note)))));
+        if let (Some(counts), true) = (self.counts.sentence(), verdict.anomalies().is_empty()) {
+            lines.push(terminal::wrapped(&counts));
+        }
+        lines.extend(self.hints.iter().map(|hint| terminal::wrapped(hint)));
+        let reads = self.answer.unrecorded_reads();
+        if reads > 0 {
+            let (returned, were) = match reads {
+                1 => ("1 read returned nil, which no register held: it counts as".to_owned(), "was"),
+                more => (format!("{more} reads returned nil, which no register held: they count as"), "were"),
+            };
+            lines.push(format!("  {returned} not recorded, and {were} not checked"));
+        }
+        let figures = self.answer.figures().iter().map(|(name, count)| match Measure::of_figure(name) {
+            Measure { name, unit: Unit::Nanoseconds, .. } => format!("{name} {:.3} s", *count as f64 / 1e9),
+            _ => format!("{name} {count}"),
+        });
+        let figures: Vec<String> = figures.collect();
+        if !figures.is_empty() {
+            lines.push(terminal::wrapped(&figures.join(", ")));
+        }
+        let anomalies = verdict.anomalies();
+        let strongest = self.answer.fingerprint().strongest();
+        let has_levels = !strongest.is_empty() || self.answer.fingerprint().undecided().next().is_some();
+        if self.is_fingerprint() && (has_levels || !anomalies.is_empty()) {
+            self.add_fingerprint(&mut lines);
+        } else if let Verdict::Unknown(undecided) = verdict {
+            lines.push(terminal::wrapped(&undecided.reason));
+        }
+        lines.extend(anomalies.iter().take(SHOWN).flat_map(|anomaly| self.lines_of(anomaly)));
+        if anomalies.len() > SHOWN && self.all_wrong.is_none() {
+            lines.push(format!(
+                "  and {} more: --all lists them, --format json includes every detail",
+                anomalies.len() - SHOWN
+            ));
+        }
+        lines.extend(self.all_wrong.iter().flat_map(|all| self.lines_of_all(all)));
+        if !self.is_fingerprint() && !anomalies.is_empty() && !strongest.is_empty() {
+            lines.push(terminal::wrapped(&format!("known to hold: {}", names_of(&strongest))));
+        }
+        lines.join("\n")
+    }
+
+    /// The proof of an anomaly, and the faults between its first and its last event.
+    fn lines_of(&self, anomaly: &Anomaly) -> Vec<String> {
+        let history = &self.history;
+        let common = common_name_in(&judge::proved(anomaly, "", true, history), history);
+        let mut lines = vec![terminal::named_anomaly(history, anomaly, common)];
+        let proof = || anomaly.proof.iter().map(|id| history.operation(*id));
+        let (Some(from), Some(to)) = (proof().map(|one| one.invoked()).min(), proof().map(|one| one.completed()).max())
+        else {
+            return lines;
+        };
+        let faults = nemesis::faults(history);
+        let begun = || faults.iter().filter(|fault| fault.events().0 < to);
+        let during: Vec<_> = begun().filter(|fault| fault.events().1 > from).collect();
+        let last = |label, shown: &[&RecordedFault<'_>]| {
+            let left_out = shown.len().saturating_sub(FAULTS);
+            let words: Vec<String> = shown[left_out..].iter().map(|fault| fault.words(history)).collect();
+            let more = if left_out > 0 { format!("; and {left_out} earlier") } else { String::new() };
+            terminal::wrapped(&format!("{label} {}{more}", words.join("; ")))
+        };
+        match begun().max_by_key(|fault| fault.events().1) {
+            Some(_) if !during.is_empty() => lines.push(last("meanwhile:", &during)),
+            Some(before) => lines.push(last("after", &[before])),
+            None if !faults.is_empty() => lines.push(terminal::wrapped("before the first fault")),
+            None => {}
+        }
+        lines
+    }
+
+    /// One line for each wrong operation.
+    fn lines_of_all(&self, all: &AllWrong) -> Vec<String> {
+        let mut lines = vec![match &*all.operations {
+            [] => "  no operation is wrong".to_owned(),
+            [first, others @ ..] => {
+                let began = self.history.operation(first.operation).ended();
+                format!("  wrong operations: {}, the first {began}", 1 + others.len())
+            }
+        }];
+        lines.extend(all.operations.iter().map(|one| {
+            let operation = self.history.operation(one.operation);
+            let sentence = visible(&one.anomaly.sentence);
+            format!("    {} #{} {}: {sentence}", operation.end(), operation.index(), one.anomaly.name)
+        }));
+        if !all.is_complete {
+            lines.push("    there may be more: time or memory ran out".to_owned());
+        }
+        lines
+    }
+
+    fn wrong_line<'a>(&self, one: &'a Wrong) -> WrongLine<'a> {
+        let operation = self.history.operation(one.operation);
+        let time = operation.completed_at();
+        WrongLine { operation: operation.index(), time, name: one.anomaly.name, sentence: &one.anomaly.sentence }
+    }
+
+    fn add_fingerprint(&self, lines: &mut Vec<String>) {
+        let fingerprint = self.answer.fingerprint();
+        let strongest = fingerprint.strongest();
+        let held = if strongest.is_empty() { "nothing".to_owned() } else { names_of(&strongest) };
+        lines.push(terminal::wrapped(&format!("strongest that held: {held}")));
+        let above: Vec<String> = self.ruled_out_by().iter().map(terminal::ruled_out).collect();
+        if !above.is_empty() {
+            lines.push(terminal::wrapped(&format!("broken just above: {}", above.join(", "))));
+        }
+        for (level, Undecided { reason }) in fingerprint.undecided() {
+            lines.push(terminal::wrapped(&format!("{}: undecided: {reason}", level.name())));
+        }
+    }
+}
+
+fn names_of(levels: &[Level]) -> String {
+    let names: Vec<&str> = levels.iter().map(|level| level.name()).collect();
+    names.join(", ")
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    schema: &'static str,
+    file: &'a str,
+    model: Option<&'a str>,
+    consistency: &'static str,
+    verdict: &'static str,
+    operations: usize,
+    seconds: f64,
+    anomalies: Vec<AnomalyLine<'a>>,
+    ruled_out: Vec<&'static str>,
+    strongest: Vec<&'static str>,
+    undecided: Option<&'a str>,
+    unrecorded_reads: usize,
+    unread_writes: usize,
+    lost_writes: usize,
+    guessed: bool,
+    functions: &'a OperationCounts,
+    /// Notes about the way the file was read.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    notes: &'a [String],
+    read: serde_json::Value,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    ruled_out_by: &'a [RuledOut],
+    #[serde(skip_serializing_if = "serde_json::Map::is_empty")]
+    figures: serde_json::Map<String, serde_json::Value>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    hints: &'a [String],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    wrong: Vec<WrongLine<'a>>,
+}
+
+/// A wrong operation, by its index. The time is in nanoseconds.
+#[derive(Serialize)]
+struct WrongLine<'a> {
+    operation: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time: Option<u64>,
+    name: &'static str,
+    sentence: &'a str,
+}
+
+/// An anomaly in JSON, with operations by index.
+#[derive(Serialize)]
+struct AnomalyLine<'a> {
+    name: &'static str,
+    operations: Vec<u64>,
+    sentence: &'a str,
+    why: &'a [String],
+    sources: Vec<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    common_name: Option<&'static str>,
+    #[serde(flatten)]
+    explanation: ExplanationRecord,
+}
+
+impl<'a> AnomalyLine<'a> {
+    fn of(anomaly: &'a Anomaly, consistency: &str, history: &History) -> AnomalyLine<'a> {
+        let proof = judge::proved(anomaly, consistency, true, history);
+        AnomalyLine {
+            name: anomaly.name,
+            common_name: common_name_in(&proof, history),
+            operations: proof.operations,
+            sentence: &anomaly.sentence,
+            why: &anomaly.why,
+            sources: proof.sources,
+            explanation: proof.explanation,
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! `shakedown check --model locks`: judges recorded logs of locks by the rules for leases and fencing tokens.
+
+use std::path::Path;
+
+use serde_json::json;
+use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
+use shakedown_checkers::locks::log::LockLog;
+use shakedown_checkers::locks::{LockEvent, ONE_HOLDER, RULES, WRITES_UNDER_LOCK};
+use shakedown_checkers::requests::Judgement;
+use shakedown_checkers::{Anomaly, Rule};
+use shakedown_results::plural;
+
+use super::CheckArguments;
+use super::rules::{RuleResults, Rules, asked_rule, judge_files, refuse_options, refuse_undecidable};
+use crate::output::{CliError, Status};
+
+/// The name of the model.
+pub(super) const MODEL: &str = "locks";
+
+/// Judges the files if they are logs of locks. Otherwise returns `None`.
+pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Option<Status>, CliError> {
+    if arguments.model.as_deref() != Some(MODEL) {
+        return Ok(None);
+    }
+    refuse_options(arguments, MODEL)?;
+    let rules = [&RULES[..], &[WRITES_UNDER_LOCK]].concat();
+    let asked = asked_rule(arguments, &rules, MODEL)?;
+    judge_files(arguments, json, &Locks { rules: asked.map_or(rules, |only| vec![only]), asked }).map(Some)
+}
+
+struct Locks {
+    rules: Vec<Rule>,
+    asked: Option<Rule>,
+}
+
+impl Rules for Locks {
+    type Log = LockLog;
+
+    const MODEL: &'static str = MODEL;
+
+    fn read(&self, reader: &Reader, file: &Path, options: &ReadOptions) -> Result<(LockLog, Account), ReadError> {
+        LockLog::read(reader, file, options)
+    }
+
+    fn judge(&self, log: &LockLog) -> Result<RuleResults, CliError> {
+        let judge_rule = |rule: Rule| match rule == ONE_HOLDER && self.asked.is_none() {
+            true if log.accesses() > 0 => {
+                Err("tokens protect the resource from a second holder; --consistency one-holder judges it")
+            }
+            true if log.has_terms() => {
+                Err("an old leader may learn late of a new term; --consistency one-holder judges it")
+            }
+            _ => log.judge(rule),
+        };
+        let judged: Vec<(Rule, Result<Judgement, String>)> =
+            self.rules.iter().map(|rule| (*rule, judge_rule(*rule).map_err(str::to_owned))).collect();
+        refuse_undecidable(self.asked, &judged)?;
+        let judgements = judged.iter().filter_map(|(_, judgement)| judgement.as_ref().ok());
+        let anomalies = judgements.flat_map(|judgement| judgement.verdict.anomalies());
+        let beginning = log.entries.iter().map(|entry| entry.at).min().unwrap_or(0);
+        let reads = (log.plain_reads() > 0)
+            .then(|| format!("no rule judges the {} without a token", plural(log.plain_reads(), "read")));
+        let locks = Some(log.locks().count())
+            .filter(|locks| *locks > 1)
+            .map(|locks| format!("the log has {locks} locks, each judged alone"));
+        Ok(RuleResults {
+            model: MODEL,
+            asked: self.asked,
+            must_decide: self.rules.clone(),
+            operations: log.entries.len(),
+            successes: log.entries.len(),
+            notes: reads.into_iter().chain(locks).collect(),
+            proofs: anomalies.map(|anomaly| proof(log, anomaly, beginning)).collect(),
+            judged,
+            ..RuleResults::default()
+        })
+    }
+
+    fn records(log: &LockLog) -> impl Iterator<Item = serde_json::Value> {
+        log.locks().flat_map(|(lock, rows)| rows.map(move |row| (lock, row))).map(|(lock, row)| {
+            let (event, holder, token) = match &log.entries[row].event {
+                LockEvent::Granted { holder } => ("granted", holder, None),
+                LockEvent::Acquired { holder, token, .. } => ("acquired", holder, Some(token).filter(|token| **token > 0)),
+                LockEvent::Lost { holder } => ("released", holder, None),
+                LockEvent::Fenced { holder } => ("fenced", holder, None),
+                LockEvent::Began { holder, .. } => (if log.is_plain_write(row) { "write" } else { "began" }, holder, None),
+                LockEvent::Accepted { holder, token } => ("accessed", holder, Some(token)),
+            };
+            let (line, time, mode) = (log.lines[row], log.entries[row].at, log.is_shared(row).then_some("shared"));
+            json!({"line": line, "time_ns": time, "lock": lock, "event": event, "holder": &**holder, "token": token, "mode": mode})
+        })
+    }
+}
+
+/// Describes the events of a proof, each with its line.
+fn proof(log: &LockLog, anomaly: &Anomaly, beginning: u64) -> Vec<(u32, String)> {
+    let describe = |row: usize| {
+        let entry = &log.entries[row];
+        let (who, what) = match &entry.event {
+            LockEvent::Granted { holder } => (holder, "was given the lock".to_owned()),
+            LockEvent::Acquired { holder, token: 0, .. } => (holder, "got the lock".to_owned()),
+            LockEvent::Acquired { holder, token, .. } => (holder, format!("got the lock with token {token}")),
+            LockEvent::Lost { holder } => (holder, "gave up the lock, or its lease expired".to_owned()),
+            LockEvent::Fenced { holder } => (holder, "was cut off from the resource".to_owned()),
+            LockEvent::Began { holder, .. } if log.is_plain_write(row) => (holder, "wrote without a token".to_owned()),
+            LockEvent::Began { holder, .. } => (holder, "began to work".to_owned()),
+            LockEvent::Accepted { holder, token } => (holder, format!("used the resource with token {token}")),
+        };
+        (log.lines[row], format!("{:.3} s  {who} {what}", (entry.at - beginning) as f64 / 1e9))
+    };
+    anomaly.proof.iter().map(|id| describe(id.row())).collect()
+}

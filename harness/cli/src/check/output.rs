@@ -1,0 +1,119 @@
+//! Additional output of `shakedown check`: the operations that prove a violation, and histories in another format.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use shakedown_checkers::check::QuestionSpec;
+use shakedown_checkers::history::{write_edn, write_json_lines};
+use shakedown_checkers::{Answer, History};
+use shakedown_results::store::owned::write_named;
+use shakedown_results::visible;
+
+use super::reduction;
+use crate::output::CliError;
+
+#[derive(Args, Clone, Default)]
+pub(crate) struct OutputArguments {
+    /// The order of events [default: by index; without one, the lines and the times must give the same verdict]
+    #[arg(long, value_name = "ORDER")]
+    pub order_by: Option<Order>,
+    /// List every wrong operation in the order of time, not only the first
+    #[arg(long)]
+    pub all: bool,
+    /// Write the operations that prove the first violation to this file, as a small history
+    #[arg(long, value_name = "OUT")]
+    pub reduce: Option<PathBuf>,
+    /// The format of --reduce; without --reduce, print the whole file as it was understood
+    #[arg(id = "as", long = "as", value_name = "FORMAT")]
+    pub format: Option<Format>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Order {
+    /// Transactions committed in the order in which they ended, each with the snapshot taken at its start
+    Commit,
+    /// Events happened in the order of their times, which come from one clock
+    Time,
+    /// Events happened in the order of their lines
+    Line,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Format {
+    /// JSON Lines
+    #[default]
+    Jsonl,
+    /// EDN, as Jepsen writes it
+    Edn,
+}
+
+impl OutputArguments {
+    /// The requested format, or the one that the file name implies.
+    fn format_of(&self, file: &Path) -> Format {
+        let by_name = if file.extension().is_some_and(|end| end == "edn") { Format::Edn } else { Format::Jsonl };
+        self.format.unwrap_or(by_name)
+    }
+
+    /// Fails if `--reduce` names one of the files to check.
+    pub fn spare(&self, inputs: &[PathBuf]) -> Result<(), CliError> {
+        let Some(out) = self.reduce.as_ref().and_then(|out| out.canonicalize().ok()) else { return Ok(()) };
+        match inputs.iter().find(|input| input.canonicalize().is_ok_and(|input| input == out)) {
+            Some(input) => {
+                Err(CliError(format!("--reduce {}: this file is being checked; name another", input.display())))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Converts the whole history, if requested.
+    pub fn converted(&self, history: &History, question: &QuestionSpec) -> Result<Option<String>, CliError> {
+        let Some(format) = self.format.filter(|_| self.reduce.is_none()) else { return Ok(None) };
+        Ok(Some(written(history, question, format)?.trim_end().to_owned()))
+    }
+
+    /// Writes the operations that prove the first violation, if requested. Returns a sentence that names the file.
+    /// `anomalies_of` judges a part of the history.
+    pub fn reduce(
+        &self,
+        history: &History,
+        question: &QuestionSpec,
+        answer: &Answer,
+        anomalies_of: impl Fn(&History) -> Vec<shakedown_checkers::Anomaly>,
+    ) -> Result<Option<String>, CliError> {
+        let Some(out) = &self.reduce else { return Ok(None) };
+        let mut anomalies = answer.verdict().anomalies().iter();
+        let Some(anomaly) = anomalies.find(|anomaly| !anomaly.proof.is_empty()) else {
+            return Ok(Some("there is no violation: --reduce wrote no history".to_owned()));
+        };
+        let part = reduction::proving(history, anomaly, anomalies_of);
+        let text = written(&part, question, self.format_of(out))?;
+        write_named(out, text.as_bytes()).map_err(|error| CliError(format!("--reduce {error}")))?;
+        Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))
+    }
+}
+
+/// The history as text. Invisible characters occur only in strings, where both formats escape them alike.
+fn written(history: &History, question: &QuestionSpec, format: Format) -> io::Result<String> {
+    // The keys under the user's own model are its partitions, which it names again in each check.
+    let history = match question.external {
+        Some(_) => &history.clone().with_keys(vec![None; history.len()]),
+        None => history,
+    };
+
+    let mut bytes = Vec::new();
+    match format {
+        Format::Jsonl => write_json_lines(history, &mut bytes)?,
+        Format::Edn => write_edn(history, &mut bytes)?,
+    }
+    let mut text = String::with_capacity(bytes.len());
+    for character in String::from_utf8_lossy(&bytes).chars() {
+        match character {
+            '\u{7f}'.. if !visible(character.encode_utf8(&mut [0; 4])).starts_with(character) => {
+                text += &format!("\\u{:04x}", character as u32);
+            }
+            _ => text.push(character),
+        }
+    }
+    Ok(text)
+}

@@ -1,0 +1,182 @@
+//! Decides whether the verdict on a history depends on what had to be assumed about its fields and words.
+
+use std::path::Path;
+
+use shakedown_checkers::history::{OpenQuestion, Stake};
+use shakedown_history::internal::quoted;
+use shakedown_results::{plural, visible};
+
+use crate::output::{CliError, ITEM, Status};
+
+/// Pairs of an old and a new name.
+pub(super) type Names = [(String, String)];
+
+/// Judges the same file with further names. `None` if that gives no verdict.
+pub(super) type Trial<'a> = &'a dyn Fn(&Names) -> Option<Status>;
+
+/// The number of questions that are tried only for a note.
+const MOST_NOTED: usize = 4;
+
+#[derive(Default)]
+pub(super) struct Settlement<'q> {
+    /// The questions on which the verdict depends, each with a sentence.
+    open: Vec<(&'q OpenQuestion, String)>,
+    pub notes: Vec<String>,
+    /// The status with the confirmation, if that differs.
+    confirmed: Option<Status>,
+}
+
+impl<'q> Settlement<'q> {
+    pub fn of(questions: &'q [OpenQuestion], status: Status, trial: Option<Trial<'_>>) -> Settlement<'q> {
+        let with_stake = |wanted| questions.iter().filter(move |question| stake(question, status) == wanted);
+        let mut settlement = Settlement::default();
+        settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));
+
+        if !matches!(status, Status::Held | Status::Broken) {
+            // Such a field may hold what was missing for a verdict.
+            let unused = questions.iter().filter(|one| one.for_valid == Stake::Open && one.for_invalid < Stake::Open);
+            settlement.notes.extend(unused.map(with_choices));
+        }
+
+        let Some(trial) = trial else {
+            for question in with_stake(Stake::Tried) {
+                let sentence = format!("{}; only a file or a short pipe can be judged twice", with_choices(question));
+                if status == Status::Held && question.is_about_answer() {
+                    settlement.open.push((question, sentence));
+                } else {
+                    settlement.notes.push(sentence);
+                }
+            }
+            return settlement;
+        };
+
+        let change = |question: &OpenQuestion| {
+            question.others.iter().find_map(|new| {
+                let other = trial(&[pair(question, new)]);
+                if other.is_none() && status == Status::Held && question.is_about_result() {
+                    return Some(format!("{}; as `{new}`, it cannot be judged here", question.finding));
+                }
+
+                let other = other.filter(|other| *other != status)?;
+                Some(format!(
+                    "{}; it reads as {} with {}",
+                    question.finding,
+                    word(other),
+                    option(&[pair(question, new)])
+                ))
+            })
+        };
+        if status == Status::Broken {
+            for (question, sentence) in settlement.open.iter_mut().take(MOST_NOTED) {
+                *sentence = change(question).unwrap_or_else(|| with_choices(question));
+            }
+        }
+        settlement.open.extend(with_stake(Stake::Tried).filter_map(|question| Some((question, change(question)?))));
+        if !settlement.open.is_empty() {
+            return settlement;
+        }
+
+        // A key may have several parts, and several words may have been read too strictly at once.
+        let (fields, words) = with_stake(Stake::Tried).partition::<Vec<_>, _>(|question| question.assumed == "ignored");
+        for group in [fields, words].into_iter().filter(|group| group.len() > 1 && status == Status::Broken) {
+            let names: Vec<_> =
+                group.iter().filter_map(|question| Some(pair(question, question.others.last()?))).collect();
+            if trial(&names) == Some(Status::Held) {
+                settlement.open.extend(group.into_iter().map(|question| (question, with_choices(question))));
+            }
+        }
+
+        for (nth, question) in with_stake(Stake::Noted).enumerate() {
+            let changed = if nth < MOST_NOTED { change(question) } else { None };
+            // A field that would rule out a pass is always named with a violation.
+            let named = (question.for_valid == Stake::Open).then(|| question.finding.clone());
+            settlement.notes.extend(changed.or(named));
+        }
+        settlement
+    }
+
+    /// Warns if the names that confirm the reading would change it: a field may be unused only in some records.
+    pub fn try_confirmation(&mut self, status: Status, trial: Trial<'_>) {
+        if matches!(status, Status::Held | Status::Broken) {
+            self.confirmed = trial(&self.confirmation()).filter(|other| *other != status);
+        }
+    }
+
+    fn confirmation(&self) -> Vec<(String, String)> {
+        self.open.iter().map(|(question, _)| pair(question, question.assumed)).collect()
+    }
+
+    pub fn is_open(&self) -> bool {
+        !self.open.is_empty()
+    }
+
+    pub fn sentences(&self) -> impl Iterator<Item = String> {
+        self.open.iter().map(|(question, sentence)| match question.line {
+            0 => visible(sentence),
+            line => format!("line {line}: {}", visible(sentence)),
+        })
+    }
+
+    /// One message with all open questions. `outcome` says what the file gave as it was read, and `refused` has
+    /// the fields that `--strict` refuses.
+    pub fn error(&self, file: &Path, outcome: &str, refused: &Names) -> CliError {
+        let mut confirmation = self.confirmation();
+
+        let mut lines =
+            vec![format!("{}: the verdict depends on {}", file.display(), plural(self.open.len(), "open question"))];
+        lines.extend(self.sentences());
+        for pair @ (field, _) in refused {
+            if confirmation.iter().all(|(known, _)| known != field) {
+                lines.push(format!("--strict also refuses the unused field `{}`", visible(field)));
+                confirmation.push(pair.clone());
+            }
+        }
+        lines
+            .push(format!("As it was read: {}", visible(outcome.trim_start_matches(&format!("{}: ", file.display())))));
+        let option = visible(&option(&confirmation));
+        lines.push(match self.confirmed {
+            Some(other) => format!("Check these answers, because with them it reads as {}: {option}", word(other)),
+            None => format!("If it was read correctly: {option}"),
+        });
+        lines.push(
+            "Otherwise give other names, such as key, value, result, status, error, if_value or previous".to_owned(),
+        );
+        lines.push("--mapping FILE keeps such pairs, one in each line".to_owned());
+        CliError(lines.join(ITEM))
+    }
+}
+
+fn stake(question: &OpenQuestion, status: Status) -> Stake {
+    match status {
+        Status::Held => question.for_valid,
+        Status::Broken => question.for_invalid,
+        // Without a verdict, a field that was not understood is the likely reason.
+        _ if question.for_invalid == Stake::Open => Stake::Open,
+        _ => Stake::None,
+    }
+}
+
+fn pair(question: &OpenQuestion, new: &str) -> (String, String) {
+    (question.subject.clone(), new.to_owned())
+}
+
+fn with_choices(question: &OpenQuestion) -> String {
+    match &question.others[..] {
+        [] => question.finding.clone(),
+        others => format!("{} (other names for it: {})", question.finding, others.join(", ")),
+    }
+}
+
+pub(super) fn option(names: &Names) -> String {
+    let names: Vec<String> = names.iter().map(|(old, new)| format!("{old}={new}")).collect();
+    let names = names.join(",");
+    format!("--rename{}{}", if names.starts_with('-') { '=' } else { ' ' }, quoted(&names))
+}
+
+fn word(status: Status) -> &'static str {
+    match status {
+        Status::Held => "valid",
+        Status::Broken => "invalid",
+        _ => "unknown",
+    }
+}

@@ -1,0 +1,274 @@
+//! Judges logs that are not histories of operations, such as logs of requests. Each kind of log has its own rules.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
+use shakedown_checkers::locks::FENCED;
+use shakedown_checkers::requests::{self, DEADLINE_KEPT, Judgement};
+use shakedown_checkers::{Rule, Verdict};
+use shakedown_results::{terminal, visible};
+
+use super::doubts::{self, Judged};
+use super::output::Format;
+use super::reading::{self, Reading};
+use super::{Limits, graver};
+use crate::check::CheckArguments;
+use crate::options::list::unknown;
+use crate::output::{CliError, Status, print, warn};
+
+/// A kind of log, with the rules that the user asked for.
+pub(super) trait Rules {
+    type Log;
+
+    const MODEL: &'static str;
+
+    fn read(&self, reader: &Reader, file: &Path, options: &ReadOptions) -> Result<(Self::Log, Account), ReadError>;
+
+    fn judge(&self, log: &Self::Log) -> Result<RuleResults, CliError>;
+
+    /// The records as they were understood.
+    fn records(log: &Self::Log) -> impl Iterator<Item = serde_json::Value>;
+}
+
+/// Judges each file and prints the results. Returns the worst status.
+pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl Rules) -> Result<Status, CliError> {
+    // The files are judged one after another.
+    let limits = Limits::of(arguments)?;
+    let limits = Limits { memory: limits.memory * limits.at_once as u64, ..limits };
+    let (reader, converts) = (reading::reader(arguments), arguments.output.format.is_some() && !json);
+    let mut worst = Status::Held;
+    for file in &arguments.files {
+        let begun = Instant::now();
+        let judge = |reader: &Reader, prints| judge_file(rules, reader, file, &limits.reading(begun), prints);
+        let again = |reader: &Reader| judge(reader, false);
+        let again = doubts::is_repeatable(file).then_some(&again as _);
+        let results = judge(&reader, converts).map(|results| results.at_least(arguments.at_least.unwrap_or(0)));
+        let settled = results.and_then(|mut results| {
+            if arguments.reading.strict {
+                doubts::refuse_unused(results.reading().account.as_ref(), file, &reader)?;
+            }
+            doubts::settled(results, file, &reader, again)
+        });
+        let status = match settled {
+            Ok(results) => {
+                match converts {
+                    true => results.text(file).lines().for_each(warn),
+                    false => print(if json { results.json(file, begun.elapsed()) } else { results.text(file) }),
+                }
+                results.status()
+            }
+            Err(CliError(trouble)) => {
+                if json {
+                    print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
+                }
+                warn(format_args!("error: {trouble}"));
+                Status::Bad
+            }
+        };
+        worst = graver(worst, status);
+    }
+    Ok(worst)
+}
+
+/// Judges a file as a reader understands it. If `prints` is true, prints its records first.
+fn judge_file<R: Rules>(
+    rules: &R,
+    reader: &Reader,
+    file: &Path,
+    options: &ReadOptions,
+    prints: bool,
+) -> Result<RuleResults, CliError> {
+    let (log, account) = match rules.read(reader, file, options) {
+        Ok(read) => read,
+        Err(over @ ReadError::OverBudget { .. }) => {
+            return Ok(RuleResults { model: R::MODEL, undecided: Some(over.to_string()), ..RuleResults::default() });
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if prints {
+        R::records(&log).for_each(print);
+    }
+    let is_cause = account.unreadable > 0 && !reader.skips_unreadable;
+    let mut results =
+        rules.judge(&log).map_err(|error| if is_cause { doubts::unreadable(&account, None) } else { error })?;
+    results.notes.extend(
+        (account.incomplete_lines > 0)
+            .then(|| "a last line was ignored: it has no line ending and may be incomplete".to_owned()),
+    );
+    Ok(RuleResults { reading: Reading::of(account), ..results })
+}
+
+/// Refuses options that apply only to histories of operations.
+pub(super) fn refuse_options(arguments: &CheckArguments, model: &str) -> Result<(), CliError> {
+    let misfits = [
+        ("--follow", arguments.follow),
+        ("--join", arguments.join),
+        ("--report", arguments.report.is_some()),
+        ("--initial", arguments.initial.is_some()),
+        ("--max-lost", arguments.invariants.max_lost.is_some()),
+        ("--all", arguments.output.all),
+        ("--reduce", arguments.output.reduce.is_some()),
+        ("--as edn", arguments.output.format == Some(Format::Edn)),
+        ("--order-by", arguments.output.order_by.is_some()),
+    ];
+    match misfits.into_iter().find(|(_, is_given)| *is_given) {
+        Some((option, _)) => Err(CliError(format!("{option} does not apply to {model}"))),
+        None => Ok(()),
+    }
+}
+
+/// Returns the rule that `--consistency` names. Without one, all rules are judged.
+pub(super) fn asked_rule(arguments: &CheckArguments, rules: &[Rule], model: &str) -> Result<Option<Rule>, CliError> {
+    let Some(name) = arguments.consistency.as_deref().filter(|name| *name != "invariant") else { return Ok(None) };
+    let names: Vec<&str> = rules.iter().map(|rule| rule.name).collect();
+    let known = rules.iter().find(|rule| rule.name == name).copied();
+    known.map(Some).ok_or_else(|| unknown(&format!("rule for {model}"), name, &names))
+}
+
+/// Returns an error if the only requested rule cannot be judged.
+pub(super) fn refuse_undecidable(
+    asked: Option<Rule>,
+    judged: &[(Rule, Result<Judgement, String>)],
+) -> Result<(), CliError> {
+    match (asked, judged) {
+        (Some(rule), [(_, Err(reason))]) => Err(CliError(format!("cannot judge {}: {reason}", rule.name))),
+        _ => Ok(()),
+    }
+}
+
+/// The number of anomalies of a rule to show as text.
+const SHOWN: usize = 3;
+
+/// The result for one file.
+#[derive(Default)]
+pub(super) struct RuleResults {
+    pub model: &'static str,
+    /// The rule that the user asked for.
+    pub asked: Option<Rule>,
+    /// The rules that must hold for a valid verdict, unless they could not be judged at all.
+    pub must_decide: Vec<Rule>,
+    /// The number of requests or events.
+    pub operations: usize,
+    pub notes: Vec<String>,
+    /// Each rule with its judgement, or the reason why it was not judged.
+    pub judged: Vec<(Rule, Result<Judgement, String>)>,
+    /// For each anomaly the line of each step in its proof, with a description.
+    pub proofs: Vec<Vec<(u32, String)>>,
+    /// The number of requests that succeeded, or of events.
+    pub successes: usize,
+    /// The reason why the verdict cannot be valid, whatever the rules say.
+    pub undecided: Option<String>,
+    pub reading: Reading,
+}
+
+impl Judged for RuleResults {
+    fn status(&self) -> Status {
+        let is = |word: &str| self.judgements().any(|(_, judgement)| judgement.verdict.word() == word);
+        let is_open = |(rule, judgement): (&Rule, &Judgement)| {
+            self.must_decide.contains(rule) && matches!(judgement.verdict, Verdict::Unknown(_))
+        };
+        match (is("invalid"), is("valid") && self.undecided.is_none() && !self.judgements().any(is_open)) {
+            (true, _) => Status::Broken,
+            (_, true) => Status::Held,
+            _ => Status::Undecided,
+        }
+    }
+
+    fn reading(&mut self) -> &mut Reading {
+        &mut self.reading
+    }
+
+    /// No further record undoes a token that was accepted, or work that began. A rate hardly changes by one request in a
+    /// hundred. Any line, however, may have a request for a lock or the end of a hold, since locks are sorted by time.
+    fn is_proven(&self, account: &Account) -> bool {
+        let mut broken = self.judgements().filter(|(_, judgement)| !judgement.verdict.anomalies().is_empty());
+        broken.any(|(rule, _)| {
+            [FENCED, DEADLINE_KEPT].contains(rule)
+                || requests::RULES.contains(rule) && account.unreadable * 100 <= account.records
+        })
+    }
+}
+
+impl RuleResults {
+    fn judgements(&self) -> impl Iterator<Item = (&Rule, &Judgement)> {
+        self.judged.iter().filter_map(|(rule, judgement)| Some((rule, judgement.as_ref().ok()?)))
+    }
+
+    /// Applies `--at-least`.
+    fn at_least(self, least: usize) -> RuleResults {
+        let (found, all) = (self.successes, self.operations);
+        let too_few = (found < least)
+            .then(|| format!("only {found} of {all} operations succeeded, and --at-least requires {least}"));
+        RuleResults { undecided: self.undecided.or(too_few), ..self }
+    }
+
+    fn word(&self) -> &'static str {
+        match self.status() {
+            Status::Held => "valid",
+            Status::Broken => "invalid",
+            _ => "unknown",
+        }
+    }
+
+    pub fn text(&self, file: &Path) -> String {
+        let mut lines = vec![self.reading.headline(&file.display().to_string(), self.word())];
+        lines.extend(self.reading.lines().chain(self.undecided.iter().map(|reason| terminal::wrapped(reason))));
+        lines.extend(self.notes.iter().map(|note| terminal::wrapped(&format!("note: {note}"))));
+        let mut proofs = self.proofs.iter();
+        for (rule, judgement) in &self.judged {
+            match judgement {
+                Ok(judgement) => {
+                    lines.push(format!("  {:<17} {}", rule.name, judgement.verdict.word()));
+                    lines.push(terminal::wrapped(&judgement.sentence));
+                    let anomalies = judgement.verdict.anomalies();
+                    for (nth, (anomaly, steps)) in
+                        anomalies.iter().zip(proofs.by_ref()).enumerate().filter(|(nth, _)| *nth < SHOWN)
+                    {
+                        lines.extend((nth > 0).then(|| terminal::wrapped(&anomaly.sentence)));
+                        lines
+                            .extend(steps.iter().map(|(line, step)| format!("      line {line:<6} {}", visible(step))));
+                    }
+                    if anomalies.len() > SHOWN {
+                        lines.push(format!("  and {} more: --format json lists them", anomalies.len() - SHOWN));
+                    }
+                }
+                Err(reason) => lines.push(format!("  {:<17} not judged: {}", rule.name, visible(reason))),
+            }
+        }
+        lines.join("\n")
+    }
+
+    fn json(&self, file: &Path, took: Duration) -> String {
+        let anomalies = self.judgements().flat_map(|(_, judgement)| judgement.verdict.anomalies());
+        let anomalies = anomalies.zip(&self.proofs).map(|(anomaly, proof)| {
+            let lines: Vec<u32> = proof.iter().map(|(line, _)| *line).collect();
+            json!({"name": anomaly.name, "sentence": anomaly.sentence, "lines": lines})
+        });
+        let rules = self.judged.iter().map(|(rule, judgement)| match judgement {
+            Ok(judgement) => {
+                let figures = judgement.figures.iter().map(|(name, count)| ((*name).to_owned(), json!(count)));
+                let figures: serde_json::Map<_, _> = figures.collect();
+                let (verdict, sentence) = (judgement.verdict.word(), &judgement.sentence);
+                json!({"rule": rule.name, "verdict": verdict, "sentence": sentence, "figures": figures})
+            }
+            Err(reason) => json!({"rule": rule.name, "verdict": null, "not_judged": reason}),
+        });
+        let line = json!({
+            "schema": "shakedown/verdict/1",
+            "file": file,
+            "model": self.model,
+            "consistency": self.asked.map_or("invariant", |rule| rule.name),
+            "verdict": self.word(),
+            "operations": self.operations,
+            "seconds": took.as_secs_f64(),
+            "anomalies": anomalies.collect::<Vec<_>>(),
+            "rules": rules.collect::<Vec<_>>(),
+            "notes": self.notes.iter().chain(&self.reading.notes).collect::<Vec<_>>(),
+            "undecided": self.undecided,
+            "read": self.reading.json(),
+        });
+        line.to_string()
+    }
+}

@@ -1,0 +1,292 @@
+//! Selects the modes of a comparison, each with its workload and its failures.
+
+use shakedown_compare::SamePlans;
+use shakedown_compare::contestant::Contestant;
+use shakedown_compare::defaults::{self, Row};
+use shakedown_compare::failure::Failure;
+use shakedown_compare::load::Requests;
+use shakedown_compare::plans::node_names;
+use shakedown_engine::plan::offered;
+use shakedown_engine::run::catalogue::Pairing;
+use shakedown_engine::search::{Rollout, Scenario};
+use shakedown_system::{Design, ModeInfo};
+
+use super::options::Options;
+use super::question::Question;
+use crate::options::list::unknown;
+use crate::options::selection::{rollout_named, split_name};
+use crate::options::{limits, real};
+use crate::output::CliError;
+
+/// Stands for all strategies that a mode supports.
+const ALL: &str = "all";
+/// The default duration of rollouts, and of workloads with a load of their own.
+const TIME_MS: u64 = 6_000;
+
+/// A mode with the first pairing that has it.
+type Mode<'a> = (&'a dyn Pairing, &'a ModeInfo);
+
+/// Returns the pairings that the options may name. For real systems, it replaces paths by names, and lowers the default
+/// numbers of nodes and seeds, because their runs take real time.
+pub(super) fn load(options: &mut Options) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    let origins: Vec<_> = options.compare.iter().filter_map(|name| real::origin(name, &[])).collect();
+    for name in &mut options.compare {
+        let hint = |CliError(error)| CliError(format!("{error}. If it holds options, use --scenario {name}"));
+        *name = real::system_name(name).map_err(hint)?;
+    }
+    if !origins.is_empty() {
+        if options.sync.is_some() {
+            return Err("--sync: the disks of real servers are not simulated".into());
+        }
+        options.has_real_servers = true;
+        options.seeds.get_or_insert_with(|| "3".to_owned());
+        options.nodes = options.nodes.take().or_else(|| options.regions.is_none().then(|| "3".to_owned()));
+    }
+    real::pairings(&named_modes(options), &origins)
+}
+
+/// The names of all modes that the user typed.
+fn named_modes(options: &Options) -> Vec<&str> {
+    let of_systems = options.compare.iter().filter_map(|name| split_name(name).1);
+    of_systems.chain(options.modes.iter().map(|name| split_name(name).1.unwrap_or(name))).collect()
+}
+
+/// Returns the requested modes, ordered by table.
+pub(super) fn contestants<'a>(
+    options: &Options,
+    question: &'a Question,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<Vec<Contestant<'a>>, CliError> {
+    let modes = modes(options, pairings)?;
+    let serve =
+        |preferred| -> Vec<_> { modes.iter().map(|mode| workload(*mode, options, preferred, pairings)).collect() };
+    let mut served = serve(question.workload);
+    // Sagas serve only orders, so transactions beside them do the same.
+    if question.workload.is_none() && served.iter().any(|(requests, _)| *requests == Some(Requests::Orders)) {
+        served = serve(Some(Requests::Orders));
+    }
+
+    served.sort_by_key(|(requests, _)| (requests.is_none(), *requests != question.workload, *requests));
+    let main = served.first().and_then(|(requests, _)| *requests);
+    if let (Some(wanted), Some(main)) = (question.workload, main)
+        && wanted != main
+    {
+        let (wanted, main) = (wanted.name(), main.name());
+        return Err(CliError(format!("--workload {wanted}: none of these modes serves it; use --workload {main}")));
+    }
+    let mut contestants = Vec::new();
+    for (requests, (pairing, mode)) in served.iter().copied() {
+        check_nodes((pairing, mode), question)?;
+        let scenario = Scenario {
+            nodes: Some(question.setting.nodes as u32),
+            ..Scenario::new(&pairing.system().name, &mode.name)
+        };
+        let contestant = |scenario, load, failures| Contestant {
+            pairing,
+            mode,
+            scenario,
+            setting: &question.setting,
+            load,
+            failures,
+        };
+        match requests {
+            Some(requests) => {
+                let load = question.load(requests, Some(requests) == main)?;
+                let table: Vec<Mode<'_>> =
+                    served.iter().filter(|(of, _)| *of == Some(requests)).map(|(_, mode)| *mode).collect();
+                let failures = failures(pairing.design(&mode.name), &table, question)?;
+                contestants.push(contestant(scenario, Some(load), failures));
+            }
+            None if pairing.is_real() => {
+                let name = &pairing.system().name;
+                return Err(CliError(format!(
+                    "{name}/{} needs the workload registers, list-append or set, and no --rollout",
+                    mode.name
+                )));
+            }
+            None => {
+                let scenarios = under_own_load((pairing, mode), scenario, options, question)?;
+                contestants.extend(scenarios.into_iter().map(|scenario| contestant(scenario, None, Vec::new())));
+            }
+        }
+    }
+    contestants.iter().try_for_each(Contestant::check)?;
+    match contestants.is_empty() {
+        true if !options.rollout.is_empty() => Err(CliError(
+            "nothing to compare: none of these modes has several versions and supports --rollout".to_owned(),
+        )),
+        true => Err(CliError("nothing to compare: none of these systems has any of these modes".to_owned())),
+        false => Ok(contestants),
+    }
+}
+
+/// Each requested mode once, in the order of the names.
+fn modes<'a>(options: &Options, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<Mode<'a>>, CliError> {
+    let mut all: Vec<Mode<'_>> = Vec::new();
+    for pairing in pairings {
+        pairing.system().modes.iter().for_each(|mode| add_once(&mut all, (&**pairing, mode)));
+    }
+    let is_listed = |(pairing, mode): &Mode<'_>, name: &String| match split_name(name) {
+        (system, Some(name)) => pairing.system().name == system && mode.name == name,
+        (name, None) => mode.name == name,
+    };
+    if let Some(missing) = options.modes.iter().find(|name| !all.iter().any(|mode| is_listed(mode, name))) {
+        let mut names: Vec<&str> = all.iter().map(|(_, mode)| mode.name.as_str()).collect();
+        names.sort_unstable();
+        names.dedup();
+        return Err(unknown("mode", missing, &names));
+    }
+    // Filters the modes of a system that was named without a mode.
+    let is_wanted = |candidate: &Mode<'_>| {
+        let (pairing, mode) = *candidate;
+        match options.modes.is_empty() {
+            true => options.rollout.is_empty() || rollout_mode(pairing) == Some(mode),
+            false => options.modes.iter().any(|name| is_listed(candidate, name)),
+        }
+    };
+    if options.compare.is_empty() {
+        // Systems with faults of their own are not comparable with the others, so they must be named.
+        let takes_all = !options.modes.is_empty() || !options.rollout.is_empty();
+        all.retain(|mode| is_wanted(mode) && (takes_all || !SamePlans(mode.0).has_own_faults()));
+        return Ok(all);
+    }
+    let mut modes = Vec::new();
+    for name in &options.compare {
+        let named = named(name, &all)?.into_iter().filter(|mode| split_name(name).1.is_some() || is_wanted(mode));
+        named.for_each(|mode| add_once(&mut modes, mode));
+    }
+    Ok(modes)
+}
+
+/// The mode in which the rollouts of a system are compared.
+fn rollout_mode(pairing: &dyn Pairing) -> Option<&ModeInfo> {
+    let modes = &pairing.system().modes;
+    modes.iter().find(|mode| pairing.design(&mode.name).suits_rollouts).or(modes.first())
+}
+
+fn add_once<'a>(modes: &mut Vec<Mode<'a>>, (pairing, mode): Mode<'a>) {
+    if !modes.iter().any(|(known, of)| known.system().name == pairing.system().name && of.name == mode.name) {
+        modes.push((pairing, mode));
+    }
+}
+
+/// The modes that a name such as `raft-kv` or `raft-kv/log` stands for.
+fn named<'a>(name: &str, all: &[Mode<'a>]) -> Result<Vec<Mode<'a>>, CliError> {
+    let (system, mode) = split_name(name);
+    let mut modes: Vec<Mode<'a>> = all.iter().copied().filter(|(pairing, _)| pairing.system().name == system).collect();
+    if modes.is_empty() {
+        let mut systems: Vec<&str> = all.iter().map(|(pairing, _)| pairing.system().name.as_str()).collect();
+        systems.dedup();
+        let of_mode = all.iter().find(|(_, mode)| mode.name == system);
+        return Err(match of_mode {
+            Some((pairing, _)) => CliError(format!("{system} is a mode: write {}/{system}", pairing.system().name)),
+            None => unknown("system", system, &systems),
+        });
+    }
+    let names: Vec<&str> = modes.iter().map(|(_, mode)| mode.name.as_str()).collect();
+    match mode {
+        Some(mode) if !names.contains(&mode) => {
+            return Err(CliError(format!("{system} has no mode {mode:?}; {}", offered(mode, &names))));
+        }
+        Some(mode) => modes.retain(|(_, known)| known.name == mode),
+        None => {}
+    }
+    Ok(modes)
+}
+
+/// Chooses the workload of a mode. Without one, the mode keeps its first workload and that workload's own load.
+fn workload<'a>(
+    first: Mode<'a>,
+    options: &Options,
+    preferred: Option<Requests>,
+    pairings: &'a [Box<dyn Pairing>],
+) -> (Option<Requests>, Mode<'a>) {
+    let serving = |requests: Requests| {
+        let of_system = pairings.iter().filter(|pairing| pairing.system().name == first.0.system().name);
+        let mut with_workload = of_system.filter(|pairing| pairing.workload() == requests.name());
+        with_workload.find_map(|pairing| Some((Some(requests), (&**pairing, pairing.system().mode(&first.1.name)?))))
+    };
+    let mut candidates = preferred.into_iter().chain(Requests::ALL).filter(|_| options.rollout.is_empty());
+    candidates.find_map(serving).unwrap_or((None, first))
+}
+
+fn check_nodes((pairing, mode): Mode<'_>, question: &Question) -> Result<(), CliError> {
+    let nodes = question.setting.nodes;
+    let possible = nodes.clamp(mode.least_nodes, mode.most_nodes);
+    if possible == nodes {
+        return Ok(());
+    }
+    let bound = if possible > nodes { "at least" } else { "at most" };
+    let needs = format!("{}/{} needs {bound} {possible} nodes", pairing.system().name, mode.name);
+    Err(CliError(match question.setting.regions {
+        _ if possible < 3 => format!("{needs}, but a comparison needs 3; `shakedown run` shows what its modes allow"),
+        Some(_) => format!("--regions: {needs}, and these have {nodes}; give them {possible} in all"),
+        None => format!("{needs}, not {nodes}; use --nodes {possible}"),
+    }))
+}
+
+/// Normal operation, and then the requested failures or those in which the modes differ most.
+fn failures(design: Design, table: &[Mode<'_>], question: &Question) -> Result<Vec<Failure>, CliError> {
+    let table: Vec<Row<'_>> = table.iter().copied().map(row).collect();
+    let wanted = question.failures.clone().unwrap_or_else(|| defaults::failures(design, &table, &question.setting));
+    let nodes = node_names(design, question.setting.nodes);
+
+    let mut failures = vec![Failure::None];
+    for failure in wanted {
+        if let Failure::Node(Some(node)) = &failure
+            && !nodes.contains(node)
+        {
+            let offered = offered(node, &nodes.iter().map(String::as_str).collect::<Vec<_>>());
+            return Err(CliError(format!("--lose {failure}: there is no such node; {offered}")));
+        }
+        if !failures.contains(&failure) {
+            failures.push(failure);
+        }
+    }
+
+    failures.extend(defaults::blocking(design));
+    Ok(failures)
+}
+
+fn row((pairing, mode): Mode<'_>) -> Row<'_> {
+    Row { system: &pairing.system().name, mode, design: pairing.design(&mode.name) }
+}
+
+/// The scenarios of a mode in each rollout, or under the load of its own workload.
+fn under_own_load(
+    (pairing, mode): Mode<'_>,
+    scenario: Scenario,
+    options: &Options,
+    question: &Question,
+) -> Result<Vec<Scenario>, CliError> {
+    let system = &pairing.system().name;
+    if let Some(flag) = options.first_of_load_test() {
+        let cause = if options.rollout.is_empty() { system } else { "--rollout" };
+        return Err(CliError(format!("{flag}: {cause} has its own load and faults; leave out {flag}")));
+    }
+    let stop_ms = question.time_ms.unwrap_or(TIME_MS);
+    let usual = Scenario { clients: question.clients, stop_ms, ..scenario };
+    limits::check_options(usual.nodes, usual.clients, usual.operations_per_client() as u64)?;
+    let strategies = strategies(options, system, mode)?;
+    Ok(strategies.into_iter().map(|rollout| usual.clone().with_rollout(rollout)).collect())
+}
+
+/// The requested strategies for changing the version, or none to compare modes.
+fn strategies(options: &Options, system: &str, mode: &ModeInfo) -> Result<Vec<Option<Rollout>>, CliError> {
+    match &options.rollout[..] {
+        [] => return Ok(vec![None]),
+        [all] if all == ALL => return Ok(Rollout::possible(mode).into_iter().map(Some).collect()),
+        _ => {}
+    }
+    let mut strategies = Vec::new();
+    for name in &options.rollout {
+        let names = || Rollout::ALL.iter().map(|(known, _)| *known).chain([ALL]).collect::<Vec<_>>();
+        let rollout = rollout_named(name).map_err(|_| unknown("rollout", name, &names()))?;
+        match rollout.refusal(system, mode) {
+            Some(problem) if !options.compare.is_empty() => return Err(CliError(format!("--rollout: {problem}"))),
+            Some(_) => {}
+            None => strategies.push(Some(rollout)),
+        }
+    }
+    Ok(strategies)
+}

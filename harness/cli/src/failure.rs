@@ -1,0 +1,12 @@
+//! The subcommands that work on a stored run, and the kept failures that each campaign repeats.
+
+pub(crate) mod keep;
+pub(crate) mod kept;
+pub(crate) mod latest;
+pub(crate) mod open;
+pub(crate) mod replay;
+pub(crate) mod report;
+pub(crate) mod shrink;
+pub(crate) mod stored;
+#[doc(hidden)]
+pub mod turning;

@@ -1,0 +1,310 @@
+//! `shakedown replay`: runs a recorded plan again and compares the result.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde_json::json;
+use shakedown_checkers::history::write_json_lines;
+use shakedown_checkers::parallel;
+use shakedown_engine::campaign;
+use shakedown_engine::failure::explain::investigate;
+use shakedown_engine::failure::kept::{Accepting, KeptFile, fails_nearby};
+use shakedown_engine::plan::{Moment, Plan};
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::run::reproduce::{Repetitions, Replay, RunError};
+use shakedown_processes::Programs;
+use shakedown_results::record::reduced_name;
+use shakedown_results::record::replay::ReplayCommand;
+use shakedown_results::record::worth::Worth;
+use shakedown_results::store::directory::{self, write_lines};
+use shakedown_results::terminal::{headline, still_overloaded};
+use shakedown_results::{RunRecord, VerdictWord};
+
+use super::{kept, latest};
+use crate::options::list::unknown;
+use crate::options::{limits, real};
+use crate::output::{CliError, Status, print, print_line, warn};
+
+#[derive(Args)]
+pub(crate) struct ReplayArguments {
+    /// `latest`, a run's directory, its name under --out, a plan.json, or a kept failure
+    run: PathBuf,
+    /// Directory of the runs
+    #[arg(long, default_value = "results/runs", value_name = "DIR")]
+    out: PathBuf,
+    /// For real processes: the number of runs of the plan
+    #[arg(long, default_value_t = 5, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    times: u32,
+    #[command(flatten)]
+    programs: Programs,
+}
+
+pub(crate) fn replay(arguments: &ReplayArguments, json: bool) -> Result<Status, CliError> {
+    let out = &arguments.out;
+    let Found { file, plan, pairing } = find(&arguments.run, out, &arguments.programs)?;
+    if KeptFile::is_at(&file) {
+        return replay_kept(&file, &*pairing, out, json);
+    }
+    let explains_rate = plan.is_edited() && pairing.has_open_load();
+
+    // The files of a recorded run stay unchanged. An edited plan has another name and gets a directory of its own.
+    let folders = [file.parent().map(Path::to_owned), run_of(&plan, out)];
+    let own = folders.into_iter().flatten().find(|folder| plan.is_recorded_in(folder));
+    let plan = if own.is_some() { plan } else { renamed_if_taken(plan, out) };
+
+    match pairing.replay(plan, Repetitions::new(arguments.times as usize, &real::print_progress)) {
+        Ok(Replay::Exact(run)) => report_exact(&*pairing, run, own.as_deref(), explains_rate, out, json),
+        Ok(Replay::Sampled { worst, records }) => real::report_replay(worst, records, out, json),
+        Err(error) => report_error(error, &file),
+    }
+}
+
+fn replay_kept(file: &Path, pairing: &dyn Pairing, out: &Path, json: bool) -> Result<Status, CliError> {
+    let files = [KeptFile::read(file)?];
+    files[0].failure.plans().try_for_each(limits::check_plan)?;
+
+    let effort = kept::effort(parallel::cores());
+    let result = files[0].run(&Accepting::new(pairing, &files), effort, &|run| kept::report(run, Some(out)));
+    print(if json { json!({"schema": "shakedown/replay/1", "kept": result}).to_string() } else { result.text() });
+    Ok(Status::of(result.verdict()))
+}
+
+/// Reports why the plan in `file` could not be run.
+pub(crate) fn report_error(error: RunError, file: &Path) -> Result<Status, CliError> {
+    match error {
+        RunError::Aborted { .. } => Ok(real::print_error(error)),
+        _ => Err(CliError(format!("{}: {error}", file.display()))),
+    }
+}
+
+/// Compares a run with the recording in its `own` directory, or saves it if it has none.
+fn report_exact(
+    pairing: &dyn Pairing,
+    mut judged: JudgedRun,
+    own: Option<&Path>,
+    explains_rate: bool,
+    out: &Path,
+    json: bool,
+) -> Result<Status, CliError> {
+    let (verdict, differs) = match own {
+        Some(folder) => (recorded_verdict(folder)?, compare(folder, &judged)?),
+        None => (None, None),
+    };
+
+    // The plan alone does not say whether the failure needs all of its faults.
+    judged.record.shrunk = own.and_then(|folder| directory::read_record(folder).ok()?.shrunk);
+    investigate(pairing, &mut judged, parallel::cores());
+    judged.set_original(own.and_then(|folder| directory::read_explanation(folder).ok()??.original));
+
+    let folder = match own {
+        Some(folder) => {
+            judged.settle(folder, campaign::replay(folder));
+            folder.to_owned()
+        }
+        None => {
+            let _root = directory::prepare(out)?;
+            judged.save(out, &campaign::replay)?
+        }
+    };
+
+    let status = if differs.is_some() { Status::Differs } else { Status::of(judged.record.verdict) };
+    if json {
+        let identical = own.map(|_| differs.is_none());
+        let record = serde_json::to_value(&judged.record)?;
+        print(json!({"schema": "shakedown/replay/1", "identical": identical, "run": record}));
+        return Ok(status);
+    }
+
+    print_result(&judged, &folder);
+    print_unstarted_faults(&judged);
+    if explains_rate && let Some(note) = rate_note(&judged.plan) {
+        print(note);
+    }
+    if let Some(was) = verdict.filter(|was| *was != judged.record.verdict) {
+        print(format_args!("the recorded verdict was {}", was.heading()));
+    }
+
+    match (own, differs) {
+        (_, Some(place)) => print(format_args!("replayed: DIFFERS from the recorded run, first at {place}")),
+        (Some(_), None) => print(format_args!(
+            "replayed: the same history and trace, byte for byte (hash {})",
+            judged.record.events_hash
+        )),
+        (None, None) => print("replayed a plan without a recorded run: nothing to compare with"),
+    }
+    warn_of_lucky_timing(pairing, &judged);
+    Ok(status)
+}
+
+/// A reduced plan is at the edge of its failure, so its pass does not show that the bug is gone.
+fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
+    let was_reduced = judged.plan.name.ends_with(&reduced_name(""));
+    if judged.record.verdict == VerdictWord::Valid
+        && was_reduced
+        && let Some(failing) = fails_nearby(pairing, &judged.plan, parallel::cores())
+    {
+        print("but the plan STILL FAILS with another timing:");
+        print(headline(&failing.record));
+        let keep = ReplayCommand::shortest(&judged.record).keep(crate::output::program());
+        keep.iter().for_each(|keep| print_line(format_args!("Keep    {keep}")));
+    }
+}
+
+fn print_result(judged: &JudgedRun, folder: &Path) {
+    if judged.record.verdict == VerdictWord::Valid {
+        print_line(format_args!("PASSED  {}", judged.record.run));
+        Worth::of(&judged.record).iter().flat_map(Worth::lines).for_each(print);
+        still_overloaded(std::slice::from_ref(&judged.record)).into_iter().for_each(print);
+    } else {
+        print(judged.finding(crate::output::program()));
+    }
+    print_line(format_args!("Report  {}/report.html", folder.display()));
+}
+
+fn print_unstarted_faults(judged: &JudgedRun) {
+    for fault in judged.record.applied_faults.iter().filter(|fault| fault.began.is_none()) {
+        let planned = judged.plan.faults.iter().find(|planned| planned.id == fault.id);
+        let reason = match planned.map(|planned| &planned.begins) {
+            Some(Moment::At { .. }) => "the clients had finished before, or no node had the role",
+            _ => "the event that triggers it did not occur",
+        };
+        print_line(format_args!("fault {} ({} {}) never started: {reason}", fault.id, fault.kind, fault.description));
+    }
+}
+
+/// The directory of the recorded run of a plan that was copied elsewhere.
+fn run_of(plan: &Plan, out: &Path) -> Option<PathBuf> {
+    let (name, hash) = plan.name_and_hash();
+    let folder = out.join(name);
+    let there = Plan::read(&folder.join("plan.json")).ok()?;
+    (there.name_and_hash().1 == hash).then_some(folder)
+}
+
+/// Renames an external plan if a run of a different plan has the same name, so that the existing run is not replaced.
+fn renamed_if_taken(plan: Plan, out: &Path) -> Plan {
+    let (name, hash) = plan.name_and_hash();
+    let there = Plan::read(&out.join(&name).join("plan.json"));
+    if there.is_ok_and(|there| there.name_and_hash().1 != hash) {
+        return Plan { name: format!("{name}-{}", &hash[..8]), ..plan }.sealed();
+    }
+    plan
+}
+
+/// If requests do not arrive at the plan's `rate`, returns a note that `rate` is used only to draw a plan.
+fn rate_note(plan: &Plan) -> Option<String> {
+    let rate = plan.parameters.get("rate")?.as_u64()?;
+    let last = plan.arrivals().filter_map(Iterator::last).max()?;
+    let actual = plan.operations() as u64 * 1_000 / last.max(1);
+    (4 * actual.abs_diff(rate) > rate).then(|| {
+        format!(
+            "note: the requests arrive at {actual}/s, as `after_ms` says; `rate` ({rate}) is used only to draw a plan"
+        )
+    })
+}
+
+/// The verdict recorded with a run. The comparison does not need it, so a damaged file causes only a warning.
+fn recorded_verdict(folder: &Path) -> Result<Option<VerdictWord>, CliError> {
+    let path = folder.join("verdict.json");
+    let bytes = match std::fs::read(&path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(|error| CliError(format!("{}: {error}", path.display())))?,
+    };
+    match serde_json::from_slice::<RunRecord>(&bytes) {
+        Ok(record) => Ok(Some(record.verdict)),
+        Err(error) => {
+            warn(format_args!("warning: {} is damaged and was ignored: {error}", path.display()));
+            Ok(None)
+        }
+    }
+}
+
+pub(crate) struct Found {
+    pub file: PathBuf,
+    pub plan: Plan,
+    pub pairing: Box<dyn Pairing>,
+}
+
+/// Finds the plan for a name or path given by the user, and the pairing that runs it.
+pub(crate) fn find(typed: &Path, out: &Path, programs: &Programs) -> Result<Found, CliError> {
+    let typed = &latest::run(typed, out)?;
+    let candidates = [typed.to_owned(), typed.join("plan.json"), out.join(typed), out.join(typed).join("plan.json")];
+    let file = candidates.into_iter().find(|path| path.is_file()).ok_or_else(|| {
+        CliError(format!(
+            "there is no run {}: expected a run's directory, its name under {}, or a plan.json",
+            typed.display(),
+            out.display()
+        ))
+    })?;
+    let plan = if KeptFile::is_at(&file) { KeptFile::read(&file)?.failure.plan } else { Plan::read(&file)? };
+
+    match limits::check_plan(&plan).and_then(|()| pairing_of(&plan, &file, programs)) {
+        Ok(pairing) => Ok(Found { file, plan, pairing }),
+        Err(CliError(problem)) => Err(CliError(format!("{}: {problem}", file.display()))),
+    }
+}
+
+pub(crate) fn pairing_of(plan: &Plan, file: &Path, programs: &Programs) -> Result<Box<dyn Pairing>, CliError> {
+    let pairings = real::pairings_of_plan(plan, file, programs)?;
+    let (served, others): (Vec<_>, Vec<_>) =
+        pairings.into_iter().partition(|pairing| pairing.system().name == plan.system);
+    if served.is_empty() {
+        let mut systems: Vec<&str> = others.iter().map(|pairing| pairing.system().name.as_str()).collect();
+        systems.dedup();
+        let CliError(problem) = unknown("system", &plan.system, &systems);
+        return Err(CliError(format!("{problem}. For a run of a Rust test, use the command that the test printed")));
+    }
+
+    let workloads: Vec<&str> = served.iter().map(|pairing| pairing.workload()).collect();
+    // If no pairing has the mode, the first one reports that.
+    let of_workload = served.into_iter().filter(|pairing| pairing.workload() == plan.workload);
+    let best = of_workload.min_by_key(|pairing| pairing.system().mode(&plan.mode).is_none());
+    best.ok_or_else(|| unknown("workload", &plan.workload, &workloads))
+}
+
+/// The first line at which the run differs from the recorded one.
+fn compare(folder: &Path, judged: &JudgedRun) -> Result<Option<String>, CliError> {
+    let (mut history, mut trace) = (Vec::new(), Vec::new());
+    write_json_lines(&judged.execution.history, &mut history)?;
+    write_lines(&judged.trace(), &mut trace)?;
+    for (name, now) in [("history.jsonl", history), ("trace.jsonl", trace)] {
+        let path = folder.join(name);
+        let then = std::fs::read(&path).map_err(|error| {
+            CliError(format!(
+                "{}: {error}; to run the plan without a comparison, replay a copy of its plan.json",
+                path.display()
+            ))
+        })?;
+        if then != now {
+            let lines = |bytes: &[u8]| bytes.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect::<Vec<_>>();
+            let (then, now) = (lines(&then), lines(&now));
+            let line = then.iter().zip(&now).take_while(|(then, now)| then == now).count() + 1;
+            return Ok(Some(format!("{name} line {line}")));
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_engine::search::Scenario;
+
+    #[test]
+    fn the_run_of_another_plan_is_not_replaced() {
+        let pairings = shakedown_built_in::pairings();
+        let pairing = pairings.iter().find(|pairing| pairing.system().name == "raft-kv").expect("raft-kv is built in");
+        let scenario = Scenario { operations: Some(3), ..Scenario::new("raft-kv", "log") };
+        let plan = pairing.draw(&scenario, 1).expect("a valid plan");
+        let out = tempfile::tempdir().unwrap();
+        let folder = out.path().join(&plan.name);
+        std::fs::create_dir(&folder).unwrap();
+        std::fs::write(folder.join("plan.json"), serde_json::to_string(&plan).unwrap()).unwrap();
+        assert_eq!(renamed_if_taken(plan.clone(), out.path()), plan);
+
+        let mut other = plan.clone();
+        other.clients[0].operations.pop();
+        let renamed = renamed_if_taken(other.sealed(), out.path());
+        assert!(renamed.name.starts_with(&format!("{}-", plan.name)), "{}", renamed.name);
+        assert!(!renamed.is_edited());
+    }
+}

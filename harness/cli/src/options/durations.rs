@@ -1,0 +1,39 @@
+//! Durations on the command line: `6s`, `1500ms`, `8h`.
+
+use crate::output::CliError;
+
+/// Parses a duration in simulated time, in milliseconds.
+pub(crate) fn simulated_time(text: &str) -> Result<u64, CliError> {
+    const HOUR: f64 = 3_600_000.0;
+    milliseconds(text, HOUR).ok_or_else(|| {
+        CliError(format!("--time {text:?}: expected a time up to an hour with its unit: 6s, 1500ms, 2m"))
+    })
+}
+
+/// Parses a wall-clock limit, in milliseconds.
+pub(crate) fn wall_time(text: &str) -> Result<u64, CliError> {
+    const WEEK: f64 = 7.0 * 24.0 * 3_600_000.0;
+    milliseconds(text, WEEK)
+        .ok_or_else(|| CliError(format!("--for {text:?}: expected a time up to a week with its unit: 90s, 10m, 8h")))
+}
+
+/// Parses a duration with its unit, up to `most` milliseconds.
+pub(crate) fn milliseconds(text: &str, most: f64) -> Option<u64> {
+    let time = exact_milliseconds(text)?;
+    (1.0..=most).contains(&time).then_some(time as u64)
+}
+
+/// Parses a duration with its unit, with the fractions of a millisecond.
+pub(crate) fn exact_milliseconds(text: &str) -> Option<f64> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+    let factor = match unit {
+        "us" | "µs" | "μs" => 0.001,
+        "ms" => 1.0,
+        "s" => 1_000.0,
+        "m" => 60_000.0,
+        "h" => 3_600_000.0,
+        _ => return None,
+    };
+    let time = number.parse::<f64>().ok()? * factor;
+    (time >= 0.0).then_some(time)
+}

@@ -1,0 +1,288 @@
+//! The parts of the commands that differ for real systems: loading them by name, and reporting runs that do not repeat.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::json;
+use shakedown_built_in::pairings_with;
+use shakedown_checkers::Claim;
+use shakedown_engine::campaign;
+use shakedown_engine::plan::Plan;
+use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
+use shakedown_engine::search::Scenario;
+use shakedown_processes::{Definition, INCLUDED, Origin, Programs, REFUSALS, RESTARTS, missing_namespaces};
+use shakedown_results::record::worth::Worth;
+use shakedown_results::store::directory;
+use shakedown_results::terminal::wrapped;
+use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural};
+
+use super::selection::{Selected, split_name};
+use crate::output::{CliError, Status, print, print_line, program, warn};
+
+/// The origin of a name such as `etcd/serializable-reads` or `./store.toml`. `None` for a simulated system.
+pub(crate) fn origin(name: &str, claims: &[String]) -> Option<Origin> {
+    let (system, _) = split_name(name);
+    let is_real = system.ends_with(".toml") || INCLUDED.iter().any(|(known, _)| *known == system);
+    is_real.then(|| Origin { system: system.to_owned(), claims: claims.to_vec() })
+}
+
+/// The pairings of the built-in systems, with these modes, and those of some real systems.
+pub(crate) fn pairings(modes: &[&str], real: &[Origin]) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    pairings_that_keep(modes, real, false)
+}
+
+/// Like [`pairings`]. With `data`, real runs keep the directories of their nodes.
+pub(crate) fn pairings_that_keep(
+    modes: &[&str],
+    real: &[Origin],
+    data: bool,
+) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    if data && real.is_empty() {
+        return Err("--keep-data is for real processes".into());
+    }
+
+    let mut all = pairings_with(modes)?;
+    for (_, origin) in real.iter().enumerate().filter(|(at, origin)| !real[..*at].contains(origin)) {
+        let mut definition = Definition::named(origin.clone())?;
+        if data {
+            definition.keep_data();
+        }
+        if all.iter().any(|pairing| pairing.system().name == definition.name) {
+            return Err(CliError(format!(
+                "{}: another system is named {}; set `name`",
+                origin.system, definition.name
+            )));
+        }
+        all.extend(definition.pairings()?);
+    }
+    Ok(all)
+}
+
+/// The pairings that may run the plan in `file`: those of the programs that it names, or the built-in ones.
+pub(crate) fn pairings_of_plan(
+    plan: &Plan,
+    file: &Path,
+    programs: &Programs,
+) -> Result<Vec<Box<dyn Pairing>>, CliError> {
+    let real = programs.pairings(plan, file)?;
+    if real.is_empty() {
+        return pairings(&[&plan.mode], &[]);
+    }
+
+    let unused = shakedown_processes::unused_settings(plan);
+    if !unused.is_empty() {
+        warn(format_args!("note: real processes run without these settings of the plan: {}", unused.join(", ")));
+    }
+    Ok(real)
+}
+
+/// The pairings of everything that has a name.
+pub(crate) fn all_pairings() -> Vec<Box<dyn Pairing>> {
+    let included: Vec<Origin> = INCLUDED.iter().filter_map(|(name, _)| origin(name, &[])).collect();
+    pairings(&[], &included).expect("the included system files are valid")
+}
+
+/// Replaces the path of a system file by the name of its system.
+pub(crate) fn system_name(name: &str) -> Result<String, CliError> {
+    let Some(origin) = origin(name, &[]) else { return Ok(name.to_owned()) };
+    let mode = &name[origin.system.len()..];
+    Ok(Definition::load(origin)?.name + mode)
+}
+
+/// Looks for a system file that a suite names: in the current directory, and then from that file upwards.
+pub(crate) fn near(file: &Path, system: String) -> String {
+    let file = std::path::absolute(file).unwrap_or_default();
+    let mut folders = [Path::new("")].into_iter().chain(file.ancestors());
+    let path = split_name(&system).0;
+    let found = folders.find(|folder| path.ends_with(".toml") && folder.join(path).is_file());
+    found.map_or(system.clone(), |folder| folder.join(&system).display().to_string())
+}
+
+/// Refuses a command or an option that compares two runs of a plan.
+pub(crate) fn refuse(pairing: &dyn Pairing, what: &str) -> Result<(), CliError> {
+    let refusal = || CliError(format!("{what} needs runs that repeat, but {} is real", pairing.system().name));
+    if pairing.is_real() { Err(refusal()) } else { Ok(()) }
+}
+
+pub(crate) fn note_missing_namespaces() {
+    if let Some(reason) = missing_namespaces() {
+        warn(format_args!("note: faults of the network are left out. They need namespaces, but {reason}"));
+    }
+}
+
+/// Names each setting of a real system that the campaign can't follow.
+pub(crate) fn note_settings(wanted: &[Selected<'_>], pairings: &[Box<dyn Pairing>]) {
+    let mut notes = BTreeSet::new();
+    for (pairing, scenario) in wanted.iter().filter(|(pairing, _)| pairing.is_real()) {
+        notes.extend(pairing.notes(scenario));
+
+        let Scenario { system, mode, .. } = scenario;
+        let of_mode = wanted.iter().filter(|(_, other)| other.mode == *mode);
+        let judged: Vec<&Claim> = of_mode.flat_map(|(pairing, _)| claims(pairing, scenario)).collect();
+        for claim in pairings.iter().flat_map(|pairing| claims(&**pairing, scenario)) {
+            if !judged.contains(&claim) {
+                notes.insert(format!("{system}/{mode} also claims `{claim}`, which only another workload can judge"));
+            }
+        }
+    }
+
+    for note in notes {
+        warn(format_args!("note: {note}"));
+    }
+}
+
+/// The claims of a scenario's mode that a pairing judges.
+fn claims<'a>(pairing: &'a dyn Pairing, scenario: &Scenario) -> &'a [Claim] {
+    match pairing.system().mode(&scenario.mode) {
+        Some(mode) if pairing.system().name == scenario.system => &mode.claims,
+        _ => &[],
+    }
+}
+
+/// Prints an error that may end with the last lines of a program.
+pub(crate) fn print_error(error: impl std::fmt::Display) -> Status {
+    format!("error: {error}").lines().for_each(warn);
+    Status::Bad
+}
+
+/// Lines on the anomalies of real runs that their modes allow, each with an example.
+pub(crate) fn notes(runs: &Tally) -> Vec<String> {
+    let mut modes: BTreeMap<(&str, &str), Vec<(&RunRecord, usize)>> = BTreeMap::new();
+    for (run, count) in runs.weighted().filter(|(run, _)| run.is_real()) {
+        modes.entry((&run.system, &run.mode)).or_default().push((run, count));
+    }
+    let mut lines = Vec::new();
+    for ((system, mode), runs) in &modes {
+        let all: usize = runs.iter().map(|(_, count)| count).sum();
+        let mut seen = BTreeMap::new();
+        for (run, count) in runs {
+            for (name, anomaly) in run.allowed_anomalies() {
+                seen.entry(name).or_insert((0, anomaly, run)).0 += count;
+            }
+        }
+        lines.extend(missed_waits(runs, &format!("{} of {system}/{mode}", plural(all, "run"))));
+        let mut pages = Vec::new();
+        for (name, (count, anomaly, run)) in seen {
+            lines.push(format!(
+                "SEEN    {name} in {count} of {} of {system}/{mode}, which allows it",
+                plural(all, "run")
+            ));
+            lines.extend(wrapped(&anomaly).lines().map(|line| format!("    {line}")));
+            pages.extend(run.directory.as_ref().filter(|folder| !pages.contains(folder)));
+        }
+        lines.extend(final_state(runs));
+        lines.extend(exits(runs));
+        let worst = runs.iter().rev().map(|(run, _)| *run).max_by_key(|run| run.verdict);
+        lines.extend(worst.and_then(logs));
+        lines.extend(pages.iter().map(|folder| format!("Page    {folder}/report.html")));
+    }
+    let sum = |of: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| of(&run.operations)).sum::<usize>();
+    let (ok, fail, info) = (sum(|all| all.ok), sum(|all| all.fail), sum(|all| all.info));
+    let is_complete = !modes.is_empty() && runs.listed().len() == runs.totals().runs;
+    // A pass counts its operations in the lines of its worth.
+    let has_passed = runs.with_verdict(VerdictWord::Valid) == runs.totals().runs;
+    lines.extend((is_complete && !has_passed).then(|| format!("Operations: {ok} ok, {fail} fail, {info} info")));
+    lines.extend(
+        (!modes.is_empty())
+            .then(|| "Real runs do not repeat: `replay` and `shrink` run a plan several times".to_owned()),
+    );
+    lines
+}
+
+/// The line that leads to the files of the servers, for a kept run that did not pass.
+pub(crate) fn logs(run: &RunRecord) -> Option<String> {
+    let folder = Path::new(run.directory.as_ref()?).join("servers");
+    (run.verdict != VerdictWord::Valid && folder.is_dir()).then(|| format!("Logs    {}", folder.display()))
+}
+
+/// Lines on the exits that did not fail a run.
+fn exits(runs: &[(&RunRecord, usize)]) -> impl Iterator<Item = String> {
+    let most =
+        |figure, noun| Some(plural(*runs.iter().filter_map(|(run, _)| run.figures.get(figure)).max()? as usize, noun));
+    let restarts = most(RESTARTS, "exit").map(|exits| format!("`restart` started a server again after {exits}"));
+    let refusals = most(REFUSALS, "node").map(|nodes| format!("{nodes} stayed down with damaged files"));
+    restarts.into_iter().chain(refusals).map(|text| format!("Exits   {text}, in the worst run"))
+}
+
+/// Lines on the losses and differences that final reads have shown.
+fn final_state(runs: &[(&RunRecord, usize)]) -> Vec<String> {
+    let mut has_diverged = false;
+    let mut worst = None;
+    for (run, _) in runs {
+        if run.anomalies.iter().any(|anomaly| anomaly.name == "divergence") {
+            // The figures are those of one node, and another one may have the writes.
+            has_diverged = true;
+        } else if run.anomalies.iter().any(|anomaly| anomaly.breaks == "writes-kept") {
+            worst = worst.max(run.figures.get("lost").zip(run.figures.get("acknowledged")));
+        }
+    }
+
+    let mut lines = Vec::new();
+    if let Some((lost @ 1.., all)) = worst {
+        let has_commits = runs.iter().flat_map(|(run, _)| &run.anomalies).any(|anomaly| anomaly.name == "lost-commit");
+        let writes = if has_commits { "commits" } else { "writes" };
+        lines.push(format!("Lost    {lost} of {all} acknowledged {writes}, in the worst run"));
+    }
+    if has_diverged {
+        lines.push("Limit   replicas still differed at the end. If they may lag, see `converge_ms`".to_owned());
+    }
+    lines
+}
+
+/// Lines on the runs in which a wait reached its limit. `all` describes the runs.
+fn missed_waits(runs: &[(&RunRecord, usize)], all: &str) -> Vec<String> {
+    let mut without_leader = 0;
+    let mut without_service = 0;
+    for (run, count) in runs {
+        let waited = run.waited();
+        without_leader += count * usize::from(waited.missed_leader);
+        without_service += count * usize::from(waited.missed_service);
+    }
+
+    let mut lines = Vec::new();
+    if without_leader > 0 {
+        lines.push(format!("Limit   no new leader served within `failover_ms` in {without_leader} of {all}"));
+        lines.push("    Raise it in the system file, or set it to 0 if the system has no failover.".to_owned());
+    }
+    if without_service > 0 {
+        lines
+            .push(format!("Limit   no write succeeded within `ready_ms` before a fault in {without_service} of {all}"));
+    }
+    lines
+}
+
+/// Reports the repetitions of a plan. The worst `run` is kept beside the original.
+pub(crate) fn report_replay(
+    mut run: JudgedRun,
+    records: Vec<RunRecord>,
+    out: &Path,
+    json: bool,
+) -> Result<Status, CliError> {
+    let _root = directory::prepare(out)?;
+    let folder = run.save(out, &campaign::replay)?;
+    let status = Status::of(run.record.verdict);
+    if json {
+        print(json!({"schema": "shakedown/replay/1", "identical": null, "run": run.record}));
+        return Ok(status);
+    }
+
+    let runs: Tally = records.into_iter().collect();
+    if run.record.verdict == VerdictWord::Valid {
+        runs.worth().into_iter().flat_map(Worth::lines).for_each(print);
+    } else {
+        print(run.finding(program()));
+    }
+    print_line(format_args!("Report  {}/report.html", folder.display()));
+
+    notes(&runs).into_iter().for_each(print_line);
+    let undecided = runs.with_verdict(VerdictWord::Unknown);
+    let undecided = if undecided > 0 { format!(", {undecided} undecided") } else { String::new() };
+    print(format_args!("replayed: {}{undecided}", run.record.repetitions().unwrap_or_default()));
+    Ok(status)
+}
+
+pub(crate) fn print_progress(record: &RunRecord) {
+    let Outcomes { ok, fail, info } = record.operations;
+    let (faults, operations) = (plural(record.faults, "fault"), plural(ok + fail + info, "operation"));
+    warn(format_args!("  {faults}, {operations}: {}", record.verdict.heading()));
+}

@@ -1,0 +1,492 @@
+//! Selects the runs that the command line or a suite file asks for: systems, modes, workloads, faults and seeds.
+
+mod placement;
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use shakedown_engine::faults::{Group, Kind};
+use shakedown_engine::plan::{MOST_NODES, Network};
+use shakedown_engine::run::catalogue::{Deployed, Pairing};
+use shakedown_engine::search::{Rollout, Scenario, is_damaging};
+use shakedown_processes::{Definition, INCLUDED, Origin};
+use shakedown_results::plural;
+use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
+
+use super::durations::simulated_time;
+use super::regions::regions;
+use super::{limits, real};
+use crate::options::list::unknown;
+use crate::output::CliError;
+
+// The options that describe a run, except for the seeds.
+#[derive(Args, Clone)]
+pub(crate) struct ScenarioArguments {
+    /// The system under test, alone or with a mode: raft-kv, raft-kv/log, or a real server such as etcd
+    pub(crate) system: Option<String>,
+    /// Test real processes, as this TOML file describes them: see `shakedown new`
+    #[arg(long = "system", value_name = "FILE")]
+    pub(crate) system_file: Option<String>,
+    /// For real processes: guarantees to demand beside the claims of the mode, such as linearizable
+    #[arg(long, visible_aliases = ["consistency", "need"], value_delimiter = ',', value_name = "LIST")]
+    pub(crate) claim: Vec<String>,
+    /// The mode of the system [default: all modes]
+    #[arg(long, alias = "modes")]
+    pub(crate) mode: Option<String>,
+    /// The operations that clients invoke [default: all workloads of the system; with --defect or real processes the first one]
+    #[arg(long, short)]
+    pub(crate) workload: Option<String>,
+    /// The kinds of faults to inject: `all`, `none`, or a comma-separated list of names and groups (network, process,
+    /// disk, clock, clients, cluster, rollout). For a system file, `all` is its own list, and its commands and
+    /// kill:ROLE work too
+    #[arg(long, visible_alias = "nemesis", default_value = "all", value_name = "LIST")]
+    pub(crate) faults: String,
+    /// Number of nodes [default: mostly 3, sometimes more]
+    #[arg(long, visible_alias = "node-count", value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MOST_NODES as i64))]
+    pub(crate) nodes: Option<u32>,
+    /// Regions with their numbers of nodes: eu=2,us=2,asia=1. Each region has clients. The timeouts of a simulated system grow
+    /// with the longest round trip, and --time and all faults are stretched by the same factor
+    #[arg(long, value_name = "LIST")]
+    pub(crate) regions: Option<String>,
+    /// The round-trip time of each pair of regions: eu-us=80ms,eu-asia=210ms,us-asia=150ms
+    #[arg(long, value_name = "LIST")]
+    pub(crate) rtt: Option<String>,
+    /// How datagrams travel: `direct` in memory between nodes that share one turmoil host, or through `turmoil`'s UDP
+    /// with a host for each node [default: direct; the default suite uses both]
+    #[arg(long, value_name = "WAY")]
+    pub(crate) network: Option<String>,
+    /// Number of clients
+    #[arg(long, visible_alias = "concurrency", default_value_t = 10, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) clients: u32,
+    /// Number of operations for each client [default: 40 for each second of --time]. Under a constant load, no more
+    /// than arrive in that time
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(crate) operations: Option<u32>,
+    /// Simulated or real time during which clients invoke operations: 6s, 1500ms
+    #[arg(long, visible_aliases = ["duration", "time-limit"], default_value = "6s", value_name = "D")]
+    pub(crate) time: String,
+    /// Change the version of the nodes while clients use them: all-at-once, rolling, canary, blue-green, flag, or `any`
+    /// to draw a strategy for each seed
+    #[arg(long, value_name = "STRATEGY")]
+    pub(crate) rollout: Option<String>,
+    /// Heal all nodes at the end; without it, some seeds heal only as many as the system needs to recover
+    #[arg(long)]
+    pub(crate) heal_all: bool,
+    /// Plant a defect; the run is expected to fail
+    #[arg(long, alias = "defects", value_name = "NAME")]
+    pub(crate) defect: Option<String>,
+}
+
+/// The workload for each defect that the first workload of its mode does not show.
+const WORKLOADS_OF_DEFECTS: [(&str, &str); 10] = [
+    ("cas-as-read-then-write", "kv"),
+    ("delta-replayed", "counter"),
+    ("dependency-ignored", "comments"),
+    ("hint-outlives-tombstone", "registers-with-deletes"),
+    ("late-store-revives", "registers-with-deletes"),
+    ("late-tombstone-wins", "registers-with-deletes"),
+    ("lost-session-means-undone", "append"),
+    ("one-side-wins", "registers-with-deletes"),
+    ("tombstone-reaped-early", "registers-with-deletes"),
+    ("tree-blind-to-deletes", "registers-with-deletes"),
+];
+
+/// The defects that have no effect in a small cluster, each with the least number of nodes.
+const NODES_OF_DEFECTS: [(&str, u32); 3] = [
+    // Taking turns must need longer than the idle time before the final reads.
+    ("gossip-in-step", 24),
+    // The coordinator of the write must not hold a replica itself, and each key has three replicas.
+    ("ack-of-lost-disk", 5),
+    // The primary and one replica must not be a majority of the nodes with data.
+    ("progress-kept-after-rollback", 5),
+];
+
+fn workload_for_defect(defect: &str) -> Option<&'static str> {
+    WORKLOADS_OF_DEFECTS.iter().find(|(name, _)| *name == defect).map(|(_, workload)| *workload)
+}
+
+/// The least number of nodes with which a defect has an effect, if the usual number may be too small.
+pub(crate) fn nodes_for_defect(defect: &str) -> Option<u32> {
+    NODES_OF_DEFECTS.iter().find(|(name, _)| *name == defect).map(|(_, nodes)| *nodes)
+}
+
+/// A system with a workload, and the settings of its runs.
+pub(crate) type Wanted<'a> = (&'a dyn Pairing, Scenario);
+
+/// Like [`Wanted`], in the regions that the user asked for.
+pub(crate) type Selected<'a> = (Deployed<'a>, Scenario);
+
+/// Splits `raft-kv/log` into the system and the mode. The system may be the path of a file.
+pub(crate) fn split_name(name: &str) -> (&str, Option<&str>) {
+    name.rsplit_once('/')
+        .filter(|_| !name.ends_with(".toml"))
+        .map_or((name, None), |(system, mode)| (system, Some(mode)))
+}
+
+/// Like [`split_name`], and checks that `--mode` agrees. `mode` is its value.
+pub(crate) fn system_and_mode<'a>(
+    name: &'a str,
+    mode: Option<&'a str>,
+) -> Result<(&'a str, Option<&'a str>), CliError> {
+    match (split_name(name), mode) {
+        ((_, Some(named)), Some(mode)) if named != mode => {
+            Err(CliError(format!("--mode {mode}: {name} already names the mode {named}; leave out one of them")))
+        }
+        ((system, named), _) => Ok((system, named.or(mode))),
+    }
+}
+
+impl ScenarioArguments {
+    /// The mode that the user named, alone or after the system.
+    pub(crate) fn named_mode(&self) -> Option<&str> {
+        self.mode.as_deref().or_else(|| split_name(self.system.as_deref()?).1)
+    }
+
+    /// The real system that the user named.
+    pub(crate) fn origin(&self) -> Option<Origin> {
+        let of_file = self.system_file.clone().map(|system| Origin { system, claims: self.claim.clone() });
+        of_file.or_else(|| real::origin(self.system.as_deref()?, &self.claim))
+    }
+
+    /// The same arguments, with the mode of a name such as `raft-kv/log` moved to `mode`, and a system file
+    /// replaced by the name of its system.
+    fn with_mode_apart(&self) -> Result<ScenarioArguments, CliError> {
+        let real_name = self.origin().map(Definition::load).transpose()?.map(|definition| definition.name);
+        match &real_name {
+            None if !self.claim.is_empty() => return Err("--claim is for real processes".into()),
+            Some(name) if self.network.is_some() => return Err(format!("--network: {name} is not simulated").into()),
+            _ => {}
+        }
+        let Some(name) = self.system.as_ref().or(real_name.as_ref()) else { return Ok(self.clone()) };
+        let (typed, mode) = system_and_mode(name, self.mode.as_deref())?;
+        let system = real_name.as_deref().unwrap_or(typed);
+        if self.system_file.is_some() && typed != system {
+            return Err(CliError(format!("--system: the file describes {system}, not {typed}")));
+        }
+        Ok(ScenarioArguments { system: Some(system.to_owned()), mode: mode.map(str::to_owned), ..self.clone() })
+    }
+}
+
+/// Returns every requested combination of system, mode and workload, in its regions. Unless a system is named, those
+/// that cannot run in the regions are left out.
+pub(crate) fn wanted<'a>(
+    arguments: &ScenarioArguments,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<Vec<Selected<'a>>, CliError> {
+    let arguments = &arguments.with_mode_apart()?;
+    let regions = regions(arguments.regions.as_deref(), arguments.rtt.as_deref(), arguments.nodes)?;
+    let network = arguments.network.as_deref().map(network_named).transpose()?;
+    let (mut selected, mut refusals) = (Vec::new(), Vec::new());
+    for (pairing, mut scenario) in combinations(arguments, pairings)? {
+        if let Some((regions, mode)) = regions.as_ref().zip(pairing.system().mode(&scenario.mode)) {
+            if let Some(problem) = placement::refusal(regions, pairing, mode, scenario.defect.as_deref()) {
+                refusals.push(problem);
+                continue;
+            }
+            // The regions state the number of nodes, in the name and the command of a run too.
+            scenario.nodes = None;
+        }
+        let pairing =
+            Deployed::new(pairing, regions.clone()).with_longer_timeouts().with_network(network.unwrap_or_default());
+        // A plan with one operation is enough to check that the system supports the other settings.
+        pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
+        selected.push((pairing, scenario));
+    }
+    match refusals.into_iter().next() {
+        Some(problem) if selected.is_empty() || arguments.system.is_some() => Err(CliError(problem)),
+        _ => Ok(selected),
+    }
+}
+
+fn combinations<'a>(
+    arguments: &ScenarioArguments,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<Vec<Wanted<'a>>, CliError> {
+    let of_system = pairings_of(arguments.system.as_deref(), pairings)?;
+    let stop_ms = simulated_time(&arguments.time)?;
+    let operations = arguments.operations.map(|operations| operations as usize);
+    let each = Scenario { stop_ms, operations, ..Scenario::new("", "") }.operations_per_client();
+    limits::check_options(arguments.nodes, arguments.clients, each as u64)?;
+    let rollout = arguments.rollout.as_deref().map(rollout_named).transpose()?;
+    let least_nodes = least_nodes(arguments)?;
+    let needed = || workload_for_defect(arguments.defect.as_deref()?);
+    let workload = arguments.workload.as_deref().or_else(needed);
+    // The default suite runs each mode with the first workload that judges it. So does the search for a defect.
+    let takes_first = is_default_suite(arguments) || arguments.defect.is_some() && arguments.workload.is_none();
+    let mut wanted: Vec<Wanted<'_>> = Vec::new();
+    let mut not_upgraded = Vec::new();
+    for pairing in &of_system {
+        let system = pairing.system();
+        let defect = system.defects.iter().find(|defect| Some(defect.name) == arguments.defect.as_deref());
+        if workload.is_some_and(|workload| workload != pairing.workload())
+            || defect.is_none() && arguments.defect.is_some()
+        {
+            continue;
+        }
+        check_mode_of_defect(arguments.mode.as_deref(), defect, system)?;
+        let asked = arguments.mode.as_deref().or(defect.map(|defect| defect.mode));
+        for mode in system.modes.iter().filter(|mode| asked.is_none_or(|asked| asked == mode.name)) {
+            let rollout = rollout.or(defect.and_then(|defect| Rollout::needed_for(defect.name, system)));
+            if let Some(problem) = rollout.and_then(|rollout| rollout.refusal(&system.name, mode)) {
+                if arguments.system.is_some() {
+                    return Err(CliError(format!("--rollout: {problem}")));
+                }
+                not_upgraded.push(problem);
+                continue;
+            }
+            let is_new = |(_, known): &Wanted<'_>| (&known.system, &known.mode) != (&system.name, &mode.name);
+            // Real runs take long, so a further workload runs only for a claim that the earlier ones can't judge.
+            let earlier = || wanted.iter().filter_map(|(pairing, _)| pairing.system().mode(&mode.name));
+            let is_covered = || mode.claims.iter().all(|claim| earlier().any(|known| known.claims.contains(claim)));
+            if (takes_first || pairing.is_real() && is_covered()) && !wanted.iter().all(is_new) {
+                continue;
+            }
+            let scenario = Scenario {
+                nodes: arguments.nodes.or(least_nodes),
+                stop_ms,
+                ..scenario_of(arguments, system, mode, rollout)?
+            };
+            wanted.push((*pairing, scenario));
+        }
+    }
+    let modes = || wanted.iter().filter_map(|(pairing, scenario)| pairing.system().mode(&scenario.mode));
+    let is_judged = |name: &&String| modes().flat_map(|mode| &mode.claims).any(|claim| claim.name() == *name);
+    if let Some((name, workload)) = arguments.claim.iter().find(|name| !is_judged(name)).zip(workload) {
+        return Err(CliError(format!("--claim {name}: the workload {workload} can't judge it")));
+    }
+    if wanted.is_empty() { Err(nothing_to_run(arguments, &of_system, not_upgraded)) } else { Ok(wanted) }
+}
+
+/// The pairings of a system, or all of them.
+fn pairings_of<'a>(system: Option<&str>, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<&'a dyn Pairing>, CliError> {
+    let all = pairings.iter().map(|pairing| &**pairing);
+    let found: Vec<&dyn Pairing> =
+        all.filter(|pairing| system.map_or(!pairing.is_real(), |system| system == pairing.system().name)).collect();
+    match system {
+        Some(system) if found.is_empty() => {
+            let mut names: Vec<&str> = pairings.iter().map(|pairing| pairing.system().name.as_str()).collect();
+            names.dedup();
+            names.extend(INCLUDED.map(|(name, _)| name));
+            Err(unknown("system", system, &names))
+        }
+        _ => Ok(found),
+    }
+}
+
+/// The least number of nodes with which the planted defect has an effect.
+///
+/// # Errors
+/// If the user asked for fewer nodes.
+fn least_nodes(arguments: &ScenarioArguments) -> Result<Option<u32>, CliError> {
+    let Some(defect) = &arguments.defect else { return Ok(None) };
+    let least = nodes_for_defect(defect);
+    match (least, arguments.nodes) {
+        (Some(least), Some(nodes)) if nodes < least => Err(CliError(format!(
+            "the defect {defect} has no effect with {}; expected --nodes {least} or more, or no --nodes",
+            plural(nodes as usize, "node")
+        ))),
+        _ => Ok(least),
+    }
+}
+
+/// Checks that the requested mode of a system executes the planted defect.
+fn check_mode_of_defect(mode: Option<&str>, defect: Option<&DefectInfo>, system: &SystemInfo) -> Result<(), CliError> {
+    match (mode, defect) {
+        (Some(mode), Some(defect)) if mode != defect.mode && system.mode(mode).is_some() => {
+            let (name, right) = (defect.name, defect.mode);
+            Err(CliError(format!(
+                "mode {mode} never executes the defect {name}; expected --mode {right}, or no --mode"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn scenario_of(
+    arguments: &ScenarioArguments,
+    system: &SystemInfo,
+    mode: &ModeInfo,
+    rollout: Option<Rollout>,
+) -> Result<Scenario, CliError> {
+    let list = arguments.faults.as_str();
+    let mut faults = faults(list, system, mode, Refused::Error)?;
+    if let Some(kinds) = &mut faults {
+        match rollout {
+            Some(rollout) => without_damage(kinds, list, rollout)?,
+            None => can_change_versions(kinds)?,
+        }
+    }
+    let scenario = Scenario {
+        defect: arguments.defect.clone(),
+        clients: arguments.clients,
+        operations: arguments.operations.map(|operations| operations as usize),
+        faults,
+        heal_all: arguments.heal_all,
+        ..Scenario::new(&system.name, &mode.name)
+    };
+    Ok(scenario.with_rollout(rollout))
+}
+
+/// Explains why no combination of system, mode and workload fits: a name is unknown, or they do not fit together.
+fn nothing_to_run(
+    arguments: &ScenarioArguments,
+    of_system: &[&dyn Pairing],
+    mut not_upgraded: Vec<String>,
+) -> CliError {
+    let systems = || of_system.iter().map(|pairing| pairing.system());
+    let mut workloads: Vec<&str> = Vec::new();
+    for pairing in of_system {
+        if !workloads.contains(&pairing.workload()) {
+            workloads.push(pairing.workload());
+        }
+    }
+    let modes = systems().flat_map(|system| &system.modes).map(|mode| mode.name.as_str());
+    let defects = systems().flat_map(|system| &system.defects).map(|defect| defect.name);
+    let names = [
+        ("workload", &arguments.workload, workloads),
+        ("defect", &arguments.defect, sorted(defects)),
+        ("mode", &arguments.mode, sorted(modes)),
+    ];
+    for (what, asked, known) in names {
+        if let Some(asked) = asked
+            && !known.contains(&asked.as_str())
+        {
+            return unknown(what, asked, &known);
+        }
+    }
+    not_upgraded.dedup();
+    if !not_upgraded.is_empty() {
+        return CliError(format!("--rollout: {}", not_upgraded.join(", ")));
+    }
+    let is_of_mode =
+        |pairing: &&&dyn Pairing| arguments.mode.as_ref().is_none_or(|mode| pairing.system().mode(mode).is_some());
+    let served = sorted(of_system.iter().filter(is_of_mode).map(|pairing| pairing.workload()));
+    let names: Vec<&str> = [&arguments.system, &arguments.mode].into_iter().flatten().map(String::as_str).collect();
+    let of = if names.is_empty() { String::new() } else { format!(" of {}", names.join(" ")) };
+    CliError(format!("nothing to run: the workloads{of} are {}", served.join(", ")))
+}
+
+/// Sorts names and removes duplicates.
+fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    names.collect::<BTreeSet<&str>>().into_iter().collect()
+}
+
+/// Removes faults that destroy data if the strategy does not allow them. Such faults may have come from a group.
+///
+/// # Errors
+/// If the list names such a fault.
+fn without_damage(kinds: &mut Vec<&'static str>, list: &str, rollout: Rollout) -> Result<(), CliError> {
+    if rollout.allows_damage() {
+        return Ok(());
+    }
+    if let Some(kind) = list.split(',').map(str::trim).find(|name| is_damaging(name)) {
+        let rollout = rollout.name();
+        return Err(CliError(format!(
+            "--faults {kind}: not possible with --rollout {rollout}, which may leave one copy of the data in the cluster"
+        )));
+    }
+    kinds.retain(|kind| !is_damaging(kind));
+    Ok(())
+}
+
+/// Checks that the faults include an upgrade if they include a rollback or a feature flag.
+fn can_change_versions(kinds: &[&str]) -> Result<(), CliError> {
+    match kinds.iter().find(|kind| matches!(**kind, "rollback" | "flag")) {
+        Some(kind) if !kinds.contains(&"upgrade") => {
+            Err(CliError(format!("--faults {kind}: no node runs a newer version; add upgrade, or --rollout any")))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn network_named(name: &str) -> Result<Network, CliError> {
+    let known = Network::ALL.iter().find(|(known, _)| *known == name);
+    known.map(|(_, network)| *network).ok_or_else(|| unknown("network", name, &Network::ALL.map(|(known, _)| known)))
+}
+
+/// Finds a strategy by name.
+pub(crate) fn rollout_named(name: &str) -> Result<Rollout, CliError> {
+    let known = Rollout::ALL.iter().find(|(known, _)| *known == name);
+    known.map(|(_, rollout)| *rollout).ok_or_else(|| unknown("rollout", name, &Rollout::ALL.map(|(known, _)| known)))
+}
+
+/// True if the user selected nothing: then the default suite runs, for about half a minute.
+pub(crate) fn is_default_suite(arguments: &ScenarioArguments) -> bool {
+    [&arguments.system, &arguments.system_file, &arguments.mode, &arguments.workload, &arguments.defect] == [&None; 5]
+}
+
+/// The reaction to a named fault that a mode does not support.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Refused {
+    /// Reports an error.
+    Error,
+    /// Ignores the fault.
+    Ignored,
+}
+
+/// The kinds of faults in a list, for a mode. Of a group, only the kinds that the mode supports.
+pub(crate) fn faults(
+    list: &str,
+    system: &SystemInfo,
+    mode: &ModeInfo,
+    refused: Refused,
+) -> Result<Option<Vec<&'static str>>, CliError> {
+    match list {
+        "all" => return Ok(None),
+        "none" => return Ok(Some(Vec::new())),
+        _ => {}
+    }
+
+    let mut kinds: Vec<Kind> = Vec::new();
+    let mut of_system_file = Vec::new();
+    let has_system_file = Kind::Truncate.is_in(&mode.endures);
+    for name in list.split(',').map(str::trim) {
+        // The system file checks its roles and its commands.
+        if has_system_file && (name.contains(':') || mode.operator.contains(&name)) {
+            of_system_file.push(shakedown_workloads::interned(name));
+            continue;
+        }
+
+        if let Some((_, group)) = Group::ALL.iter().find(|(known, _)| *known == name) {
+            let supported =
+                Kind::ALL.iter().filter(|kind| kind.group() == *group && kind.refusal(system, mode).is_none());
+            // Few real servers promise anything about damaged files.
+            let supported = supported.filter(|kind| !has_system_file || ![Kind::Rot, Kind::Truncate].contains(kind));
+            // A group includes `twin` only for Byzantine systems. Other systems need `--faults twin`.
+            kinds.extend(supported.filter(|kind| **kind != Kind::Twin || kind.is_in(&mode.endures)));
+            continue;
+        }
+
+        let kind = Kind::named(name).ok_or_else(|| unknown("fault", name, &Kind::names(Kind::ALL)))?;
+        match kind.refusal(system, mode) {
+            None => kinds.push(kind),
+            Some(problem) if refused == Refused::Error => {
+                return Err(CliError(format!("--faults {name}: {problem}")));
+            }
+            Some(_) => {}
+        }
+    }
+
+    // Removes duplicates, and sorts as `shakedown list` does.
+    Ok(Some(
+        Kind::ALL.iter().filter(|kind| kinds.contains(kind)).map(|kind| kind.name()).chain(of_system_file).collect(),
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shakedown_built_in::pairings;
+
+    #[test]
+    fn the_workloads_of_defects_judge_their_modes() {
+        for (name, workload) in WORKLOADS_OF_DEFECTS {
+            let shows = |pairing: &dyn Pairing| {
+                let system = pairing.system();
+                let defect = system.defects.iter().find(|defect| defect.name == name);
+                pairing.workload() == workload && defect.is_some_and(|defect| system.mode(defect.mode).is_some())
+            };
+            assert!(pairings().iter().any(|pairing| shows(&**pairing)), "{name} in {workload}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Reads a suite: a TOML file that lists the runs of a regular campaign, for example every night.
+//!
+//! ```toml
+//! seeds = "0..100"
+//!
+//! [[run]]
+//! system = "raft-kv"
+//! mode = "lease"
+//! faults = "network,clock"
+//! ```
+
+use std::collections::HashSet;
+use std::path::Path;
+
+use serde::Deserialize;
+use shakedown_engine::run::catalogue::Pairing;
+use shakedown_results::Place;
+use toml::Spanned;
+
+use super::selection::{ScenarioArguments, Selected, wanted};
+use crate::output::CliError;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Suite {
+    /// The seeds, in the format of `--seeds`.
+    seeds: Option<String>,
+    run: Vec<Spanned<Row>>,
+}
+
+/// One `[[run]]`, with the names of the command line.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+struct Row {
+    system: Option<String>,
+    mode: Option<String>,
+    workload: Option<String>,
+    faults: Option<String>,
+    nodes: Option<u32>,
+    regions: Option<String>,
+    rtt: Option<String>,
+    network: Option<String>,
+    clients: Option<u32>,
+    operations: Option<u32>,
+    time: Option<String>,
+    rollout: Option<String>,
+    #[serde(default)]
+    heal_all: bool,
+    defect: Option<String>,
+}
+
+impl ScenarioArguments {
+    fn of_row(row: Row, suite: &Path) -> ScenarioArguments {
+        ScenarioArguments {
+            system: row.system.map(|system| super::real::near(suite, system)),
+            system_file: None,
+            claim: Vec::new(),
+            mode: row.mode,
+            workload: row.workload,
+            faults: row.faults.unwrap_or_else(|| "all".to_owned()),
+            nodes: row.nodes,
+            regions: row.regions,
+            rtt: row.rtt,
+            network: row.network,
+            clients: row.clients.unwrap_or(10),
+            operations: row.operations,
+            time: row.time.unwrap_or_else(|| "6s".to_owned()),
+            rollout: row.rollout,
+            heal_all: row.heal_all,
+            defect: row.defect,
+        }
+    }
+}
+
+/// The rows of a suite file. [`read`] reports a file that cannot be read.
+pub(crate) fn rows(file: &Path) -> Vec<ScenarioArguments> {
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let rows = toml::from_str(text.trim_start_matches('\u{feff}')).map(|suite: Suite| suite.run).unwrap_or_default();
+    rows.into_iter().map(|row| ScenarioArguments::of_row(row.into_inner(), file)).collect()
+}
+
+/// Reads a suite file. Returns the runs, and the seeds if the file sets them.
+pub(crate) fn read<'a>(
+    file: &Path,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<(Vec<Selected<'a>>, Option<String>), CliError> {
+    let name = file.display();
+    let text = std::fs::read_to_string(file).map_err(|error| CliError(format!("{name}: {error}")))?;
+    // Editors on Windows begin files with a byte order mark.
+    let text = text.trim_start_matches('\u{feff}');
+    let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
+    let suite: Suite = toml::from_str(text).map_err(|error| {
+        let line = line_at(error.span().map_or(0, |span| span.start));
+        CliError(format!("{name}:{line}: {}", error.message().trim_end()))
+    })?;
+    let (mut all, mut names) = (Vec::new(), HashSet::new());
+    for row in suite.run {
+        let line = line_at(row.span().start);
+        let trouble = |error: &dyn std::fmt::Display| CliError(format!("{name}:{line}: {error}"));
+        let of_row = wanted(&ScenarioArguments::of_row(row.into_inner(), file), pairings)
+            .map_err(|CliError(error)| trouble(&error))?;
+        for (pairing, mut scenario) in of_row {
+            scenario.place = Some(Place { file: path_in_repository(file), line: line as u32 });
+            // Rows may overlap: each run is done once.
+            let name = pairing.run_name(&scenario, "0");
+            if names.insert(name) {
+                all.push((pairing, scenario));
+            }
+        }
+    }
+    match all.is_empty() {
+        true => Err(CliError(format!("{name}: there is nothing to run: expected at least one [[run]]"))),
+        false => Ok((all, suite.seeds)),
+    }
+}
+
+/// The path from the root of the Git repository, which code scanning and annotations expect. Outside a repository, the
+/// path as the user typed it.
+pub(crate) fn path_in_repository(file: &Path) -> String {
+    let whole = file.canonicalize().ok();
+    let root = whole.as_deref().and_then(|whole| whole.ancestors().skip(1).find(|folder| folder.join(".git").exists()));
+    let inner = root.zip(whole.as_deref()).and_then(|(root, whole)| whole.strip_prefix(root).ok());
+    let Some(inner) = inner else { return file.display().to_string() };
+    inner.components().map(|part| part.as_os_str().to_string_lossy()).collect::<Vec<_>>().join("/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn places_are_relative_to_the_repository() {
+        let root = tempfile::tempdir().expect("a temporary folder can be created");
+        let suite = root.path().join("suites/nightly.toml");
+        std::fs::create_dir_all(root.path().join("suites")).expect("a folder can be made");
+        std::fs::write(&suite, "").expect("a file can be written");
+        assert_eq!(path_in_repository(&suite), suite.display().to_string());
+        std::fs::create_dir(root.path().join(".git")).expect("a folder can be made");
+        assert_eq!(path_in_repository(&suite), "suites/nightly.toml");
+    }
+}

@@ -1,0 +1,194 @@
+//! `shakedown ci`: prints a job definition that runs a campaign in shards, or the tests of a repository. Seeds are
+//! independent, so each shard is a process of its own and merging is a union.
+
+mod repository;
+mod template;
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Command, FromArgMatches, ValueEnum};
+
+use crate::campaign::run::{Keep, RunArguments};
+use crate::output::{CliError, Status, print};
+use template::{fill, words};
+
+#[derive(Args)]
+pub(crate) struct CiArguments {
+    /// The service that runs the shards
+    #[arg(value_enum)]
+    engine: Engine,
+    /// Number of shards
+    #[arg(long, default_value_t = 4, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    shards: u32,
+    /// For github and gitlab: the git address from which the workflow installs Shakedown. Without it or --action, the
+    /// workflow works only in Shakedown's own repository
+    #[arg(long, value_name = "URL", conflicts_with = "tests", value_parser = git_url)]
+    git: Option<String>,
+    /// With --git: the commit or tag to install [default: the head of the default branch]
+    #[arg(long, value_name = "REV", requires = "git", conflicts_with = "tests")]
+    rev: Option<String>,
+    /// For github: install a release with the action of this repository of Shakedown, instead of compiling
+    #[arg(long, value_name = "OWNER/REPO@TAG", conflicts_with_all = ["git", "tests"], value_parser = action)]
+    action: Option<String>,
+    /// Run the tests of your own repository instead, each with its part of their seeds
+    #[arg(long)]
+    tests: bool,
+    /// With --tests: the number of seeds of each test, over all shards
+    #[arg(long, default_value_t = 1000, value_name = "N", requires = "tests")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    seeds: u32,
+    /// Arguments for `shakedown run`, after `--`: raft-kv --seeds 0..10000. With --tests, for `cargo test`
+    #[arg(last = true, value_name = "ARGUMENTS")]
+    run: Vec<String>,
+}
+
+/// The arguments of `shakedown run` if none are given.
+const CAMPAIGN: [&str; 2] = ["--for", "10m"];
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Engine {
+    /// A workflow for GitHub Actions
+    Github,
+    /// A pipeline for GitLab
+    Gitlab,
+    /// A job array for Slurm
+    Slurm,
+    /// An Indexed Job for Kubernetes
+    Kubernetes,
+}
+
+impl Engine {
+    /// The maximum number of jobs that the service starts from one definition.
+    fn most_shards(self) -> u32 {
+        match self {
+            Engine::Github => 256,
+            Engine::Gitlab => 200,
+            Engine::Slurm | Engine::Kubernetes => u32::MAX,
+        }
+    }
+
+    /// True if the jobs start in a checkout of the repository, on a machine without Shakedown.
+    fn has_checkout(self) -> bool {
+        matches!(self, Engine::Github | Engine::Gitlab)
+    }
+
+    fn template(self, tests: bool) -> Result<&'static str, CliError> {
+        Ok(match self {
+            Engine::Github if tests => include_str!("ci/github-tests.yml"),
+            Engine::Gitlab if tests => include_str!("ci/gitlab-tests.yml"),
+            _ if tests => return Err(CliError("--tests is for github and gitlab".to_owned())),
+            Engine::Github => include_str!("ci/github.yml"),
+            Engine::Gitlab => include_str!("ci/gitlab.yml"),
+            Engine::Slurm => include_str!("ci/slurm.sh"),
+            Engine::Kubernetes => include_str!("ci/kubernetes.yml"),
+        })
+    }
+}
+
+/// `parser` is that of the whole program. It checks the options of the campaign.
+pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, CliError> {
+    let (run, most) = (&arguments.run, arguments.engine.most_shards());
+    if arguments.shards > most {
+        return Err(CliError(format!(
+            "--shards {}: this service runs at most {most} jobs of a matrix",
+            arguments.shards
+        )));
+    }
+    let template = arguments.engine.template(arguments.tests)?;
+    let run = match &run[..] {
+        [] if !arguments.tests => CAMPAIGN.map(str::to_owned).to_vec(),
+        run => run.to_vec(),
+    };
+    if arguments.git.is_some() && !arguments.engine.has_checkout() {
+        return Err(CliError("--git is for github and gitlab".to_owned()));
+    }
+    if arguments.action.is_some() && arguments.engine != Engine::Github {
+        return Err(CliError("--action is for github".to_owned()));
+    }
+    if arguments.engine.has_checkout() && run.iter().any(|word| word.starts_with("--seed-offset")) {
+        return Err(CliError("--seed-offset differs between nights, and the job sets it".to_owned()));
+    }
+    let suite = if arguments.tests { None } else { check_campaign(&run, parser)? };
+    warn_of_missing_files(arguments, suite.as_deref());
+    let list: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();
+    print(fill(
+        template,
+        &[
+            ("@RUN@", &words(&run)),
+            ("@INSTALL@", &install_script(arguments)),
+            ("@INSTALL_STEP@", &install_step(arguments)),
+            ("@SEEDS@", &arguments.seeds.to_string()),
+            ("@PARTS@", &arguments.shards.to_string()),
+            ("@LIST@", &list.join(", ")),
+        ],
+    ));
+    Ok(Status::Held)
+}
+
+/// Returns the keys of GitHub's step that fills `shakedown-ci/bin`.
+fn install_step(arguments: &CiArguments) -> String {
+    match &arguments.action {
+        Some(action) => format!("uses: {action}\nwith:\n  directory: shakedown-ci/bin"),
+        None => fill("run: |\n  @INSTALL@", &[("@INSTALL@", &install_script(arguments))]),
+    }
+}
+
+/// Returns the script that builds `shakedown-ci/bin/shakedown`.
+fn install_script(arguments: &CiArguments) -> String {
+    let Some(git) = &arguments.git else { return include_str!("ci/install-here.sh").to_owned() };
+    let mut source = vec!["--git", git];
+    source.extend(arguments.rev.iter().flat_map(|rev| ["--rev", rev]));
+    fill(include_str!("ci/install-git.sh"), &[("@SOURCE@", &words(&source))])
+}
+
+fn warn_of_missing_files(arguments: &CiArguments, suite: Option<&Path>) {
+    if arguments.tests {
+        repository::warn_of_path_dependencies();
+    } else if arguments.engine.has_checkout() {
+        if arguments.git.is_none() && arguments.action.is_none() {
+            repository::warn_unless_shakedown();
+        }
+        if let Some(suite) = suite {
+            repository::warn_of_missing_suite(suite);
+        }
+    }
+}
+
+/// Returns the name by which a workflow uses the action of a repository.
+fn action(text: &str) -> Result<String, &'static str> {
+    let is_name =
+        |name: &str| !name.is_empty() && name.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+    let (repository, tag) = text.split_once('@').unwrap_or_default();
+    match repository.split_once('/') {
+        Some((owner, name)) if [owner, name, tag].into_iter().all(is_name) => {
+            Ok(format!("{repository}/.github/actions/install@{tag}"))
+        }
+        _ => Err("expected OWNER/REPO@TAG"),
+    }
+}
+
+/// Cargo rejects paths, and git's short form `git@host:path`.
+pub(crate) fn git_url(text: &str) -> Result<String, &'static str> {
+    match text.split_once("://") {
+        Some((scheme, _)) if scheme.starts_with(|char: char| char.is_ascii_alphabetic()) => Ok(text.to_owned()),
+        _ => Err("expected a URL, such as https://HOST/PATH or ssh://git@HOST/PATH"),
+    }
+}
+
+/// Reports wrong arguments now, instead of in every shard. Returns the suite file, if there is one.
+fn check_campaign(run: &[String], parser: Command) -> Result<Option<PathBuf>, CliError> {
+    let part = ["--shard", "--out", "--resume"];
+    if let Some(option) = run.iter().find(|word| part.contains(&word.split('=').next().unwrap_or_default())) {
+        return Err(CliError(format!("{option} differs between shards, and the job sets it")));
+    }
+
+    let typed = ["shakedown", "run"].into_iter().chain(run.iter().map(String::as_str));
+    let matches = parser.try_get_matches_from(typed);
+    let matches = matches.map_err(|error| error.to_string().trim_start_matches("error: ").trim_end().to_owned())?;
+    let run = RunArguments::from_arg_matches(matches.subcommand_matches("run").expect("the first word is `run`"))?;
+
+    if run.keep == Some(Keep::None) {
+        return Err(CliError("--keep none leaves nothing to merge".to_owned()));
+    }
+    Ok(run.suite)
+}

@@ -1,0 +1,68 @@
+//! `shakedown new`: writes a system file and a client, or a model, to start from.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use clap::builder::ArgPredicate;
+use shakedown_history::internal::quoted;
+use shakedown_processes::{LANGUAGES, starter_files, starter_model, starter_service};
+
+use crate::output::{CliError, Status, print_line, program};
+
+#[derive(Args)]
+pub(crate) struct NewArguments {
+    /// The directory for the files. Its name is that of the system
+    #[arg(
+        default_value = "my-store",
+        default_value_if("model", ArgPredicate::IsPresent, "my-model"),
+        default_value_if("service", "true", "my-shop")
+    )]
+    directory: PathBuf,
+    /// The language of the client, and of the small server that stands in for yours
+    #[arg(long, value_name = "LANGUAGE", default_value = LANGUAGES[0], value_parser = LANGUAGES)]
+    client: String,
+    /// Write a model for `check --model-command` in this language instead, with a history to try it on
+    #[arg(long, value_name = "LANGUAGE", value_parser = LANGUAGES, conflicts_with = "client")]
+    model: Option<String>,
+    /// Write a Python service over PostgreSQL instead, with a test of its own operations and rules
+    #[arg(long, conflicts_with_all = ["client", "model"])]
+    service: bool,
+}
+
+pub(crate) fn new(NewArguments { directory, client, model, service }: &NewArguments) -> Result<Status, CliError> {
+    let path = |name: &str| quoted(&directory.join(name).display().to_string()).to_string();
+    let command = if let Some(language) = model {
+        let (runs, files) = starter_model(language)?;
+        write(directory, &files)?;
+        print_line("The last line of the history is a violation.");
+        format!("check --model-command {} {}", quoted(&format!("{runs} {}", path(&files[0].0))), path(&files[1].0))
+    } else {
+        let whole = std::path::absolute(directory)?;
+        let name = whole.file_name().unwrap_or_default().to_string_lossy();
+        let files = if *service { starter_service(&name)?.to_vec() } else { starter_files(&name, client)?.to_vec() };
+        write(directory, &files)?;
+        if *service {
+            print_line("The shop needs PostgreSQL and psycopg2. Its mode `racy` fails.");
+        }
+        format!("run --system {}", path(&files[0].0))
+    };
+
+    print_line(format_args!("Run it: {} {command}", program()));
+    Ok(Status::Held)
+}
+
+fn write(directory: &Path, files: &[(String, String)]) -> Result<(), CliError> {
+    let files: Vec<_> = files.iter().map(|(name, content)| (directory.join(name), content)).collect();
+    if let Some((file, _)) = files.iter().find(|(file, _)| file.symlink_metadata().is_ok()) {
+        return Err(CliError(format!("{} exists already; name another directory", file.display())));
+    }
+    for (file, content) in &files {
+        let written = fs::create_dir_all(file.parent().unwrap_or(directory))
+            .and_then(|()| File::create_new(file)?.write_all(content.as_bytes()));
+        written.map_err(|error| CliError(format!("{}: {error}", file.display())))?;
+        print_line(format_args!("wrote {}", file.display()));
+    }
+    Ok(())
+}
