@@ -34,10 +34,8 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::catch_up::CatchUp;
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::{MOST_NODES, NodeId};
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
@@ -45,6 +43,8 @@ use crate::parts::summary;
 use crate::parts::twins::OfCorrectNodes;
 use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
     Recovery, System, SystemWithModes, WholeMessage,

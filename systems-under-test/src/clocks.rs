@@ -28,11 +28,11 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     self, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
     Node, Properties, System, SystemWithModes, WholeMessage,

@@ -1,11 +1,11 @@
-//! The choices of each system that a comparison does not [make equal](crate::parts::terms). Its page lists them under
+//! The choices of each system that a comparison does not [make equal](crate::runtime::tuning). Its page lists them under
 //! "Method".
 
-use crate::parts::terms;
+use crate::runtime::LAZY_SYNC;
+use crate::runtime::tuning::CONFLICTS;
 use crate::system::Constant::{self, Behaviour, Count, Time};
 use crate::{
-    clocks, lock_service, multi_primary, paxos, pbft, primary_replica, quorum_cache, raft, raft_kv, saga,
-    two_phase_commit,
+    clocks, lock_service, multi_primary, paxos, pbft, primary_replica, quorum_cache, raft, saga, two_phase_commit,
 };
 
 const RANDOM_ELECTIONS: Constant = Behaviour("election timeouts are random, up to twice the time to detect a failure");
@@ -22,7 +22,7 @@ pub const RAFT: &[Constant] = &[
     RANDOM_ELECTIONS,
     SESSIONS,
     REDIRECTS,
-    Time("modes that answer before they sync do so within", raft_kv::node::LAZY_SYNC),
+    Time("modes that answer before they sync do so within", LAZY_SYNC),
 ];
 
 pub const PAXOS: &[Constant] = &[
@@ -70,7 +70,7 @@ pub const QUORUM_CACHE: &[Constant] = &[
 pub const MULTI_PRIMARY: &[Constant] = &[
     Time("unconfirmed writes are repeated after", multi_primary::outbox::REPEAT),
     Time("proposals to certify are repeated after", multi_primary::certifying::REPEAT),
-    Count("lost certifications after which a write fails", terms::CONFLICTS as u64),
+    Count("lost certifications after which a write fails", CONFLICTS as u64),
     Behaviour("the log of certifications has the timers of raft-kv"),
     Behaviour("in causal mode, a client never leaves its node"),
     GREETINGS,

@@ -1,6 +1,6 @@
 //! The built-in systems of Shakedown. Each implements [`system::System`], as a service of your own does.
 //!
-//! Each is a folder with a pure state machine and a thin node loop that connects it to its [`system::Node`]. In the
+//! Each is a folder with a pure state machine and a `node.rs` that connects it to the one driver. In the
 //! source, read `raft.rs` first, the consensus protocol on its own, and then `raft_kv.rs`, the store on top of it.
 //! `parts.rs` lists shared components: the journal, the packet format, and a key-value store over a replicated log.
 
@@ -29,6 +29,7 @@ pub mod quorum_cache;
 pub mod raft;
 #[doc(hidden)]
 pub mod raft_kv;
+mod runtime;
 #[doc(hidden)]
 pub mod saga;
 #[doc(hidden)]

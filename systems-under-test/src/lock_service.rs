@@ -41,12 +41,12 @@ use shakedown_checkers::locks::{FENCED, ONE_SIDE_LIVES, SUCCESSOR_WAITS, TOKENS_
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::raft::DRIFT_BOUND;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Address, Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
     Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,

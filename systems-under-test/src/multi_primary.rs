@@ -10,7 +10,7 @@
 //! first three modes, [`certifying`] for the last.
 //!
 //! ```text
-//!   node                  the loop that gives a primary its input
+//!   node                  gives a primary its input, and says what its outputs wait for
 //!   asynchronous, outbox  acknowledges first and replicates afterwards; stamps; dependencies between writes
 //!                         (Ahamad et al. 1995; Kulkarni et al. 2014)
 //!   values                the data; version vectors tell whether two writes are concurrent (Shapiro et al. 2011)
@@ -38,16 +38,16 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use shakedown_workloads::set::WRITES_KEPT;
 
-use crate::parts::boxed::boxed;
 use crate::parts::cells::Holds;
 use crate::parts::cells::call;
 use crate::parts::cells::client::{CellClient, Options};
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
     Properties, Recovery, System, SystemWithModes, WholeMessage,

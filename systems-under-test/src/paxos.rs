@@ -21,6 +21,7 @@
 //! exception is [`Message::Accept`], which a leader sends while it writes its own vote (PML §4.2). The driver reports
 //! with [`Paxos::synced`] that the records are durable.
 
+use crate::runtime::tuning::Tuning;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -97,6 +98,7 @@ pub struct Paxos<C> {
     /// The time of the next heartbeat.
     beat: Duration,
     bug: Option<Bug>,
+    pub(crate) tuning: Tuning,
 }
 
 impl<C: Command> Paxos<C> {
@@ -113,6 +115,7 @@ impl<C: Command> Paxos<C> {
             ahead: (0, me),
             beat: now,
             bug,
+            tuning: Tuning::default(),
         }
     }
 

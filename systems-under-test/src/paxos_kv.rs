@@ -25,10 +25,8 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::catch_up::CatchUp;
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
@@ -37,6 +35,8 @@ use crate::parts::twins::OfTrustingNodes;
 use crate::paxos::{self, Message, NodeId};
 use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::raft_kv::operator;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, Command, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
     Properties, Recovery, System, SystemWithModes, WholeMessage,

@@ -40,6 +40,7 @@ pub use output::{Bug, Output, PbftEvent, Record};
 
 use crate::parts::process::NodeId;
 use crate::raft::Time;
+use crate::runtime::tuning::Tuning;
 
 use agreement::{Slot, Waiting};
 use resending::STATUS;
@@ -135,6 +136,7 @@ pub struct Replica<S: Service> {
     next_status: Duration,
     /// The time of the current step.
     now: Duration,
+    pub(crate) tuning: Tuning,
 }
 
 impl<S: Service> Replica<S> {
@@ -162,6 +164,7 @@ impl<S: Service> Replica<S> {
             reports: LiteMap::new(),
             next_status: Duration::ZERO,
             now: Duration::ZERO,
+            tuning: Tuning::default(),
         };
         records.into_iter().for_each(|record| replica.recover(record));
         let prepared = replica.slots.iter().rev().find(|(_, slot)| slot.prepared.is_some());

@@ -40,10 +40,8 @@ use std::sync::Arc;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::catch_up::CatchUp;
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::store::call::{self, Options};
 use crate::parts::store::client::StoreClient;
@@ -53,6 +51,8 @@ use crate::raft_kv::invariants::{
     AppliesInOrder, ElectionSafety, LeaderCompleteness, LogMatching, PREFIX_READS, PrefixReads, StateMachineSafety,
     WRITES_KEPT,
 };
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
     Node, Properties, Recovery, System, SystemWithModes, WholeMessage,

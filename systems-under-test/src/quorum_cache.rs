@@ -67,10 +67,10 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
     Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -85,7 +85,7 @@ use staleness::Staleness;
 
 pub use crate::parts::cells::client::PORT;
 pub use crate::parts::cells::{Holds, call, cell, client, version};
-pub use crate::parts::link;
+pub use crate::runtime::link;
 
 /// The number of replicas of each key in the listed modes, in a cluster of at least that size.
 pub const COPIES: usize = 3;

@@ -32,7 +32,8 @@ use litemap::LiteMap;
 use rand::SeedableRng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::parts::unhashed::Unhashed;
+use crate::runtime::tuning::Tuning;
+use crate::runtime::unhashed::Unhashed;
 use serde::Serialize;
 
 mod bug;
@@ -181,6 +182,7 @@ pub struct Raft<C> {
     chance: Unhashed<Chance>,
     bug: Option<Bug>,
     added_bug: Option<AddedBug>,
+    pub(crate) tuning: Tuning,
 }
 
 /// The random choices of a process.
@@ -234,6 +236,7 @@ impl<C: Command> Raft<C> {
             chance: Unhashed(Chance { timeouts: Xoshiro256PlusPlus::seed_from_u64(seed), is_eager: seed % 3 == 2 }),
             bug,
             added_bug: None,
+            tuning: Tuning::default(),
         };
         raft.reset_election_timer();
         raft

@@ -37,18 +37,18 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::catch_up::CatchUp;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
+use crate::runtime::boxed::boxed;
 use crate::system::{
     Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, MessageSummary,
     Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
-use crate::parts::packet;
 use crate::parts::twins::OfTrustingNodes;
 use crate::raft::{self, AddedBug, Body, NodeId};
+use crate::runtime::packet;
 
 pub use crate::parts::store::client::PORT;
 pub use crate::parts::store::{call, client, machine, storage};
@@ -218,7 +218,7 @@ impl System for RaftKv {
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
         let settings = Settings { version: node.version, ..self.settings };
-        boxed(node::serve_with(node, settings, self.bug, self.added_bug))
+        boxed(node::serve_with(node, node::Config { settings, bug: self.bug, added_bug: self.added_bug }))
     }
 
     fn client(&self, client: Client) -> RaftKvClient {

@@ -26,11 +26,11 @@ use shakedown_checkers::Claim;
 use shakedown_workloads::saga::SAGAS_WHOLE;
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
     Recovery, System, SystemWithModes, WholeMessage,

@@ -47,11 +47,11 @@ use shakedown_checkers::requests::{BREAKER_OPENS, DEADLINE_KEPT, ISOLATED, RECOV
 use shakedown_workloads::requests::CHARGED_ONCE;
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
 use crate::parts::defects::defects;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
     Recovery, System, SystemWithModes, WholeMessage,

@@ -58,11 +58,11 @@ use std::future::Future;
 
 use strum::VariantNames;
 
-use crate::parts::boxed::boxed;
-use crate::parts::packet;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::raft;
+use crate::runtime::boxed::boxed;
+use crate::runtime::packet;
 use crate::system::{
     Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
     Recovery, System, SystemWithModes, WholeMessage,

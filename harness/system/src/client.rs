@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use super::tuning::Terms;
 use super::{Backend, Clock, SeededRng, Socket};
 
 /// The context of a client: its clock, random numbers and network.
@@ -20,6 +21,7 @@ pub struct Client {
     /// The stream of [`Client::rng`].
     pub chance: SeededRng,
     route: Option<Arc<[usize]>>,
+    terms: Arc<Terms>,
     backend: Arc<dyn Backend>,
 }
 
@@ -33,7 +35,7 @@ impl Client {
         chance: SeededRng,
         backend: Arc<dyn Backend>,
     ) -> Client {
-        Client { number, session, cluster, clock, chance, route: None, backend }
+        Client { number, session, cluster, clock, chance, route: None, terms: Arc::default(), backend }
     }
 
     /// Sets [`Client::route`]. Only the simulation calls this.
@@ -41,6 +43,17 @@ impl Client {
     #[must_use]
     pub fn with_route(self, route: Option<Arc<[usize]>>) -> Client {
         Client { route, ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_terms(self, terms: Arc<Terms>) -> Client {
+        Client { terms, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn terms(&self) -> &Arc<Terms> {
+        &self.terms
     }
 
     /// The node assigned to this client: one in its own region, or else the nearest. Without regions, clients are spread

@@ -29,7 +29,7 @@ mod operator;
 mod properties;
 mod rng;
 #[doc(hidden)]
-pub mod terms;
+pub mod tuning;
 
 use std::future::Future;
 use std::pin::Pin;

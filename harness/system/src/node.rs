@@ -4,6 +4,7 @@ use std::future::Future;
 use std::io;
 use std::sync::Arc;
 
+use super::tuning::Terms;
 use super::{Clock, Disk, Local, SeededRng, Socket};
 
 /// The context of one process of a node. Each start gets a new one; clock and disk belong to the machine and survive
@@ -32,6 +33,7 @@ pub struct Node {
     /// The stream of [`Node::rng`].
     pub chance: SeededRng,
     is_liar: bool,
+    terms: Arc<Terms>,
     backend: Arc<dyn Backend>,
 }
 
@@ -45,7 +47,19 @@ impl Node {
         chance: SeededRng,
         backend: Arc<dyn Backend>,
     ) -> Node {
-        Node { name, start, version: 1, has_new_disk: false, cluster, clock, disk, chance, is_liar: false, backend }
+        Node {
+            name,
+            start,
+            version: 1,
+            has_new_disk: false,
+            cluster,
+            clock,
+            disk,
+            chance,
+            is_liar: false,
+            terms: Arc::default(),
+            backend,
+        }
     }
 
     /// Sets [`Node::is_liar`]. Only the simulation calls this.
@@ -59,6 +73,17 @@ impl Node {
     /// messages. Only the second process under the fault `twin` is, in half of the plans of systems that tolerate it.
     pub fn is_liar(&self) -> bool {
         self.is_liar
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_terms(self, terms: Arc<Terms>) -> Node {
+        Node { terms, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn terms(&self) -> &Arc<Terms> {
+        &self.terms
     }
 
     /// The node's index in the cluster.

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::parts::link::{Part, Parted};
 use crate::parts::store::client::StorePacket;
 use crate::parts::store::message::{Reply, Request};
 use crate::parts::summary::FieldNames;
 use crate::pbft;
+use crate::runtime::link::{Part, Parted};
 
 /// A request with the address of its client, so that every replica can answer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -7,6 +7,7 @@ use crate::parts::process::NodeId;
 use crate::parts::store::machine::{Applied, Machine};
 use crate::parts::store::message::{Command, Reply, Request, StoreAnswer, StoreOperation};
 use crate::pbft::{Batch, Digest, Service, View, digest};
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 
 use super::Bug;
@@ -54,6 +55,10 @@ impl Store {
     pub fn new(me: NodeId) -> Store {
         let (machine, changed, nodes) = (Machine::new(false, None), BTreeMap::new(), Arc::default());
         Store { me, machine, index: 0, changed, events: Vec::new(), nodes, bug: None }
+    }
+
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.machine.tuning = tuning;
     }
 
     /// Refuses requests that one of these nodes has signed.

@@ -7,7 +7,7 @@ use shakedown_workloads::{Invoke, Outcome, Registers, RegistersOperation};
 use crate::parts::asker::Asker;
 use crate::parts::process::NodeId;
 use crate::parts::route::Route;
-use crate::parts::terms;
+use crate::runtime::tuning::Retries;
 use crate::system;
 
 use super::PORT;
@@ -53,7 +53,11 @@ impl Client {
             _ => None,
         };
         let request = Packet::Request(number, key, value, self.known.clone());
-        match self.asker.ask(self.node, &request, terms::timeout(PATIENCE), accept).await {
+        match self
+            .asker
+            .ask(self.node, &request, Retries::current(self.context.terms()).timeout(PATIENCE), accept)
+            .await
+        {
             Some((Answer::Value(value), known)) => {
                 tracing::info!(event = "answered", node = &*self.context.cluster[self.node]);
                 self.known.include(&known);
@@ -81,7 +85,7 @@ impl Invoke<Registers> for Client {
         }
 
         // Only the clients of a comparison retry. A write without an answer has the outcome `info`, and is not repeated.
-        let until = self.context.clock.monotonic() + terms::patience(Duration::ZERO);
+        let until = self.context.clock.monotonic() + Retries::current(self.context.terms()).patience(Duration::ZERO);
         let is_read = matches!(operation, RegistersOperation::Read { .. });
         loop {
             match self.perform(operation).await {

@@ -1,29 +1,33 @@
 //! The store as pure steps, for `shakedown explore`. A client stays at its node.
 
 use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use shakedown_workloads::{Outcome, Registers, RegistersOperation};
 
 use crate::parts::explored::unique_value;
-use crate::system::explored::{self, Begin, Ended, Explored, Input, Messages, Party};
+use crate::runtime::stepped::{Stepped, stepped_nodes};
+use crate::system::explored::{self, Ended, Explored, Input, Messages, Party};
 
+use super::Clocks;
 use super::client::PATIENCE;
 use super::message::{Answer, Packet};
-use super::node::{REPEAT, handle};
+use super::node::ClocksNode;
 use super::stamp::Kind;
-use super::store::{Cell, Known, Store};
-use super::{Clocks, gossip};
+use super::store::{Cell, Known};
 
-/// A node with the writes on its disk.
-#[derive(Clone, Hash)]
+/// A node with its disk.
+#[derive(Clone)]
 pub struct Node {
-    me: u8,
-    nodes: u8,
-    store: Store,
-    written: Vec<(u32, Cell)>,
-    round: usize,
-    due: Duration,
+    stepped: Stepped<ClocksNode>,
+}
+
+/// The disk also holds the writes that later ones have replaced.
+impl Hash for Node {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.stepped, &self.stepped.disk).hash(hasher);
+    }
 }
 
 /// A client with the time at which its current request ends.
@@ -53,29 +57,7 @@ impl Explored for Clocks {
         ]
     }
 
-    fn begin(&self, begin: Begin, disk: Option<&Node>, _: &mut Messages<Packet>) -> Node {
-        let written = disk.map(|earlier| earlier.written.clone()).unwrap_or_default();
-        let store = Store::new(self.kind, self.bug, (begin.node.into(), begin.nodes.into()), written.clone());
-        Node { me: begin.node, nodes: begin.nodes, store, written, round: 0, due: begin.clocks.monotonic }
-    }
-
-    fn step(&self, node: &mut Node, input: Input<'_, Packet>, clocks: explored::Clocks, sent: &mut Messages<Packet>) {
-        let Input::Message(from, packet) = input else {
-            (node.round, node.due) = (node.round + 1, clocks.monotonic + REPEAT);
-            let peer = gossip::receiver(node.me.into(), node.nodes.into(), node.round, self.bug);
-            return sent.extend(peer.map(|peer| (Party::Node(peer as u8), Packet::Values(node.store.cells()))));
-        };
-        let mut written = Vec::new();
-        let reply = handle(&mut node.store, packet.clone(), clocks.wall.as_millis() as u64, &mut written);
-        let peers = (0..node.nodes).filter(|peer| *peer != node.me && !written.is_empty());
-        sent.extend(peers.map(|peer| (Party::Node(peer), Packet::Values(written.clone()))));
-        sent.extend(reply.map(|reply| (from, reply)));
-        node.written.append(&mut written);
-    }
-
-    fn deadline(&self, node: &Node) -> Duration {
-        node.due
-    }
+    stepped_nodes!(|system, _| (system.kind, system.bug));
 
     fn client(&self, client: u8, nodes: u8) -> Client {
         Client { node: client % nodes, number: 0, known: Known::default(), due: Duration::MAX }
@@ -126,7 +108,7 @@ impl Explored for Clocks {
 
     /// A write has a greater stamp than those that it knew, and with vector clocks than no others.
     fn broken(&self, nodes: &[&Node]) -> Option<String> {
-        let writes = || nodes.iter().flat_map(|node| &node.written).map(|(_, cell)| cell);
+        let writes = || nodes.iter().flat_map(|node| node.stepped.disk.iter()).map(|(_, cell)| cell);
         let number = |cell: &Cell| cell.known.writes[cell.node];
         let name = |cell: &Cell| format!("write {} of n{}", number(cell), cell.node + 1);
         writes().flat_map(|one| writes().map(move |other| (one, other))).find_map(|(one, other)| {

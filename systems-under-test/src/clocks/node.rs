@@ -1,17 +1,16 @@
-//! The loop of a node: receive all pending input, make the writes durable, then answer and tell the other nodes.
+//! A node: stamps writes and makes them durable, then answers and tells the other nodes.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::parts::alarm::Alarm;
-use crate::parts::held::{Held, Needs};
-use crate::parts::journal::{Journal, Opened};
-use crate::parts::packet;
+use crate::parts::process::NodeId;
+use crate::runtime::journal::Journal;
+use crate::runtime::unhashed::Unhashed;
+use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
 use crate::system::{Address, Failure, Node};
 
 use super::message::{Answer, Packet};
 use super::stamp::Kind;
-use super::store::{Cell, Store};
+use super::store::{Cell, Known, Store};
 use super::{Bug, PORT, gossip};
 
 /// The time after which a node sends all its values to the next node, in case messages were lost.
@@ -21,85 +20,111 @@ pub const REPEAT: Duration = Duration::from_millis(50);
 pub async fn serve(node: Node, kind: Kind, bug: Option<Bug>) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
     // The journal grows by a few bytes for each write, and a run is short, so it never starts a new segment.
-    let Opened { mut journal, segments, .. } = Journal::<(u32, Cell)>::open(node.disk.clone(), None).await?;
-    if segments.is_empty() {
-        journal.roll(&[]).await?;
+    let opened = storage::open(&node.disk, None).await?;
+    driver::run::<ClocksNode>(node, socket, opened.into(), (kind, bug)).await
+}
+
+#[derive(Clone, Hash)]
+pub(super) struct ClocksNode {
+    store: Store,
+    bug: Option<Bug>,
+    /// The writes of this batch.
+    written: Vec<(u32, Cell)>,
+    /// The number and the time of the next round of gossip.
+    round: usize,
+    due: Duration,
+    /// The greatest time that the clock has shown. It may have gone back since it admitted a stamp.
+    shown: Unhashed<u64>,
+}
+
+pub(super) enum Output {
+    Written(Vec<(u32, Cell)>),
+    Gossip(NodeId, Vec<(u32, Cell)>),
+    Reply(Address, Packet),
+}
+
+impl Protocol for ClocksNode {
+    type Config = (Kind, Option<Bug>);
+    type Packet = Packet;
+    type Output = Output;
+    type Storage = Journal<(u32, Cell)>;
+
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> ClocksNode {
+        if !boot.found.is_empty() {
+            tracing::info!(event = "recovered-from-disk", writes = boot.found.len());
+        }
+
+        let (kind, bug) = boot.config;
+        let store = Store::new(kind, bug, (cx.host.me.into(), cx.host.cluster.len()), boot.found);
+        ClocksNode { store, bug, written: Vec::new(), round: 1, due: cx.time.now, shown: Unhashed(0) }
     }
-    let written: Vec<(u32, Cell)> = segments.into_iter().flat_map(|(_, written)| written).collect();
-    if !written.is_empty() {
-        tracing::info!(event = "recovered-from-disk", writes = written.len());
+
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        match packet {
+            Packet::Request(number, key, value, known) => {
+                let (answer, known) = self.perform(key, value, known, cx);
+                cx.output(Needs::Key(key.into()), Output::Reply(from, Packet::Reply(number, answer, known)));
+            }
+            Packet::Values(cells) => self.store.merge(cells, milliseconds(cx)),
+            Packet::Reply(..) => {}
+        }
     }
-    let mut store = Store::new(kind, bug, (node.number(), node.cluster.len()), written);
-    let address = |host: &Arc<str>| Address { host: Arc::clone(host), port: PORT };
-    let peers: Vec<Address> = node.peers().map(address).collect();
-    let (mut round, mut due) = (0, Duration::ZERO);
-    let mut alarm = Alarm::new(&node.clock);
-    // The greatest time that the clock has shown. It may have gone back since it admitted a stamp.
-    let mut shown = 0;
-    let mut unsynced = Held::default();
-    let mut held = Held::default();
-    loop {
-        let now = node.clock.now().as_millis() as u64;
-        shown = now.max(shown);
 
-        let mut written = Vec::new();
-        let mut packets = Vec::new();
-        while let Some((from, bytes)) = socket.try_receive() {
-            let Some(packet) = packet::decode(&bytes) else { continue };
-            let needs = if let Packet::Request(_, key, ..) = packet { Needs::Key(key.into()) } else { Needs::Nothing };
-            let reply = handle(&mut store, packet, now, &mut written);
-            if matches!(reply, Some(Packet::Reply(_, Answer::Refused, _))) {
-                tracing::info!(event = "stamp-refused");
+    fn deadline(&self) -> Duration {
+        self.due
+    }
+
+    fn tick(&mut self, cx: &mut Context<Self>) {
+        if let Some(peer) = gossip::receiver(cx.host.me.into(), cx.host.cluster.len(), self.round, self.bug) {
+            cx.output(Needs::Everything, Output::Gossip(peer as NodeId, self.store.cells()));
+        }
+        self.round += 1;
+        self.due = cx.time.now + REPEAT;
+    }
+
+    fn settle(&mut self, cx: &mut Context<Self>) {
+        self.shown.0 = self.shown.0.max(milliseconds(cx));
+        if !self.written.is_empty() {
+            cx.output(Needs::Everything, Output::Written(std::mem::take(&mut self.written)));
+        }
+    }
+
+    fn emit(&mut self, output: Output, cx: &mut Context<Self>) {
+        match output {
+            Output::Written(cells) => {
+                cells.iter().for_each(|(key, cell)| report(*key, cell, self.shown.0));
+                cx.broadcast(&Packet::Values(cells));
             }
-            packets.extend(reply.map(|reply| (from, reply, needs)));
+            Output::Gossip(peer, cells) => cx.send_to_node(peer, &Packet::Values(cells)),
+            Output::Reply(client, reply) => cx.send(&client, &reply),
         }
+    }
 
-        if !written.is_empty() {
-            journal.write(&written)?;
-            journal.commit().await?;
-            held.wrote(journal.commits(), written.iter().map(|(key, _)| Some(u64::from(*key))));
-        }
-        unsynced.exchange(journal.commits(), &mut written, |_| Needs::Everything);
-        if !written.is_empty() {
-            written.iter().for_each(|(key, cell)| report(*key, cell, shown));
-            let values = packet::encode(&Packet::Values(written));
-            peers.iter().for_each(|peer| socket.send(peer, &values));
-        }
-
-        if node.clock.monotonic() >= due {
-            due = node.clock.monotonic() + REPEAT;
-            round += 1;
-            if let Some(peer) = gossip::receiver(node.number(), node.cluster.len(), round, bug) {
-                packets.push((address(&node.cluster[peer]), Packet::Values(store.cells()), Needs::Everything));
-            }
-        }
-        held.exchange(journal.commits(), &mut packets, |(.., needs)| *needs);
-        packets.iter().for_each(|(to, packet, _)| packet::send(&socket, to, packet));
-
-        journal.sync_until(alarm.wait(socket.readable(), due.saturating_sub(node.clock.monotonic()))).await?;
+    fn key_of((key, _): &(u32, Cell)) -> Option<u64> {
+        Some(u64::from(*key))
     }
 }
 
-/// Handles a packet at the time `now`, in milliseconds. Returns the reply, which must wait until `written` is durable.
-pub(super) fn handle(store: &mut Store, packet: Packet, now: u64, written: &mut Vec<(u32, Cell)>) -> Option<Packet> {
-    match packet {
-        Packet::Request(number, key, Some(value), known) => {
-            let Some(cell) = store.write(key, value, &known, now) else {
-                return Some(Packet::Reply(number, Answer::Refused, known));
-            };
-            written.push((key, cell.clone()));
-            Some(Packet::Reply(number, Answer::Value(Some(value)), cell.known))
-        }
-        Packet::Request(number, key, None, _) => {
-            let (value, known) = store.read(key);
-            Some(Packet::Reply(number, Answer::Value(value), known))
-        }
-        Packet::Values(cells) => {
-            store.merge(cells, now);
-            None
-        }
-        Packet::Reply(..) => None,
+impl ClocksNode {
+    /// Writes the value, or reads if there is none.
+    fn perform(&mut self, key: u32, value: Option<i64>, known: Known, cx: &mut Context<Self>) -> (Answer, Known) {
+        let Some(value) = value else {
+            let (value, known) = self.store.read(key);
+            return (Answer::Value(value), known);
+        };
+        let Some(cell) = self.store.write(key, value, &known, milliseconds(cx)) else {
+            tracing::info!(event = "stamp-refused");
+            return (Answer::Refused, known);
+        };
+
+        cx.write((key, cell.clone()), Durability::Forced);
+        self.written.push((key, cell.clone()));
+        (Answer::Value(Some(value)), cell.known)
     }
+}
+
+fn milliseconds(cx: &Context<ClocksNode>) -> u64 {
+    cx.time.wall.as_millis() as u64
 }
 
 /// Reports a write for the rules, with the greatest time that the machine has shown.

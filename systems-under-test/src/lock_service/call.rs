@@ -7,7 +7,7 @@ use shakedown_workloads::Outcome;
 use shakedown_workloads::set::SetOperation;
 
 use crate::parts::route::Route;
-use crate::parts::terms;
+use crate::runtime::tuning::Retries;
 
 use super::client::PATIENCE;
 use super::message::{NodeId, Operation, Packet, Reply};
@@ -37,12 +37,21 @@ pub struct Caller {
     operation: Operation,
     /// The time limit of the operation.
     until: Duration,
+    pub(super) retries: Retries,
 }
 
 impl Caller {
     /// Creates a client that first asks `node`.
     pub fn new(node: NodeId, nodes: NodeId, route: Route) -> Caller {
-        Caller { route, nodes, node, question: 0, operation: Operation::Read, until: Duration::ZERO }
+        Caller {
+            route,
+            nodes,
+            node,
+            question: 0,
+            operation: Operation::Read,
+            until: Duration::ZERO,
+            retries: Retries::default(),
+        }
     }
 
     /// Starts an operation.
@@ -51,7 +60,7 @@ impl Caller {
             SetOperation::Read => Operation::Read,
             SetOperation::Add { element } => Operation::Add(element),
         };
-        self.until = now + terms::patience(PATIENCE);
+        self.until = now + self.retries.patience(PATIENCE);
         self.attempt(now)
     }
 
@@ -77,7 +86,7 @@ impl Caller {
             }
             Reply::NotHolder(_) => {
                 self.switch_node();
-                Step::Pause(terms::pause(PAUSE))
+                Step::Pause(self.retries.pause(PAUSE))
             }
         })
     }

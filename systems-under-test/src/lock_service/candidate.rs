@@ -12,7 +12,7 @@ use std::time::Duration;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::parts::unhashed::Unhashed;
+use crate::runtime::unhashed::Unhashed;
 use crate::system::SeededRng;
 
 use super::message::{Claim, NodeId, Process, Token, Vote};

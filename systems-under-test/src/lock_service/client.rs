@@ -8,7 +8,7 @@ use shakedown_workloads::{Invoke, Outcome, Set};
 use crate::parts::asker::Asker;
 use crate::parts::process::NodeId;
 use crate::parts::route::Route;
-use crate::parts::terms;
+use crate::runtime::tuning::Retries;
 use crate::system;
 
 use super::PORT;
@@ -39,13 +39,16 @@ impl LockClient {
 
 impl Invoke<Set> for LockClient {
     async fn invoke(&mut self, operation: &SetOperation) -> Outcome<Vec<i64>> {
+        self.caller.retries = Retries::current(self.context.terms());
+
+        let timeout = self.caller.retries.timeout(ATTEMPT);
         let (caller, clock) = (&mut self.caller, &self.context.clock);
         let mut step = caller.begin(operation, clock.monotonic());
         loop {
             step = match step {
                 Step::Send(node, packet) => {
                     let accept = |packet| caller.reply(packet, clock.monotonic());
-                    let answered = self.asker.ask(node.into(), &packet, terms::timeout(ATTEMPT), accept).await;
+                    let answered = self.asker.ask(node.into(), &packet, timeout, accept).await;
                     answered.unwrap_or_else(|| caller.timeout(clock.monotonic()))
                 }
                 Step::Pause(pause) => {

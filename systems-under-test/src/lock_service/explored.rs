@@ -1,32 +1,41 @@
 //! The lock and its resource as pure steps, for `shakedown explore`.
 
-use std::sync::Arc;
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
-use rand::SeedableRng;
-use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_workloads::Set;
 use shakedown_workloads::set::SetOperation;
 
-use crate::parts::explored::{address, client, cluster, time, unique_value};
+use crate::parts::explored::unique_value;
 use crate::parts::route::Route;
-use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
-use crate::system::{Address, SeededRng};
+use crate::runtime::stepped::{Stepped, stepped_nodes};
+use crate::system::explored::{Clocks, Ended, Explored, Input, Messages, Party};
 
 use super::LockService;
 use super::call::{Caller, Step};
 use super::client::ATTEMPT;
-use super::message::{Packet, Process, Record};
-use super::server::{Server, Start};
+use super::message::{Packet, Process};
+use super::node::LockNode;
+use super::server::Server;
 
 /// A node with its disk.
-#[derive(Clone, Hash)]
+#[derive(Clone)]
 pub struct Node {
-    server: Server,
-    cluster: Arc<[Arc<str>]>,
-    disk: Vec<Record>,
+    stepped: Stepped<LockNode>,
+}
+
+/// The disk also holds a grant that was released.
+impl Hash for Node {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.stepped, &self.stepped.disk).hash(hasher);
+    }
+}
+
+impl Node {
     /// The identifier under which the node held the lock after its last step.
-    holding: Option<Process>,
+    fn holding(&self) -> Option<Process> {
+        self.stepped.protocol.server.holding(self.stepped.time.now)
+    }
 }
 
 /// A client with the time at which its current attempt or pause ends.
@@ -72,36 +81,7 @@ impl Explored for LockService {
         vec![SetOperation::Add { element: unique_value(client, done) }, SetOperation::Read]
     }
 
-    fn begin(&self, begin: Begin, disk: Option<&Node>, _: &mut Messages<Packet>) -> Node {
-        let (cluster, disk) = (cluster(begin.nodes), disk.map(|earlier| earlier.disk.clone()).unwrap_or_default());
-        let start = Start {
-            process: Process { node: begin.node, start: begin.start },
-            cluster: Arc::clone(&cluster),
-            policy: self.policy,
-            bug: self.bug,
-            chance: SeededRng::new(Xoshiro256PlusPlus::seed_from_u64(begin.seed)),
-        };
-        Node { server: Server::new(start, disk.iter(), time(begin.clocks)), cluster, disk, holding: None }
-    }
-
-    fn step(&self, node: &mut Node, input: Input<'_, Packet>, clocks: Clocks, sent: &mut Messages<Packet>) {
-        let (Node { server, cluster, disk, holding }, mut out) = (node, Vec::new());
-        if let Input::Message(from, packet) = input {
-            server.receive(address(from), packet.clone(), time(clocks), &mut out);
-        }
-        let mut send = |to: &Address, packet| {
-            let node = cluster.iter().position(|name| *name == to.host);
-            sent.push((node.map_or_else(|| client(to), |node| Party::Node(node as u8)), packet));
-        };
-        server.settle(time(clocks), &mut out, &mut send);
-        disk.append(&mut server.records);
-        server.synced(&mut send);
-        *holding = server.holding(clocks.monotonic);
-    }
-
-    fn deadline(&self, node: &Node) -> Duration {
-        node.server.due()
-    }
+    stepped_nodes!(|system, _| (system.policy, system.bug));
 
     fn client(&self, client: u8, nodes: u8) -> Client {
         Client {
@@ -159,17 +139,17 @@ impl Explored for LockService {
 
     /// With fencing, a holder is either cut off, or the process that the lock server would cut off next.
     fn broken(&self, nodes: &[&Node]) -> Option<String> {
-        let Server { voter, resource, .. } = &nodes.last().filter(|_| self.policy.fences)?.server;
+        let Server { voter, resource, .. } = &nodes.last().filter(|_| self.policy.fences)?.stepped.protocol.server;
         // A grant without a time limit is held at any time.
         let is_granted = |process| voter.is_held_by(process, Duration::MAX - Duration::from_secs(1));
-        let mut holders = nodes.iter().filter_map(|node| node.holding);
+        let mut holders = nodes.iter().filter_map(|node| node.holding());
         let holder = holders.find(|holder| !resource.refuses(*holder) && !is_granted(*holder))?;
         Some(format!("n{} holds the lock and can use the resource, but fencing would not cut it off", holder.node + 1))
     }
 
     /// With leases, no two running nodes hold the lock.
     fn broken_among_running(&self, running: &[&Node]) -> Option<String> {
-        let mut holders = running.iter().filter(|_| !self.policy.fences).filter_map(|node| node.holding);
+        let mut holders = running.iter().filter(|_| !self.policy.fences).filter_map(|node| node.holding());
         let (one, other) = holders.next().zip(holders.next())?;
         Some(format!("n{} and n{} both hold the lock", one.node + 1, other.node + 1))
     }

@@ -1,45 +1,70 @@
-//! The driver of a node: receives all pending input, runs the state machines, syncs their changes, and sends.
+//! A node: passes packets and time to the [`Server`]. A holder's messages leave at once, and answers after the sync.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use crate::parts::alarm::Alarm;
-use crate::parts::journal::{Journal, Opened};
-use crate::parts::packet;
-use crate::raft::Time;
+use crate::runtime::journal::Journal;
+use crate::runtime::unhashed::Unhashed;
+use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
 use crate::system::{Address, Failure, Node};
 
-use super::message::{NodeId, Packet, Process, Record};
+use super::message::{Packet, Process, Record};
 use super::policy::Policy;
 use super::server::{Server, Start};
-use super::{Bug, PORT};
+use super::{Bug, Output, PORT};
 
 /// Runs a node until its process ends.
 pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
     // The journal keeps all records, since runs are short.
-    let Opened { mut journal, segments, .. } = Journal::<Record>::open(node.disk.clone(), None).await?;
-    if segments.is_empty() {
-        journal.roll(&[]).await?;
+    let opened = storage::open(&node.disk, None).await?;
+    driver::run::<LockNode>(node, socket, opened.into(), (policy, bug)).await
+}
+
+#[derive(Clone, Hash)]
+pub(super) struct LockNode {
+    pub server: Server,
+    out: Unhashed<Vec<Output>>,
+}
+
+/// The answers that the server has collected in this batch.
+pub(super) struct Answers;
+
+impl Protocol for LockNode {
+    type Config = (Policy, Option<Bug>);
+    type Packet = Packet;
+    type Output = Answers;
+    type Storage = Journal<Record>;
+
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> LockNode {
+        let Boot { config: (policy, bug), found, chance } = boot;
+        let process = Process { node: cx.host.me, start: cx.host.start };
+        let start = Start { process, cluster: Arc::clone(&cx.host.cluster), policy, bug, chance };
+
+        let mut server = Server::new(start, found.iter(), cx.time);
+        server.tune(cx.host.terms.tuning);
+        LockNode { server, out: Unhashed::default() }
     }
-    let time = || Time { now: node.clock.monotonic(), wall: node.clock.now() };
-    let process = Process { node: node.number() as NodeId, start: node.start };
-    let start = Start { process, cluster: Arc::clone(&node.cluster), policy, bug, chance: node.rng() };
-    let mut server = Server::new(start, segments.iter().flat_map(|(_, records)| records), time());
-    let mut send = |to: &Address, packet: Packet| packet::send(&socket, to, &packet);
-    let (mut out, mut alarm) = (Vec::new(), Alarm::new(&node.clock));
-    loop {
-        let time = time();
-        while let Some((from, bytes)) = socket.try_receive() {
-            if let Some(packet) = packet::decode(&bytes) {
-                server.receive(from, packet, time, &mut out);
-            }
+
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        self.server.receive(from, packet, cx.time, &mut self.out.0);
+    }
+
+    fn deadline(&self) -> Duration {
+        self.server.due()
+    }
+
+    fn settle(&mut self, cx: &mut Context<Self>) {
+        self.server.settle(cx.time, &mut self.out.0, &mut |to, packet| cx.send(to, &packet));
+
+        // The server has one list of answers, so the next batch must not begin before they have left.
+        for record in self.server.records.drain(..) {
+            cx.write(record, Durability::Barrier);
         }
-        server.settle(time, &mut out, &mut send);
-        if !server.records.is_empty() {
-            journal.write(&server.records)?;
-            journal.sync().await?;
-        }
-        server.synced(&mut send);
-        alarm.wait(socket.readable(), server.due().saturating_sub(node.clock.monotonic())).await;
+        cx.output(Needs::Everything, Answers);
+    }
+
+    fn emit(&mut self, _: Answers, cx: &mut Context<Self>) {
+        self.server.synced(&mut |to, packet| cx.send(to, &packet));
     }
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::parts::unhashed::Unhashed;
 use crate::raft::Time;
+use crate::runtime::tuning::Tuning;
+use crate::runtime::unhashed::Unhashed;
 use crate::system::{Address, SeededRng};
 
 use super::candidate::Candidate;
@@ -144,6 +145,12 @@ impl Server {
             server.voter = server.voter.clone().restarted(granted, server.lease_time(time));
         }
         server
+    }
+
+    pub fn tune(&mut self, tuning: Tuning) {
+        if let Some(holder) = &mut self.holder {
+            holder.worker.tuning = tuning;
+        }
     }
 
     /// The time by which [`Server::settle`] must be called.

@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use crate::parts::terms;
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 
 use super::Output;
@@ -56,6 +56,7 @@ pub struct Worker {
     /// Jobs of the current batch.
     current: Vec<Job>,
     stage: Stage,
+    pub(crate) tuning: Tuning,
 }
 
 impl Worker {
@@ -67,6 +68,7 @@ impl Worker {
             waiting: Vec::new(),
             current: Vec::new(),
             stage: Stage::Idle,
+            tuning: Tuning::default(),
         }
     }
 
@@ -75,7 +77,7 @@ impl Worker {
     /// A holder without a time limit keeps accepting operations while it cannot reach the resource. Clients have given
     /// up on the oldest ones, so those are dropped.
     pub fn ask(&mut self, client: Address, question: u64, operation: Operation) {
-        if self.waiting.len() >= terms::capacity(MAX_WAITING) {
+        if self.waiting.len() >= self.tuning.capacity(MAX_WAITING) {
             self.waiting.remove(0);
         }
         self.waiting.push(Job { client, question, operation });

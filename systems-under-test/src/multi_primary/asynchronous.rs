@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::parts::cells::cell::Cell;
 use crate::parts::cells::message::{CellAnswer, Change, Request};
 use crate::parts::cells::version::{Actor, Stamp};
-use crate::parts::terms;
 use crate::raft::{NodeId, Time};
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 
 use super::clients::{Action, Clients};
@@ -52,6 +52,7 @@ pub struct Asynchronous {
     held_back: BTreeMap<(NodeId, u64), Write>,
     /// The time of the next report, if anything has changed since the last one.
     report_at: Option<Duration>,
+    tuning: Tuning,
 }
 
 impl Asynchronous {
@@ -139,7 +140,7 @@ impl Asynchronous {
             let id = write.id(from);
             // Others may wait for the next write of a node, so there is always room for it.
             let is_next = id.nth == self.applied.of(from) + 1;
-            if !self.applied.has(id) && (is_next || self.held_back.len() < terms::capacity(MAX_HELD_BACK)) {
+            if !self.applied.has(id) && (is_next || self.held_back.len() < self.tuning.capacity(MAX_HELD_BACK)) {
                 self.held_back.insert((from, id.nth), write);
             }
         }
@@ -195,11 +196,17 @@ impl Primary for Asynchronous {
             outbox: Outbox::new(peers(), VecDeque::new(), 0),
             held_back: BTreeMap::new(),
             report_at: Some(time.now + REPORT),
+            tuning: Tuning::default(),
         };
         let mut own = VecDeque::new();
         records.into_iter().for_each(|record| primary.recover(record, &mut own, out));
         primary.outbox = Outbox::new(peers(), own, primary.applied.of(start.me));
         primary
+    }
+
+    fn tune(&mut self, tuning: Tuning) {
+        self.tuning = tuning;
+        self.outbox.tuning = tuning;
     }
 
     fn request(&mut self, from: Address, request: Request, time: Time, out: &mut Out) {

@@ -17,6 +17,7 @@ use crate::parts::cells::message::{CellAnswer, Change, Request};
 use crate::parts::cells::version::{Actor, Context, Dot};
 use crate::parts::replicated_log::{self, Effect, Kept, ReplicatedLog};
 use crate::raft::{Index, NodeId, Payload, Raft, Time};
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 use crate::system::limit;
 
@@ -208,6 +209,10 @@ impl Primary for Certifying {
         };
         primary.restore();
         primary
+    }
+
+    fn tune(&mut self, tuning: Tuning) {
+        self.log.tune(tuning);
     }
 
     fn request(&mut self, from: Address, request: Request, time: Time, out: &mut Out) {

@@ -1,4 +1,4 @@
-//! The store as pure steps, for `shakedown explore`. Between two steps, the disk holds a checkpoint of the memory.
+//! The store as pure steps, for `shakedown explore`.
 
 use std::time::Duration;
 
@@ -6,60 +6,25 @@ use shakedown_workloads::{Registers, RegistersOperation};
 
 use crate::parts::cells::call::Caller;
 use crate::parts::cells::explored::Client;
-use crate::parts::explored::{address, client, pairs, time, unique_value};
-use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
+use crate::parts::explored::{pairs, unique_value};
+use crate::runtime::Protocol;
+use crate::runtime::stepped::Stepped;
+use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages};
 
 use super::asynchronous::Asynchronous;
 use super::certifying::Certifying;
 use super::message::Packet;
-use super::primary::{Output, Primary, Start};
+use super::node::PrimaryNode;
 use super::{MultiPrimary, Policy};
 
-/// A node.
+/// A node with its disk.
 #[derive(Clone, Hash)]
-pub enum Node {
-    /// In the modes that replicate after the acknowledgement.
-    Asynchronous(Box<Asynchronous>),
-    /// In the mode `certify`.
-    Certifying(Box<Certifying>),
-}
+pub struct Node(Role);
 
-fn begin_primary<P: Primary>(start: Start, disk: Option<&P>, clocks: Clocks, sent: &mut Messages<Packet>) -> Box<P> {
-    let mut primary = P::new(start, disk.map(P::checkpoint).unwrap_or_default(), time(clocks), &mut Vec::new());
-    step_primary(&mut primary, Input::Timer, clocks, sent);
-    Box::new(primary)
-}
-
-/// Handles an input like the driver, but with a disk that syncs instantly.
-fn step_primary<P: Primary>(primary: &mut P, input: Input<'_, Packet>, clocks: Clocks, sent: &mut Messages<Packet>) {
-    let (time, mut out) = (time(clocks), Vec::new());
-    match input {
-        Input::Message(Party::Node(from), Packet::Node(message)) => {
-            primary.receive(from, message.clone(), time, &mut out)
-        }
-        Input::Message(from, Packet::Request(request)) => {
-            primary.request(address(from), request.clone(), time, &mut out)
-        }
-        Input::Message(..) | Input::Timer => {}
-    }
-    loop {
-        primary.settle(time, &mut out);
-        if out.is_empty() {
-            return;
-        }
-        let mut wrote = false;
-        for output in out.drain(..) {
-            match output {
-                Output::Write(_) => wrote = true,
-                Output::Send(to, message) => sent.push((Party::Node(to), Packet::Node(message))),
-                Output::Reply(to, reply) => sent.push((client(&to), Packet::Reply(reply))),
-                Output::Tell(_) => {}
-            }
-        }
-        if wrote {
-            primary.synced(&mut out);
-        }
-    }
+#[derive(Clone, Hash)]
+enum Role {
+    Asynchronous(Box<Stepped<PrimaryNode<Asynchronous>>>),
+    Certifying(Box<Stepped<PrimaryNode<Certifying>>>),
 }
 
 impl Explored for MultiPrimary {
@@ -79,32 +44,28 @@ impl Explored for MultiPrimary {
         [write].into_iter().chain(delete).chain([RegistersOperation::Read { key: 0 }]).collect()
     }
 
-    fn begin(&self, begin: Begin, disk: Option<&Node>, sent: &mut Messages<Packet>) -> Node {
-        let Begin { node: me, nodes, start: process, seed, clocks } = begin;
-        let start = Start { me, nodes, process, policy: self.policy, bug: self.bug, seed };
-        match (disk, self.policy) {
-            (Some(Node::Asynchronous(earlier)), _) => {
-                Node::Asynchronous(begin_primary(start, Some(&**earlier), clocks, sent))
-            }
-            (Some(Node::Certifying(earlier)), _) => {
-                Node::Certifying(begin_primary(start, Some(&**earlier), clocks, sent))
-            }
-            (None, Policy::Certify) => Node::Certifying(begin_primary(start, None, clocks, sent)),
-            (None, _) => Node::Asynchronous(begin_primary(start, None, clocks, sent)),
+    fn begin(&self, begin: Begin, earlier: Option<&Node>, sent: &mut Messages<Packet>) -> Node {
+        let config = (self.policy, self.bug);
+        if self.policy == Policy::Certify {
+            let earlier = if let Some(Node(Role::Certifying(node))) = earlier { Some(&**node) } else { None };
+            Node(Role::Certifying(Box::new(Stepped::begin(config, begin, earlier, sent))))
+        } else {
+            let earlier = if let Some(Node(Role::Asynchronous(node))) = earlier { Some(&**node) } else { None };
+            Node(Role::Asynchronous(Box::new(Stepped::begin(config, begin, earlier, sent))))
         }
     }
 
     fn step(&self, node: &mut Node, input: Input<'_, Packet>, clocks: Clocks, sent: &mut Messages<Packet>) {
-        match node {
-            Node::Asynchronous(primary) => step_primary(&mut **primary, input, clocks, sent),
-            Node::Certifying(primary) => step_primary(&mut **primary, input, clocks, sent),
+        match &mut node.0 {
+            Role::Asynchronous(node) => node.step(input, clocks, sent),
+            Role::Certifying(node) => node.step(input, clocks, sent),
         }
     }
 
     fn deadline(&self, node: &Node) -> Duration {
-        match node {
-            Node::Asynchronous(primary) => primary.deadline(),
-            Node::Certifying(primary) => primary.deadline(),
+        match &node.0 {
+            Role::Asynchronous(node) => node.protocol.deadline(),
+            Role::Certifying(node) => node.protocol.deadline(),
         }
     }
 
@@ -144,9 +105,9 @@ impl Explored for MultiPrimary {
 
     /// Nodes that have applied the same writes hold the same data.
     fn broken(&self, nodes: &[&Node]) -> Option<String> {
-        let of = |node: &&Node| match node {
-            Node::Asynchronous(primary) => primary.digests(),
-            Node::Certifying(primary) => primary.digests(),
+        let of = |node: &&Node| match &node.0 {
+            Role::Asynchronous(node) => node.protocol.primary.digests(),
+            Role::Certifying(node) => node.protocol.primary.digests(),
         };
         let digests: Vec<(u64, u64)> = nodes.iter().map(of).collect();
         let [(one, _), (other, _)] =

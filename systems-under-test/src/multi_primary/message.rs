@@ -6,9 +6,9 @@ use strum::IntoStaticStr;
 use crate::parts::cells::cell::{Cell, Value};
 use crate::parts::cells::client::CellPacket;
 use crate::parts::cells::message::{Reply, Request};
-use crate::parts::link::{Part, Parted};
 use crate::parts::summary::FieldNames;
 use crate::raft::{self, Index, NodeId};
+use crate::runtime::link::{Part, Parted};
 
 /// The identifier of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

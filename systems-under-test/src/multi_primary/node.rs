@@ -1,15 +1,12 @@
-//! The loop of a node: receive all pending input, let the primary process it, write, sync and send.
+//! A node: passes packets and time to its [`Primary`], and says which records each of its outputs needs.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::parts::alarm::Alarm;
 use crate::parts::cells::client::PORT;
-use crate::parts::held::{Held, Needs};
-use crate::parts::journal::{Flaw, Journal, Opened};
-use crate::parts::link::Link;
-use crate::parts::terms;
-use crate::raft::{NodeId, RaftEvent, Time};
+use crate::raft::RaftEvent;
+use crate::runtime::journal::{Flaw, Journal};
+use crate::runtime::link::Link;
+use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
 use crate::system::{Address, Failure, Node, limit};
 
 use super::asynchronous::Asynchronous;
@@ -32,129 +29,124 @@ pub async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), F
 async fn run<P: Primary>(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
     let flaw = (bug == Some(Bug::HalfCheckpointKept)).then_some(Flaw::TrustsHalfSummary);
-    let Opened { mut journal, segments, torn } = Journal::open(node.disk.clone(), flaw).await?;
-    if torn > 0 {
-        tracing::info!(event = "torn-record-found", bytes = torn);
-    }
-    let records: Vec<P::Record> = segments.into_iter().flat_map(|(_, records)| records).collect();
-    if records.is_empty() {
-        journal.roll(&[]).await?;
-    } else {
-        tracing::info!(event = "recovered-from-disk", records = records.len());
-    }
-    let (me, nodes) = (node.number() as NodeId, node.cluster.len() as NodeId);
-    let start = Start { me, nodes, process: node.start, policy, bug, seed: node.chance.next_u64() };
-    let mut out = Vec::new();
-    let primary = P::new(start, records, time_of(&node), &mut out);
-    let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
-    Driver { node, link, journal, primary, peers, records: 0, held: Held::default(), unsynced: Held::default() }
-        .run(out)
-        .await
+    let opened = storage::open(&node.disk, flaw).await?;
+    driver::run::<PrimaryNode<P>>(node, link, opened.into(), (policy, bug)).await
 }
 
-fn time_of(node: &Node) -> Time {
-    Time { now: node.clock.monotonic(), wall: node.clock.now() }
+#[derive(Clone, Hash)]
+pub(super) struct PrimaryNode<P> {
+    pub primary: P,
 }
 
-struct Driver<P: Primary> {
-    node: Node,
-    link: Link<Packet>,
-    journal: Journal<P::Record>,
-    primary: P,
-    peers: Vec<Address>,
-    /// The number of records since the last checkpoint.
-    records: usize,
-    held: Held<Output<P::Record>>,
-    /// The ends of the log that are not durable yet.
-    unsynced: Held<u64>,
-}
+impl<P: Primary> Protocol for PrimaryNode<P> {
+    type Config = (Policy, Option<Bug>);
+    type Packet = Packet;
+    type Output = Output<P::Record>;
+    type Storage = Journal<P::Record>;
 
-impl<P: Primary> Driver<P> {
-    async fn run(mut self, mut out: Vec<Output<P::Record>>) -> Result<(), Failure> {
-        let mut alarm = Alarm::new(&self.node.clock);
-        loop {
-            while let Some((from, packet)) = self.link.try_receive() {
-                let key = if let Packet::Request(request) = &packet { Some(request.key) } else { None };
-                self.handle(from, packet, &mut out);
-                // With syncs in the background, a request need not wait for the writes of other keys.
-                if let Some(key) = key
-                    && terms::apply()
-                {
-                    self.carry_out(&mut out, Needs::Key(key.into())).await?;
-                }
-            }
-            loop {
-                self.primary.settle(time_of(&self.node), &mut out);
-                if !self.journal.take_progress() && out.is_empty() {
-                    break;
-                }
-                self.carry_out(&mut out, Needs::Everything).await?;
-            }
-            let left = self.primary.deadline().saturating_sub(self.node.clock.monotonic());
-            self.journal.sync_until(alarm.wait(self.link.readable(), left.max(Duration::from_millis(1)))).await?;
+    const MIN_WAIT: Duration = Duration::from_millis(1);
+
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> Self {
+        let Boot { config: (policy, bug), found, chance } = boot;
+        if !found.is_empty() {
+            tracing::info!(event = "recovered-from-disk", records = found.len());
         }
+
+        let host = cx.host;
+        let start =
+            Start { me: host.me, nodes: host.nodes(), process: host.start, policy, bug, seed: chance.next_u64() };
+        let mut out = Vec::new();
+        let mut node = PrimaryNode { primary: P::new(start, found, cx.time, &mut out) };
+        node.primary.tune(host.terms.tuning);
+        node.submit(out, Needs::Everything, cx);
+        node
     }
 
-    fn handle(&mut self, from: Address, packet: Packet, out: &mut Vec<Output<P::Record>>) {
-        let time = time_of(&self.node);
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        let mut out = Vec::new();
         match packet {
-            Packet::Request(request) => self.primary.request(from, request, time, out),
+            Packet::Request(request) => {
+                let needs = Needs::Key(request.key.into());
+                self.primary.request(from, request, cx.time, &mut out);
+                self.submit(out, needs, cx);
+            }
             Packet::Node(message) => {
-                if let Some(peer) = self.peers.iter().position(|peer| *peer == from) {
-                    self.primary.receive(peer as NodeId, message, time, out);
-                }
+                let Some(peer) = cx.host.node_at(&from) else { return };
+                self.primary.receive(peer, message, cx.time, &mut out);
+                self.submit(out, Needs::Everything, cx);
             }
             Packet::Reply(_) | Packet::Part(_) => {}
         }
     }
 
-    /// Writes the records, and sends each message once those that it needs are durable.
-    async fn carry_out(&mut self, out: &mut Vec<Output<P::Record>>, of_replies: Needs) -> Result<(), Failure> {
-        let mut records = Vec::new();
-        let mut waiting = Vec::new();
+    fn deadline(&self) -> Duration {
+        self.primary.deadline()
+    }
+
+    fn settle(&mut self, cx: &mut Context<Self>) {
+        self.resume(None, cx);
+    }
+
+    fn emit(&mut self, output: Self::Output, cx: &mut Context<Self>) {
+        match output {
+            Output::Send(to, message) => cx.send_to_node(to, &Packet::Node(message)),
+            Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
+            Output::Tell(event) => report(event),
+            Output::Write(_) => {}
+        }
+    }
+
+    fn resume(&mut self, durable: Option<u64>, cx: &mut Context<Self>) {
+        let mut out = Vec::new();
+        if let Some(end) = durable {
+            self.primary.synced_up_to(end, &mut out);
+        }
+        self.primary.settle(cx.time, &mut out);
+        self.submit(out, Needs::Everything, cx);
+    }
+
+    fn key_of(record: &P::Record) -> Option<u64> {
+        P::key_of(record).map(u64::from)
+    }
+
+    fn wants_checkpoint(records: usize) -> bool {
+        records >= limit("compaction", COMPACT_AFTER)
+    }
+
+    fn checkpoint(&mut self) -> Option<Vec<P::Record>> {
+        Some(self.primary.checkpoint())
+    }
+}
+
+impl<P: Primary> PrimaryNode<P> {
+    fn submit(&self, out: Vec<Output<P::Record>>, of_replies: Needs, cx: &mut Context<Self>) {
+        let end_of_log = self.primary.end_of_log();
         let mut holdings = None;
-        for output in out.drain(..) {
+
+        for output in out {
             match output {
-                Output::Write(record) => records.push(record),
-                Output::Send(..) | Output::Reply(..) => waiting.push(output),
-                // After a power loss, other writes could take the place of these.
+                Output::Write(record) => {
+                    cx.write(record, Durability::Forced);
+                    if let Some(end) = end_of_log {
+                        cx.track(end);
+                    }
+                }
                 Output::Tell(Event::Holds(..)) => holdings = Some(output),
                 Output::Tell(event) => report(event),
-            }
-        }
-        waiting.splice(..0, holdings);
-
-        self.records += records.len();
-        self.journal.write(&records)?;
-        let end_of_log = self.primary.end_of_log();
-        let written = if self.journal.commit().await? { end_of_log } else { None };
-        let commits = self.journal.commits();
-        if let Some(end) = self.unsynced.latest(commits, written) {
-            self.primary.synced_up_to(end, out);
-        }
-
-        self.held.wrote(commits, records.iter().map(|record| P::key_of(record).map(u64::from)));
-        self.held.exchange(commits, &mut waiting, |output| match output {
-            Output::Reply(..) if end_of_log.is_none() => of_replies,
-            Output::Reply(..) | Output::Send(_, Message::Propose(_)) => Needs::Nothing,
-            Output::Send(_, Message::Log(message)) if message.body.is_from_leader() => Needs::Nothing,
-            _ => Needs::Everything,
-        });
-        for output in waiting {
-            match output {
-                Output::Send(to, message) => self.link.send(&self.peers[usize::from(to)], &Packet::Node(message)),
-                Output::Reply(client, reply) => self.link.send(&client, &Packet::Reply(reply)),
-                Output::Tell(event) => report(event),
-                Output::Write(_) => {}
+                Output::Reply(..) if end_of_log.is_none() => cx.output(of_replies, output),
+                // With a log, replies show only committed entries.
+                Output::Reply(..) | Output::Send(_, Message::Propose(_)) => cx.output(Needs::Batch, output),
+                Output::Send(_, Message::Log(ref message)) if message.body.is_from_leader() => {
+                    cx.output(Needs::Batch, output)
+                }
+                Output::Send(..) => cx.output(Needs::Everything, output),
             }
         }
 
-        if self.journal.is_long() && self.records >= limit("compaction", COMPACT_AFTER) {
-            self.records = 0;
-            let segment = self.journal.roll(&self.primary.checkpoint()).await?;
-            self.journal.keep_from(segment);
+        // After a power loss, other writes could take the place of those that the node holds now.
+        if let Some(holdings) = holdings {
+            cx.output(Needs::Everything, holdings);
         }
-        Ok(())
     }
 }
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
-use crate::parts::terms;
 use crate::raft::NodeId;
+use crate::runtime::tuning::{Switch, Tuning};
 
 use super::message::Write;
 
@@ -23,6 +23,7 @@ pub struct Outbox {
     /// The number of the last write.
     end: u64,
     peers: LiteMap<NodeId, Progress>,
+    pub(crate) tuning: Tuning,
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -39,7 +40,7 @@ impl Outbox {
     /// Creates the outbox of a primary with `end` writes. All nodes have those before the first of `writes`.
     pub fn new(peers: impl Iterator<Item = NodeId>, writes: VecDeque<Write>, end: u64) -> Outbox {
         let progress = Progress { confirmed: end - writes.len() as u64, sent: 0, repeat_at: None };
-        Outbox { writes, end, peers: peers.map(|peer| (peer, progress)).collect() }
+        Outbox { writes, end, peers: peers.map(|peer| (peer, progress)).collect(), tuning: Tuning::default() }
     }
 
     /// Adds a write.
@@ -61,7 +62,7 @@ impl Outbox {
 
     /// Returns the writes to send now.
     pub fn due(&mut self, now: Duration) -> Vec<(NodeId, Vec<Write>)> {
-        if terms::apply() {
+        if self.tuning.has(Switch::WideWindows) {
             return self.pipelined(now);
         }
 

@@ -1,4 +1,4 @@
-//! The interface between a primary, which is a pure state machine, and the [loop](super::node) that gives it input.
+//! The interface between a primary, which is a pure state machine, and the [node](super::node) that gives it input.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::parts::cells::message::{Reply, Request};
 use crate::raft::{NodeId, RaftEvent, Term, Time};
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 
 use super::message::{Message, WriteId};
@@ -71,6 +72,9 @@ pub trait Primary: Sized {
 
     /// Creates a primary from the records on its disk.
     fn new(start: Start, records: Vec<Self::Record>, time: Time, out: &mut Vec<Output<Self::Record>>) -> Self;
+
+    /// Applies the tuning of a run, before the first step.
+    fn tune(&mut self, _tuning: Tuning) {}
 
     /// Handles a client's request.
     fn request(&mut self, from: Address, request: Request, time: Time, out: &mut Vec<Output<Self::Record>>);

@@ -9,7 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::system::{Address, Client, Socket};
 
-use super::packet;
+use crate::runtime::packet;
 
 /// A client's socket, opened for the first request.
 pub struct Asker {

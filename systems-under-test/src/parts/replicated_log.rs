@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::raft::{
     Command, Entry, HardState, Index, Log, Message, NodeId, Output, Place, Raft, RaftEvent, Snapshot, Start, Term, Time,
 };
+use crate::runtime::tuning::Tuning;
 
 /// A durable record of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -85,6 +86,10 @@ impl<C: Command> ReplicatedLog<C> {
         let Kept { state, snapshot, log } = kept;
         let start = Start { me, nodes, state, snapshot, log, is_joining: false, lease: false, bug: None, seed };
         ReplicatedLog { raft: Raft::new(start, time(now)), state }
+    }
+
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.raft.tuning = tuning;
     }
 
     /// The consensus module.

@@ -2,10 +2,10 @@
 //!
 //! Without regions the route is empty and its methods return `None`, so each client falls back to its own choice.
 
+use crate::runtime::tuning::Retries;
 use crate::system::Client;
 
 use super::process::NodeId;
-use super::terms;
 
 /// The nodes that can serve a client, nearest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -25,7 +25,7 @@ impl Route {
     pub fn of(client: &Client) -> Route {
         let mut nodes: Vec<NodeId> = client.route().unwrap_or_default().iter().map(|node| *node as NodeId).collect();
         if let [_, others @ ..] = &mut nodes[..]
-            && terms::policy().is_some_and(|policy| policy.shuffles_nodes)
+            && Retries::current(client.terms()).shuffles_nodes()
         {
             others.sort_by_cached_key(|_| client.chance.next_u64());
         }

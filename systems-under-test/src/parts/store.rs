@@ -15,7 +15,7 @@ pub mod machine;
 pub mod message;
 pub mod storage;
 
-use super::journal;
+use crate::runtime::journal;
 
 /// Planted defects of the store, which each system can enable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -10,7 +10,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::system::{MessageSummary, WholeMessage};
 
-use super::packet;
+use crate::runtime::packet;
 use texts::{Texts, are_numbers, is_data};
 use tree::{Compound, Shape, Tree};
 

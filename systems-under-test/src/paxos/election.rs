@@ -18,7 +18,7 @@ use litemap::LiteMap;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::parts::unhashed::Unhashed;
+use crate::runtime::unhashed::Unhashed;
 
 use super::{ELECTION_TIMEOUT, HEARTBEAT, NodeId};
 

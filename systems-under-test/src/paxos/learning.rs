@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use super::{Ballot, Command, Message, NodeId, Output, Paxos, PaxosEvent, Record, Role, Slot, Snapshot, Vote};
-use crate::parts::terms;
 
 /// The largest number of values in a message.
 const BATCH: Slot = 64;
@@ -34,7 +33,7 @@ impl<C: Command> Paxos<C> {
 
     pub(super) fn send_chosen(&self, to: NodeId, after: Slot, out: &mut Vec<Output<C>>) {
         let memory = &self.memory;
-        let upto = memory.learned.min(after + terms::entries_in_flight(BATCH));
+        let upto = memory.learned.min(after + self.tuning.entries_in_flight(BATCH));
         let message = match &memory.snapshot {
             _ if after >= memory.learned => return,
             Some(snapshot) if after < memory.base => Message::State(snapshot.clone()),

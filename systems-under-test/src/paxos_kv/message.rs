@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::parts::link::{Part, Parted};
 use crate::parts::store::client::StorePacket;
 use crate::parts::store::message::{Command, Reply, Request};
 use crate::parts::summary::FieldNames;
 use crate::paxos::Message;
 use crate::raft_kv::message::{Ask, Told};
 use crate::raft_kv::operator::OperatorPacket;
+use crate::runtime::link::{Part, Parted};
 
 /// A packet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

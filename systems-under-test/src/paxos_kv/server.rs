@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::parts::store::machine::Machine;
 use crate::parts::store::message::{Command, Reply, Request, StoreAnswer, StoreOperation};
-use crate::parts::terms;
 use crate::paxos::{self, Ballot, Members, Message, NodeId, Paxos, Slot, Start, Value};
 use crate::raft::Time;
 use crate::raft_kv::message::{Ask, Told};
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 use crate::system::limit;
 
@@ -91,6 +91,11 @@ impl Server {
         server
     }
 
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.paxos.tuning = tuning;
+        self.machine.tuning = tuning;
+    }
+
     /// The protocol's state.
     pub fn paxos(&self) -> &Paxos<Command> {
         &self.paxos
@@ -119,7 +124,7 @@ impl Server {
 
     /// Handles a client's request.
     pub fn request(&mut self, client: Address, request: Request, time: Time, out: &mut Vec<Output>) {
-        if self.waiting.len() >= terms::capacity(MAX_WAITING) {
+        if self.waiting.len() >= self.paxos.tuning.capacity(MAX_WAITING) {
             out.push(Output::Tell(StoreEvent::Refused));
             return self.reply(client, &request, StoreAnswer::Refused, out);
         }

@@ -76,7 +76,7 @@ impl<S: Service> Replica<S> {
             let requests: Vec<S::Request> =
                 self.waiting.iter().filter(new).take(BATCH).map(|waiting| waiting.request.clone()).collect();
             let sequence = self.last_accepted().max(self.executed).max(self.low()) + 1;
-            if requests.is_empty() || sequence > self.low() + window() {
+            if requests.is_empty() || sequence > self.low() + window(self.tuning) {
                 return;
             }
             let proposal = Proposal { view, sequence, batch: Batch { at: time.wall.as_millis() as u64, requests } };
@@ -223,7 +223,7 @@ impl<S: Service> Replica<S> {
             if let Some(oldest) = self.waiting.first_mut().filter(|_| restarts_timer) {
                 oldest.since = self.now;
             }
-            if sequence.is_multiple_of(interval()) {
+            if sequence.is_multiple_of(interval(self.tuning)) {
                 self.reach_checkpoint(out);
             }
         }

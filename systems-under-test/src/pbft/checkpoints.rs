@@ -1,7 +1,7 @@
 //! Checkpoints: a quorum proves the state after some sequence number, and replicas forget everything before it (§4.3).
 
 use crate::parts::process::NodeId;
-use crate::parts::terms;
+use crate::runtime::tuning::{Switch, Tuning};
 
 use super::message::{Checkpoint, Message, Sequence, Stable};
 use super::{Output, PbftEvent, Replica, Service, digest};
@@ -10,15 +10,15 @@ use super::{Output, PbftEvent, Replica, Service, digest};
 pub const INTERVAL: Sequence = 16;
 /// The number of batches after a stable checkpoint that can be in progress.
 pub const WINDOW: Sequence = 2 * INTERVAL;
-/// The interval in a comparison. View changes need checkpoints, so they cannot be turned off like snapshots.
+/// The interval with wide windows. View changes need checkpoints, so they cannot be turned off like snapshots.
 pub(crate) const COMPARED_INTERVAL: Sequence = 128;
 
-pub(super) fn interval() -> Sequence {
-    if terms::apply() { COMPARED_INTERVAL } else { INTERVAL }
+pub(super) fn interval(tuning: Tuning) -> Sequence {
+    if tuning.has(Switch::WideWindows) { COMPARED_INTERVAL } else { INTERVAL }
 }
 
-pub(super) fn window() -> Sequence {
-    terms::window(WINDOW as usize) as Sequence
+pub(super) fn window(tuning: Tuning) -> Sequence {
+    tuning.window(WINDOW as usize) as Sequence
 }
 
 impl<S: Service> Replica<S> {
@@ -38,7 +38,7 @@ impl<S: Service> Replica<S> {
     /// requests.
     fn high(&self) -> Sequence {
         let of_view = self.new_view.as_ref().map_or(0, |new_view| new_view.end());
-        (self.low() + window()).max(of_view)
+        (self.low() + window(self.tuning)).max(of_view)
     }
 
     pub(super) fn is_in_window(&self, sequence: Sequence) -> bool {

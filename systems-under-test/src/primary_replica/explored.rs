@@ -5,59 +5,30 @@ use std::time::Duration;
 
 use shakedown_workloads::{Append, AppendOperation};
 
-use crate::parts::explored::{address, client, time};
 use crate::parts::store::client::TrustsEachNode;
 use crate::parts::store::explored::{Client, store_clients};
-use crate::system::explored::{Begin, Clocks, Explored, Input, Messages, Party};
+use crate::runtime::Protocol;
+use crate::runtime::stepped::Stepped;
+use crate::system::explored::{Begin, Clocks, Explored, Input, Messages};
 
 use super::PrimaryReplica;
-use super::message::{Packet, Process};
-use super::replica::{Output, Replica, Start};
-use super::witness::{Grant, Witness};
+use super::message::Packet;
+use super::node::{Config, DataNode, WitnessNode};
+use super::replica::Replica;
 
-/// A node.
+/// A node with its disk.
 #[derive(Clone, Hash)]
-pub enum Node {
-    /// A node with data, and the index of the witness.
-    Data(Box<Replica>, u8),
-    /// The last node.
-    Witness(Witness),
+pub struct Node(Role);
+
+#[derive(Clone, Hash)]
+enum Role {
+    Data(Box<Stepped<DataNode>>),
+    Witness(Box<Stepped<WitnessNode>>),
 }
 
 impl Node {
     fn replica(&self) -> Option<&Replica> {
-        if let Node::Data(replica, _) = self { Some(replica) } else { None }
-    }
-}
-
-/// Handles an input like the driver, but with a disk that syncs instantly.
-fn step_replica(
-    replica: &mut Replica,
-    witness: u8,
-    input: Input<'_, Packet>,
-    clocks: Clocks,
-    sent: &mut Messages<Packet>,
-) {
-    let (now, mut out) = (clocks.monotonic, Vec::new());
-    match input {
-        Input::Message(Party::Node(from), packet) => replica.receive(from, packet.clone(), now, &mut out),
-        Input::Message(from, Packet::Request(request)) => {
-            replica.request(address(from), request.clone(), time(clocks), &mut out)
-        }
-        Input::Message(..) => {}
-        Input::Timer => replica.tick(now, &mut out),
-    }
-    replica.settle(now, &mut out);
-    while !out.is_empty() {
-        for output in out.drain(..) {
-            match output {
-                Output::Send(to, packet) => sent.push((Party::Node(to), packet)),
-                Output::Report => sent.push((Party::Node(witness), Packet::Report(replica.report(now)))),
-                Output::Reply(to, reply) => sent.push((client(&to), Packet::Reply(reply))),
-                _ => {}
-            }
-        }
-        replica.synced(replica.end(), now, &mut out);
+        if let Role::Data(node) = &self.0 { Some(&node.protocol.replica) } else { None }
     }
 }
 
@@ -69,30 +40,29 @@ impl Explored for PrimaryReplica {
 
     store_clients!();
 
-    fn begin(&self, begin: Begin, disk: Option<&Node>, _: &mut Messages<Packet>) -> Node {
-        let (witness, mode) = (begin.nodes - 1, (self.policy, self.bug));
-        if begin.node == witness {
-            let grant = if let Some(Node::Witness(earlier)) = disk { earlier.grant() } else { Grant::default() };
-            return Node::Witness(Witness::new(grant, witness, mode, begin.clocks.monotonic));
+    fn begin(&self, begin: Begin, earlier: Option<&Node>, sent: &mut Messages<Packet>) -> Node {
+        let config = Config { policy: self.policy, bug: self.bug, span: Some(1) };
+        if begin.node == begin.nodes - 1 {
+            let earlier = if let Some(Node(Role::Witness(node))) = earlier { Some(&**node) } else { None };
+            Node(Role::Witness(Box::new(Stepped::begin(config, begin, earlier, sent))))
+        } else {
+            let earlier = if let Some(Node(Role::Data(node))) = earlier { Some(&**node) } else { None };
+            Node(Role::Data(Box::new(Stepped::begin(config, begin, earlier, sent))))
         }
-        let start = disk.and_then(Node::replica).map_or_else(Start::default, Replica::on_disk);
-        let me = Process { node: begin.node, start: begin.start };
-        Node::Data(Box::new(Replica::new(me, witness, mode, start).with_span(1)), witness)
     }
 
     fn step(&self, node: &mut Node, input: Input<'_, Packet>, clocks: Clocks, sent: &mut Messages<Packet>) {
-        match (node, input) {
-            (Node::Data(replica, witness), input) => step_replica(replica, *witness, input, clocks, sent),
-            (Node::Witness(witness), Input::Message(Party::Node(from), Packet::Report(report))) => {
-                let rulings = witness.report(from, *report, clocks.monotonic).into_iter();
-                sent.extend(rulings.map(|(to, ruling)| (Party::Node(to), Packet::Ruling(ruling))));
-            }
-            (Node::Witness(_), _) => {}
+        match &mut node.0 {
+            Role::Data(node) => node.step(input, clocks, sent),
+            Role::Witness(node) => node.step(input, clocks, sent),
         }
     }
 
     fn deadline(&self, node: &Node) -> Duration {
-        node.replica().map_or(Duration::MAX, Replica::deadline)
+        match &node.0 {
+            Role::Data(node) => node.protocol.deadline(),
+            Role::Witness(node) => node.protocol.deadline(),
+        }
     }
 
     fn client(&self, client: u8, nodes: u8) -> Client {

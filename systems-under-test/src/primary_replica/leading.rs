@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::parts::terms;
 use crate::raft::{Index, NodeId, Snapshot};
+use crate::runtime::tuning::Tuning;
 
 use super::policy::Policy;
 
@@ -47,6 +47,7 @@ pub struct Leading {
     /// With a planted defect, the witness counts as a copy.
     pub counts_witness: bool,
     me: NodeId,
+    pub(crate) tuning: Tuning,
 }
 
 /// The log of a replica, as far as the primary knows.
@@ -75,6 +76,7 @@ impl Leading {
             believed: vec![0; nodes.into()],
             counts_witness: false,
             me,
+            tuning: Tuning::default(),
         }
     }
 
@@ -119,7 +121,8 @@ impl Leading {
     /// The next entry for a replica; `None` if it must first confirm earlier ones, or receives the primary's state.
     pub fn next(&self, replica: NodeId) -> Option<Index> {
         let Progress { held, next, snapshot } = &self.replicas[usize::from(replica)];
-        (snapshot.is_none() && *next <= (*held).max(self.first) + terms::entries_in_flight(WINDOW)).then_some(*next)
+        (snapshot.is_none() && *next <= (*held).max(self.first) + self.tuning.entries_in_flight(WINDOW))
+            .then_some(*next)
     }
 
     /// True if a replica needs the primary's state, because the log begins after `base`.

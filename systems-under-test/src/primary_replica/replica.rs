@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use crate::parts::store::machine::Machine;
 use crate::parts::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation};
-use crate::parts::terms;
 use crate::raft::{Index, Log, NodeId, Payload, Snapshot};
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 use crate::system::limit;
 
@@ -122,6 +122,7 @@ pub struct Replica {
     /// An entry that is applied after its successor; only a planted defect uses it.
     late: Option<(Index, Command)>,
     next_beat: Duration,
+    tuning: Tuning,
 }
 
 impl Replica {
@@ -147,7 +148,7 @@ impl Replica {
             applied: cut,
             base,
             checkpoint: None,
-            span: terms::capacity(snapshots::SPAN as usize) as Index,
+            span: snapshots::SPAN,
             incoming: None,
             waiting: BTreeMap::new(),
             answers: VecDeque::new(),
@@ -155,7 +156,15 @@ impl Replica {
             lease_has_ended: false,
             late: None,
             next_beat: Duration::ZERO,
+            tuning: Tuning::default(),
         }
+    }
+
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.tuning = tuning;
+        self.machine.tuning = tuning;
+        self.base.tuning = tuning;
+        self.span = tuning.capacity(self.span as usize) as Index;
     }
 
     /// The time of the next [`Replica::tick`].
@@ -240,6 +249,7 @@ impl Replica {
         let end = Position { epoch: self.log.last_term(), index: self.log.last_index() };
         self.primary = Some(self.me.node);
         let mut leading = Leading::new(self.me.node, self.nodes, end.index + 1, lease, now);
+        leading.tuning = self.tuning;
         if self.former.take().is_some_and(|former| leading.keep_progress(&former)) {
             out.push(Output::Tell(ReplicaEvent::DefectBit));
         }

@@ -19,7 +19,7 @@ use super::defects::Bug;
 use super::message::CellAnswer;
 use super::ring::NodeId;
 use super::version::Stamp;
-use crate::parts::terms;
+use crate::runtime::tuning::Tuning;
 use crate::system::limit;
 
 /// The lifetime of an entry in caches without invalidations.
@@ -120,7 +120,11 @@ impl NearCache {
     /// Creates an empty cache.
     pub fn new(caching: Caching, bug: Option<Bug>) -> NearCache {
         let capacity = if caching == Caching::Ttl { TTL_CAPACITY } else { limit("cache", CAPACITY) };
-        NearCache { capacity: terms::capacity(capacity), bug, ..NearCache::default() }
+        NearCache { capacity, bug, ..NearCache::default() }
+    }
+
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.capacity = tuning.capacity(self.capacity);
     }
 
     /// Returns the cached answer for a key, and the id of the read that found it, if that read began less than `ttl` ago.

@@ -1,38 +1,28 @@
 //! The store as pure steps, for `shakedown explore`.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use shakedown_workloads::{Registers, RegistersOperation};
 
-use crate::system::Address;
-use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
+use crate::runtime::stepped::{Stepped, stepped_nodes};
+use crate::system::explored::{Clocks, Ended, Explored, Input, Messages};
 
 use super::call::Caller;
 use super::message::Packet;
-use super::server::{Output, Server, Start, Time};
+use super::node::CacheNode;
 use super::{Holds, QuorumCache};
 
 pub use crate::parts::cells::explored::Client;
 
-fn time(clocks: Clocks) -> Time {
-    Time { now: clocks.monotonic, wall: clocks.wall }
-}
-
-fn send(out: Vec<Output>, sent: &mut Messages<Packet>) {
-    for output in out {
-        match output {
-            Output::Send(to, message) => sent.push((Party::Node(to), Packet::Node(message))),
-            Output::Reply(to, reply) => sent.push((Party::Client(to.port as u8), Packet::Reply(reply))),
-            // Between two steps, the disk holds the same state as the memory.
-            Output::Write(_) | Output::Told(..) | Output::Tell(_) => {}
-        }
-    }
+/// A node with its disk.
+#[derive(Clone, Hash)]
+pub struct Node {
+    stepped: Stepped<CacheNode>,
 }
 
 impl Explored for QuorumCache {
     type Workload = Registers;
-    type Node = Server;
+    type Node = Node;
     type Client = Client;
     type Message = Packet;
 
@@ -49,41 +39,7 @@ impl Explored for QuorumCache {
         ]
     }
 
-    fn begin(&self, begin: Begin, disk: Option<&Server>, sent: &mut Messages<Packet>) -> Server {
-        let start = Start {
-            me: begin.node,
-            nodes: begin.nodes,
-            records: disk.map(Server::all).into_iter().collect(),
-            is_replaced: disk.is_none() && begin.start > 1,
-            life: begin.start,
-            settings: self.settings,
-            bug: self.bug,
-        };
-        let mut out = Vec::new();
-        let server = Server::numbered(start, begin.start, super::COPIES, time(begin.clocks), &mut out);
-        send(out, sent);
-        server
-    }
-
-    fn step(&self, node: &mut Server, input: Input<'_, Packet>, clocks: Clocks, sent: &mut Messages<Packet>) {
-        let (mut out, time) = (Vec::new(), time(clocks));
-        match input {
-            Input::Message(Party::Node(from), Packet::Node(message)) => {
-                node.receive(from, message.clone(), time, &mut out);
-            }
-            Input::Message(Party::Client(client), Packet::Request(request)) => {
-                let from = Address { host: Arc::from("clients"), port: client.into() };
-                node.request(from, request.clone(), time, &mut out);
-            }
-            Input::Message(..) => {}
-            Input::Timer => node.tick(time, &mut out),
-        }
-        send(out, sent);
-    }
-
-    fn deadline(&self, node: &Server) -> Duration {
-        node.deadline()
-    }
+    stepped_nodes!(|system, _| *system);
 
     fn client(&self, client: u8, nodes: u8) -> Client {
         Client::new(Caller::new((client.into(), 0), client % nodes, nodes, self.settings.holds))
@@ -118,13 +74,15 @@ impl Explored for QuorumCache {
     }
 
     /// Checks that acknowledged writes are on as many replicas as their quorum demands.
-    fn broken(&self, nodes: &[&Server]) -> Option<String> {
+    fn broken(&self, nodes: &[&Node]) -> Option<String> {
         let needed = usize::from(self.settings.writes);
         if self.settings.holds != Holds::Register || needed < 2 {
             return None;
         }
-        nodes.iter().flat_map(|node| node.acknowledged()).find_map(|(key, version)| {
-            let holders = nodes.iter().filter(|node| node.has(key, version)).count();
+
+        let servers = || nodes.iter().map(|node| &node.stepped.protocol.server);
+        servers().flat_map(|node| node.acknowledged()).find_map(|(key, version)| {
+            let holders = servers().filter(|node| node.has(key, version)).count();
             let sentence =
                 || format!("a write of key {key} was acknowledged, but only {holders} of the replicas have it");
             (holders < needed).then(sentence)

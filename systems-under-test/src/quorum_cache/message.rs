@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 
 use crate::parts::cells::client::CellPacket;
-use crate::parts::link::{Part, Parted};
 use crate::parts::summary::FieldNames;
+use crate::runtime::link::{Part, Parted};
 
 use super::cell::{Cell, Digest};
 use super::epoch::Epochs;

@@ -1,24 +1,21 @@
-//! The node loop: passes datagrams and time to the [`Server`], and carries out its outputs on disk and network.
+//! A node: passes packets and time to the [`Server`], and says which records each of its outputs needs.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::parts::alarm::Alarm;
-use crate::parts::held::{Held, Needs};
-use crate::parts::journal::{self, Corruption, Journal, Opened};
-use crate::parts::packet;
-use crate::parts::terms;
+use crate::runtime::journal::Journal;
+use crate::runtime::link::Link;
+use crate::runtime::unhashed::Unhashed;
+use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
 use crate::system::{Address, Failure, Node, limit};
 
 use super::cell::Cell;
 use super::defects::Bug;
-use super::link::Link;
 use super::message::{Message, Packet};
 use super::record::Record;
 use super::ring::NodeId;
 use super::server::{CacheEvent, Output, Server, Start, Time};
 use super::version::Dot;
-use super::{COPIES, PORT, Settings};
+use super::{COPIES, PORT, QuorumCache, Settings};
 
 /// The minimum number of records before the journal is compacted.
 const COMPACT_AFTER: usize = 200;
@@ -30,96 +27,69 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
 
 /// Like [`serve`], with this many replicas of each key.
 pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Option<Bug>) -> Result<(), Failure> {
+    serve_system(node, QuorumCache { settings, copies: Some(copies), bug }).await
+}
+
+pub(super) async fn serve_system(mut node: Node, system: QuorumCache) -> Result<(), Failure> {
     let link = Link::new(node.bind(PORT)?);
-    let Opened { mut journal, segments, torn } = match Journal::<Record>::open(node.disk.clone(), None).await {
-        Err(corruption @ Corruption::Hole { .. }) => {
-            tracing::warn!(event = "corruption-found", why = %corruption);
-            journal::give_up(&node.disk).await?;
-            Journal::open(node.disk.clone(), None).await?
-        }
-        opened => opened?,
-    };
-    if torn > 0 {
-        tracing::info!(event = "torn-record-found", bytes = torn);
-    }
-    let records: Vec<Record> = segments.into_iter().flat_map(|(_, records)| records).collect();
-    let is_new = records.is_empty();
-    let recovered = records.len();
-    let start = Start {
-        me: node.number() as NodeId,
-        nodes: node.cluster.len() as u8,
-        records,
-        is_replaced: is_new && (node.has_new_disk || journal.has_given_up()),
-        life: node.chance.next_u64() as u32,
-        settings,
-        bug,
-    };
-    let mut out = Vec::new();
-    let server = Server::numbered(start, node.start, copies, time_of(&node), &mut out);
-    if is_new {
-        // The state becomes durable together with the first segment. Otherwise a node that has lost its data could crash
-        // in between, and restart as a new one.
-        journal.roll(&[server.all()]).await?;
-    } else {
-        tracing::info!(event = "recovered-from-disk", records = recovered, missing_ranges = server.missing_ranges());
-    }
-    let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
-    let mut driver = Driver { node, link, journal, server, peers, records: 0, held: Held::default() };
-    driver.carry_out(&mut out, Needs::Everything).await?;
-    driver.run().await
+    let opened = storage::open_or_discard(&node.disk, || Journal::open(node.disk.clone(), None)).await?;
+    node.has_new_disk |= opened.journal.has_given_up();
+    driver::run::<CacheNode>(node, link, opened.into(), system).await
 }
 
-fn time_of(node: &Node) -> Time {
-    Time { now: node.clock.monotonic(), wall: node.clock.now() }
+#[derive(Clone, Hash)]
+pub(super) struct CacheNode {
+    pub server: Server,
+    out: Unhashed<Vec<Output>>,
 }
 
-/// Replicas work in parallel with the coordinator, unless a write has an identifier that must be counted on disk first.
-fn may_go_first(output: &Output) -> bool {
-    let Output::Send(_, envelope) = output else { return false };
-    matches!(envelope.message, Message::Look { .. } | Message::Store { cell: Cell::Register(..), .. })
-}
+impl Protocol for CacheNode {
+    type Config = QuorumCache;
+    type Packet = Packet;
+    type Output = Output;
+    type Storage = Journal<Record>;
 
-struct Driver {
-    node: Node,
-    link: Link<Packet>,
-    journal: Journal<Record>,
-    server: Server,
-    peers: Vec<Address>,
-    /// The number of records since the last compaction.
-    records: usize,
-    held: Held<Output>,
-}
+    const MIN_WAIT: Duration = Duration::from_millis(1);
 
-impl Driver {
-    /// Repeats one cycle: read all pending packets, let the server process them, make its records durable, and only
-    /// then send messages that depend on them.
-    async fn run(mut self) -> Result<(), Failure> {
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> CacheNode {
+        let Boot { config: system, found, chance } = boot;
+        let host = cx.host;
+        let records = found.len();
+        let start = Start {
+            me: host.me,
+            nodes: host.nodes(),
+            records: found,
+            is_replaced: records == 0 && host.has_new_disk,
+            life: chance.next_u64() as u32,
+            settings: system.settings,
+            bug: system.bug,
+        };
         let mut out = Vec::new();
-        let mut alarm = Alarm::new(&self.node.clock);
-        loop {
-            let time = time_of(&self.node);
-            while let Some((from, packet)) = self.link.try_receive() {
-                let key = terms::apply().then(|| self.server.key_of(&packet));
-                self.handle_packet(from, packet, time, &mut out);
-                // With syncs in the background, a packet about one key need not wait for the writes of others.
-                if let Some(key) = key {
-                    self.carry_out(&mut out, key.map_or(Needs::Everything, |key| Needs::Key(key.into()))).await?;
-                }
-            }
-            if time.now >= self.server.deadline() {
-                self.server.tick(time, &mut out);
-            }
-            self.carry_out(&mut out, Needs::Everything).await?;
-            let left = self.server.deadline().saturating_sub(self.node.clock.monotonic());
-            self.journal.sync_until(alarm.wait(self.link.readable(), left.max(Duration::from_millis(1)))).await?;
+        let server = Server::numbered(start, host.start, system.copies(), &host.terms, time_of(cx), &mut out);
+
+        if records == 0 {
+            // The state becomes durable together with the first segment. Otherwise a node that has lost its data could
+            // crash in between, and restart as a new one.
+            cx.save(vec![server.all()]);
+        } else {
+            tracing::info!(event = "recovered-from-disk", records, missing_ranges = server.missing_ranges());
         }
+
+        let mut node = CacheNode { server, out: Unhashed(out) };
+        node.submit(Needs::Everything, cx);
+        node
     }
 
-    fn handle_packet(&mut self, from: Address, packet: Packet, time: Time, out: &mut Vec<Output>) {
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        // A packet about one key need not wait for the writes of others.
+        let needs = self.server.key_of(&packet).map_or(Needs::Everything, |key| Needs::Key(key.into()));
+        let time = time_of(cx);
+        let out = &mut self.out.0;
+
         match packet {
             Packet::Node(envelope) => {
-                let Some(peer) = packet::sender_among(&self.peers, &from) else { return };
-                self.server.receive(peer as NodeId, envelope, time, out);
+                let Some(peer) = cx.host.node_at(&from) else { return };
+                self.server.receive(peer, envelope, time, out);
             }
             Packet::Request(request) => self.server.request(from, request, time, out),
             Packet::Operate(number, view) => {
@@ -128,73 +98,96 @@ impl Driver {
             }
             Packet::Reply(_) | Packet::Told(..) | Packet::Part(_) => {}
         }
+        self.submit(needs, cx);
     }
 
-    async fn carry_out(&mut self, out: &mut Vec<Output>, needs: Needs) -> Result<(), Failure> {
-        for output in &*out {
-            match output {
-                Output::Write(_) => self.records += 1,
-                Output::Tell(event) => self.report(*event),
-                Output::Send(..) | Output::Reply(..) | Output::Told(..) => {}
-            }
-        }
-        self.journal.write_each(out.iter().filter_map(Output::record))?;
-        self.journal.commit().await?;
-
-        let commits = self.journal.commits();
-        self.held.wrote(commits, out.iter().filter_map(Output::record).map(|record| record.key().map(u64::from)));
-        self.held.exchange(commits, out, |output| if may_go_first(output) { Needs::Nothing } else { needs });
-        for output in out.drain(..) {
-            match output {
-                Output::Send(to, envelope) => self.link.send(&self.peers[to as usize], &Packet::Node(envelope)),
-                Output::Reply(client, reply) => self.link.send(&client, &Packet::Reply(reply)),
-                Output::Told(operator, number, view, is_ready) => {
-                    self.link.send(&operator, &Packet::Told(number, view, is_ready));
-                }
-                Output::Write(_) | Output::Tell(_) => {}
-            }
-        }
-        if self.journal.is_long() && self.records >= limit("compaction", COMPACT_AFTER) {
-            self.records = 0;
-            let segment = self.journal.roll(&[self.server.all()]).await?;
-            self.journal.keep_from(segment);
-        }
-        Ok(())
+    fn deadline(&self) -> Duration {
+        self.server.deadline()
     }
 
-    fn report(&self, event: CacheEvent) {
-        let name = |node: NodeId| &*self.node.cluster[node as usize];
-        match event {
-            CacheEvent::Repaired(key) => tracing::info!(event = "replica-repaired", key),
-            CacheEvent::CaughtUp(key) => tracing::info!(event = "replica-caught-up", key),
-            CacheEvent::Stored(key, version) => tracing::info!(event = "stored", key, version),
-            CacheEvent::Identified(key, Dot { actor, nth }) => {
-                let actor = format!("{}.{}", actor.node, actor.life);
-                tracing::info!(event = "write-identified", key, actor = &*actor, nth);
-            }
-            CacheEvent::HintStored(home, key) => tracing::info!(event = "hint-stored", home = name(home), key),
-            CacheEvent::HintReplayed(home, key) => tracing::info!(event = "hint-replayed", home = name(home), key),
-            CacheEvent::HintExpired(home, key) => tracing::info!(event = "hint-expired", home = name(home), key),
-            CacheEvent::WriteMissedReplica(key) => tracing::info!(event = "write-missed-replica", key),
-            CacheEvent::QuorumMissed(key) => tracing::info!(event = "quorum-missed", key),
-            CacheEvent::Siblings(key, count) => tracing::info!(event = "siblings", key, count),
-            CacheEvent::TombstoneCollected(key, version) => {
-                tracing::info!(event = "tombstone-collected", key, version);
-            }
-            CacheEvent::CacheHit { key, version, read } => {
-                tracing::info!(event = "cache-hit", key, version, read);
-            }
-            CacheEvent::InvalidatedDuringRead { read, version } => {
-                tracing::info!(event = "invalidated-during-read", read, version);
-            }
-            CacheEvent::CacheMiss => tracing::info!(event = "cache-miss"),
-            CacheEvent::CacheEvicted => tracing::info!(event = "cache-evicted"),
-            CacheEvent::FillLost => tracing::info!(event = "fill-lost"),
-            CacheEvent::CacheEmptied(by) => tracing::info!(event = "cache-emptied", by = name(by)),
-            CacheEvent::View(version, members) => tracing::info!(event = "view-changed", version, members),
-            CacheEvent::HandedOver(home, key) => tracing::info!(event = "key-handed-over", home = name(home), key),
-            CacheEvent::Refilled => tracing::info!(event = "refilled"),
-            CacheEvent::DefectBit => tracing::info!(event = "defect-bit"),
+    fn tick(&mut self, cx: &mut Context<Self>) {
+        self.server.tick(time_of(cx), &mut self.out.0);
+        self.submit(Needs::Everything, cx);
+    }
+
+    fn emit(&mut self, output: Output, cx: &mut Context<Self>) {
+        match output {
+            Output::Send(to, envelope) => cx.send_to_node(to, &Packet::Node(envelope)),
+            Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
+            Output::Told(operator, number, view, is_ready) => cx.send(&operator, &Packet::Told(number, view, is_ready)),
+            Output::Tell(event) => report(cx.host, event),
+            Output::Write(_) => {}
         }
+    }
+
+    fn key_of(record: &Record) -> Option<u64> {
+        record.key().map(u64::from)
+    }
+
+    fn wants_checkpoint(records: usize) -> bool {
+        records >= limit("compaction", COMPACT_AFTER)
+    }
+
+    fn checkpoint(&mut self) -> Option<Vec<Record>> {
+        Some(vec![self.server.all()])
+    }
+}
+
+impl CacheNode {
+    fn submit(&mut self, needs: Needs, cx: &mut Context<Self>) {
+        for output in self.out.0.drain(..) {
+            match output {
+                Output::Write(record) => cx.write(record, Durability::Forced),
+                Output::Tell(_) => cx.output(Needs::Nothing, output),
+                _ if may_go_first(&output) => cx.output(Needs::Batch, output),
+                _ => cx.output(needs, output),
+            }
+        }
+    }
+}
+
+fn time_of(cx: &Context<CacheNode>) -> Time {
+    Time { now: cx.time.now, wall: cx.time.wall }
+}
+
+/// Replicas work in parallel with the coordinator, unless a write has an identifier that must be counted on disk first.
+fn may_go_first(output: &Output) -> bool {
+    let Output::Send(_, envelope) = output else { return false };
+    matches!(envelope.message, Message::Look { .. } | Message::Store { cell: Cell::Register(..), .. })
+}
+
+fn report(host: &Host, event: CacheEvent) {
+    let name = |node: NodeId| host.name(node);
+    match event {
+        CacheEvent::Repaired(key) => tracing::info!(event = "replica-repaired", key),
+        CacheEvent::CaughtUp(key) => tracing::info!(event = "replica-caught-up", key),
+        CacheEvent::Stored(key, version) => tracing::info!(event = "stored", key, version),
+        CacheEvent::Identified(key, Dot { actor, nth }) => {
+            let actor = format!("{}.{}", actor.node, actor.life);
+            tracing::info!(event = "write-identified", key, actor = &*actor, nth);
+        }
+        CacheEvent::HintStored(home, key) => tracing::info!(event = "hint-stored", home = name(home), key),
+        CacheEvent::HintReplayed(home, key) => tracing::info!(event = "hint-replayed", home = name(home), key),
+        CacheEvent::HintExpired(home, key) => tracing::info!(event = "hint-expired", home = name(home), key),
+        CacheEvent::WriteMissedReplica(key) => tracing::info!(event = "write-missed-replica", key),
+        CacheEvent::QuorumMissed(key) => tracing::info!(event = "quorum-missed", key),
+        CacheEvent::Siblings(key, count) => tracing::info!(event = "siblings", key, count),
+        CacheEvent::TombstoneCollected(key, version) => {
+            tracing::info!(event = "tombstone-collected", key, version);
+        }
+        CacheEvent::CacheHit { key, version, read } => {
+            tracing::info!(event = "cache-hit", key, version, read);
+        }
+        CacheEvent::InvalidatedDuringRead { read, version } => {
+            tracing::info!(event = "invalidated-during-read", read, version);
+        }
+        CacheEvent::CacheMiss => tracing::info!(event = "cache-miss"),
+        CacheEvent::CacheEvicted => tracing::info!(event = "cache-evicted"),
+        CacheEvent::FillLost => tracing::info!(event = "fill-lost"),
+        CacheEvent::CacheEmptied(by) => tracing::info!(event = "cache-emptied", by = name(by)),
+        CacheEvent::View(version, members) => tracing::info!(event = "view-changed", version, members),
+        CacheEvent::HandedOver(home, key) => tracing::info!(event = "key-handed-over", home = name(home), key),
+        CacheEvent::Refilled => tracing::info!(event = "refilled"),
+        CacheEvent::DefectBit => tracing::info!(event = "defect-bit"),
     }
 }

@@ -18,7 +18,7 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use crate::parts::node_set::NodeSet;
-use crate::parts::terms;
+use crate::runtime::tuning::{Switch, Tuning};
 
 use super::call;
 use super::cell::{Cell, Value};
@@ -76,6 +76,7 @@ pub struct CoordinatedOperation {
     asked: Duration,
     /// True once fallback nodes were asked or hints were left.
     has_used_fallbacks: bool,
+    tuning: Tuning,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -123,9 +124,20 @@ impl<'a> OperationContext<'a> {
 impl CoordinatedOperation {
     /// Starts an operation.
     pub fn begin(
+        target: (u64, u32, Replicas),
+        request: (Option<Change>, u64),
+        mode: (Settings, Option<Bug>),
+        cx: OperationContext<'_>,
+        out: &mut Vec<Step>,
+    ) -> CoordinatedOperation {
+        CoordinatedOperation::begin_tuned(target, request, mode, Tuning::default(), cx, out)
+    }
+
+    pub(super) fn begin_tuned(
         (id, key, replicas): (u64, u32, Replicas),
         (change, seen): (Option<Change>, u64),
         (settings, bug): (Settings, Option<Bug>),
+        tuning: Tuning,
         mut cx: OperationContext<'_>,
         out: &mut Vec<Step>,
     ) -> CoordinatedOperation {
@@ -143,6 +155,7 @@ impl CoordinatedOperation {
             since: cx.now,
             asked: cx.now,
             has_used_fallbacks: false,
+            tuning,
         };
         match &operation.change {
             Some(Change::Cas(..)) if bug != Some(Bug::CasAsReadThenWrite) => operation.answer(CellAnswer::Refused, out),
@@ -157,7 +170,7 @@ impl CoordinatedOperation {
         let by_quorum = self.settings.stamps == Stamps::Quorum;
         match &self.change {
             // Digests save bandwidth, which a comparison does not limit, at the price of a further round trip.
-            None if terms::apply() => Some(How::Cell),
+            None if self.tuning.has(Switch::FullReads) => Some(How::Cell),
             None => Some(How::Digest),
             Some(Change::Put(..)) if self.settings.holds == Holds::Register && by_quorum => {
                 (self.bug != Some(Bug::StampFromClock)).then_some(How::Stamp)

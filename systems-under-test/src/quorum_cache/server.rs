@@ -9,8 +9,9 @@ use std::time::Duration;
 use litemap::LiteMap;
 
 use crate::parts::process::Process;
-use crate::parts::terms;
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
+use crate::system::tuning::Terms;
 
 use super::cache::{Fill, NearCache, TTL};
 use super::cell::Cell;
@@ -106,6 +107,8 @@ pub struct Server {
     /// The node with which this one last compared its data.
     compared: NodeId,
     offer_at: Duration,
+    tuning: Tuning,
+    zones: Vec<usize>,
 }
 
 /// An operation, and the request that it answers.
@@ -124,11 +127,18 @@ impl Server {
 
     /// Like [`Server::new`], with this many replicas of each key.
     pub fn with_copies(start: Start, copies: usize, time: Time, out: &mut Vec<Output>) -> Server {
-        Server::numbered(start, 0, copies, time, out)
+        Server::numbered(start, 0, copies, &Terms::default(), time, out)
     }
 
     /// Like [`Server::with_copies`], for the `nth` start of the node on any of its machines.
-    pub(super) fn numbered(start: Start, nth: u32, copies: usize, time: Time, out: &mut Vec<Output>) -> Server {
+    pub(super) fn numbered(
+        start: Start,
+        nth: u32,
+        copies: usize,
+        terms: &Terms,
+        time: Time,
+        out: &mut Vec<Output>,
+    ) -> Server {
         let Start { me, nodes, records, is_replaced, life, settings, bug } = start;
         let is_new = records.is_empty();
         let is_first = is_new && !is_replaced;
@@ -175,7 +185,10 @@ impl Server {
             compare_at: time.now,
             compared: me,
             offer_at: time.now,
+            tuning: terms.tuning,
+            zones: terms.zones.clone(),
         };
+        server.cache.tune(terms.tuning);
         server.apply_view(time);
         if is_replaced {
             server.epochs.skip_earlier_machines(Process { node: me, start: nth });
@@ -260,7 +273,7 @@ impl Server {
         };
         // Without its data, a node may not even know the current ring. If it is overloaded, it refuses at once, so that
         // the client can ask another node.
-        if !self.lacking.is_empty() || self.operations.len() >= terms::capacity(MAX_OPERATIONS) {
+        if !self.lacking.is_empty() || self.operations.len() >= self.tuning.capacity(MAX_OPERATIONS) {
             return self.reply(from, number, CellAnswer::Refused, out);
         }
         self.last += 1;
@@ -286,8 +299,14 @@ impl Server {
         }
         let mut steps = Vec::new();
         let context = OperationContext::new(time, self.epochs.collected(), &mut self.mint);
-        let operation =
-            CoordinatedOperation::begin((id, key, replicas), (change, seen), (settings, self.bug), context, &mut steps);
+        let operation = CoordinatedOperation::begin_tuned(
+            (id, key, replicas),
+            (change, seen),
+            (settings, self.bug),
+            self.tuning,
+            context,
+            &mut steps,
+        );
         self.operations.insert(id, Box::new(Open { operation, client: from, number }));
         self.carry_out_steps(id, key, steps, time, out);
         self.settle(time, out);

@@ -3,7 +3,8 @@
 use serde::Serialize;
 
 use super::{Entry, Index, Term};
-use crate::parts::{bytewise, checksum::checksum};
+use crate::runtime::bytewise;
+use crate::runtime::checksum::checksum;
 
 /// A log whose older entries may have been compacted.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

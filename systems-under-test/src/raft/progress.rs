@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Index, Snapshot};
-use crate::parts::terms;
+use crate::runtime::tuning::Tuning;
 
 /// The maximum number of entries per message.
 pub(super) const BATCH: usize = 64;
@@ -97,8 +97,8 @@ impl Progress {
     }
 
     /// Returns true if another message with entries can be sent.
-    pub fn has_room(&self) -> bool {
-        matches!(&self.flow, Flow::Replicate(in_flight) if in_flight.len() < terms::window(WINDOW))
+    pub fn has_room(&self, tuning: Tuning) -> bool {
+        matches!(&self.flow, Flow::Replicate(in_flight) if in_flight.len() < tuning.window(WINDOW))
     }
 
     /// Records that entries up to `end` were sent.
@@ -117,15 +117,15 @@ mod tests {
     #[test]
     fn thesis_10_2_pipelining_is_limited_by_the_window() {
         let mut it = Progress::unknown(5, Duration::ZERO);
-        assert!(!it.has_room(), "the matching index is not known yet");
+        assert!(!it.has_room(Tuning::default()), "the matching index is not known yet");
         it.matches(4);
         for end in 5..5 + WINDOW as Index {
-            assert!(it.has_room());
+            assert!(it.has_room(Tuning::default()));
             it.sent(end);
         }
-        assert!(!it.has_room());
+        assert!(!it.has_room(Tuning::default()));
         it.matches(6);
-        assert!(it.has_room());
+        assert!(it.has_room(Tuning::default()));
         assert_eq!(it.next, 5 + WINDOW as Index);
     }
 

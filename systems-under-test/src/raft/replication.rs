@@ -147,7 +147,7 @@ impl<C: Command> Raft<C> {
         loop {
             let Role::Leader { progress, .. } = &mut self.role else { return };
             let Some(it) = progress.get_mut(&peer) else { return };
-            if !it.has_room() || it.next > self.log.last_index() {
+            if !it.has_room(self.tuning) || it.next > self.log.last_index() {
                 return;
             }
             if it.next <= self.log.base().index {

@@ -1,8 +1,9 @@
 //! The planted defects of the store. Each is checked in a single place.
 
 use crate::parts::defects::defects;
-use crate::parts::{journal, store};
+use crate::parts::store;
 use crate::raft::{self, AddedBug};
+use crate::runtime::journal;
 use crate::system::{Defect, DefectInfo};
 
 /// Declares the defects, and maps those of the protocol, the store or the journal to their names there.

@@ -1,55 +1,39 @@
 //! The store as pure steps, for `shakedown explore`.
 
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use shakedown_workloads::{Append, AppendOperation};
 
-use crate::parts::explored::{address, client, time};
 use crate::parts::store::client::TrustsEachNode;
 use crate::parts::store::explored::store_clients;
-use crate::parts::store::storage::Found;
-use crate::raft::{self, HardState, Index, Term};
-use crate::system::explored::{Begin, Clocks, Explored, Input, Messages, Party};
+use crate::raft::{self, Index, Term};
+use crate::runtime::stepped::{Stepped, stepped_nodes};
+use crate::system::explored::{Clocks, Explored, Input, Messages};
 
 use super::RaftKv;
-use super::message::{Ask, Packet};
-use super::server::{Output, Server};
-use super::startup::{Process, Startup};
+use super::message::{Ask, Command, Packet};
+use super::node::{Config, RaftNode};
 
 pub use crate::parts::store::explored::Client;
 
-/// A node with its hard state as on disk. The log and the snapshot on disk equal those in memory between two steps.
-#[derive(Clone, Hash)]
+/// A node with its disk.
+#[derive(Clone)]
 pub struct Node {
-    server: Server,
-    state: Option<HardState>,
+    stepped: Stepped<RaftNode>,
 }
 
-impl RaftKv {
-    /// Carries out the server's outputs like the driver, but with a disk that syncs instantly.
-    fn carry_out(&self, node: &mut Node, mut out: Vec<Output>, clocks: Clocks, sent: &mut Messages<Packet>) {
-        node.server.settle(time(clocks), &mut out);
-        while !out.is_empty() {
-            let mut wrote = false;
-            for output in std::mem::take(&mut out) {
-                match output {
-                    Output::Raft(raft::Output::WriteState(state)) => node.state = Some(state),
-                    Output::Raft(raft::Output::Send(to, message)) => {
-                        sent.push((Party::Node(to), Packet::Node(message)))
-                    }
-                    Output::Reply(to, reply) => sent.push((client(&to), Packet::Reply(reply))),
-                    Output::Raft(raft::Output::Tell(..)) | Output::Tell(_) => {}
-                    // All nodes run version 1.
-                    Output::AskToAgree(_) | Output::Agree(_) | Output::RequireAgreement(_) | Output::Exit(_) => {}
-                    Output::Raft(_) => wrote = true,
-                }
-            }
-            if wrote {
-                let end = node.server.raft().log().last_index();
-                node.server.synced(end, time(clocks), &mut out);
-            }
-        }
+/// With a planted defect, the hard state on the disk differs from that in memory.
+impl Hash for Node {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.stepped, &self.stepped.disk.state).hash(hasher);
+    }
+}
+
+impl Node {
+    fn raft(&self) -> &raft::Raft<Command> {
+        self.stepped.protocol.server.raft()
     }
 }
 
@@ -61,48 +45,7 @@ impl Explored for RaftKv {
 
     store_clients!();
 
-    fn begin(&self, begin: Begin, disk: Option<&Node>, sent: &mut Messages<Packet>) -> Node {
-        let Begin { node: me, nodes, start, mut seed, clocks } = begin;
-        let found = disk.map_or_else(Found::default, |disk| Found {
-            state: disk.state,
-            snapshot: disk.server.raft().snapshot().cloned(),
-            log: disk.server.raft().log().clone(),
-            ..Found::default()
-        });
-        let process = Process { me, nodes, is_replacement: disk.is_none() && start > 1 };
-        let chance = || {
-            seed += 1;
-            seed
-        };
-        let Startup { start, is_new, .. } =
-            Startup::new(found, process, self.settings, self.bug, chance).numbered(start);
-        let state = disk.and_then(|disk| disk.state).or(is_new.then(HardState::default));
-        let mut out = Vec::new();
-        let server = Server::new(start, self.settings, self.bug, time(clocks), &mut out).with_added_bug(self.added_bug);
-        let mut node = Node { server, state };
-        self.carry_out(&mut node, out, clocks, sent);
-        node
-    }
-
-    fn step(&self, node: &mut Node, input: Input<'_, Packet>, clocks: Clocks, sent: &mut Messages<Packet>) {
-        let (mut out, time) = (Vec::new(), time(clocks));
-        match input {
-            Input::Message(Party::Node(from), Packet::Node(message)) => {
-                node.server.message(from, message.clone(), time, &mut out);
-            }
-            Input::Message(from, Packet::Request(request)) => {
-                node.server.request(address(from), request.clone(), time, &mut out);
-            }
-            Input::Message(_, Packet::Ask(number, ask)) => _ = node.server.operate(*number, ask, &mut out),
-            Input::Message(..) => {}
-            Input::Timer => node.server.tick(time, &mut out),
-        }
-        self.carry_out(node, out, clocks, sent);
-    }
-
-    fn deadline(&self, node: &Node) -> Duration {
-        node.server.raft().deadline()
-    }
+    stepped_nodes!(|system, _| Config { settings: system.settings, bug: system.bug, added_bug: system.added_bug });
 
     fn client(&self, client: u8, nodes: u8) -> Client {
         Client::new(client, (client % nodes, nodes), self.settings.for_clients(self.bug), TrustsEachNode)
@@ -117,7 +60,7 @@ impl Explored for RaftKv {
     }
 
     fn committed(&self, node: &Node) -> u64 {
-        node.server.raft().commit()
+        node.raft().commit()
     }
 
     /// Checks that a term has at most one leader (§5.2), that nodes agree on all entries that both consider committed,
@@ -125,7 +68,7 @@ impl Explored for RaftKv {
     fn broken(&self, nodes: &[&Node]) -> Option<String> {
         let mut leaders: BTreeMap<Term, usize> = BTreeMap::new();
         for (at, node) in nodes.iter().enumerate() {
-            let raft = node.server.raft();
+            let raft = node.raft();
             if raft.leads()
                 && let Some(other) = leaders.insert(raft.term(), at)
             {
@@ -134,7 +77,7 @@ impl Explored for RaftKv {
         }
         for (at, one) in nodes.iter().enumerate() {
             for (offset, other) in nodes[at + 1..].iter().enumerate() {
-                let (one, other) = (one.server.raft(), other.server.raft());
+                let (one, other) = (one.raft(), other.raft());
                 let both: Index = one.commit().min(other.commit());
                 let (mine, theirs) = (one.log().chain_at(both), other.log().chain_at(both));
                 if mine.is_some() && theirs.is_some() && mine != theirs {
@@ -149,10 +92,10 @@ impl Explored for RaftKv {
 
 /// Describes a leader whose log ends before an entry that was committed in its term or earlier.
 fn incomplete_log(nodes: &[&Node], leader: usize) -> Option<String> {
-    let raft = nodes[leader].server.raft();
+    let raft = nodes[leader].raft();
     let end = raft.log().last_index();
 
-    let not_newer = nodes.iter().map(|node| node.server.raft()).filter(|other| other.term() <= raft.term());
+    let not_newer = nodes.iter().map(|node| node.raft()).filter(|other| other.term() <= raft.term());
     let committed = not_newer.map(raft::Raft::commit).max()?;
 
     (end < committed).then(|| {

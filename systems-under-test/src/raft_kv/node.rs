@@ -1,316 +1,213 @@
-//! The node loop: passes datagrams and time to the [`Server`], and carries out its outputs on disk and network.
+//! A node: passes packets and time to the [`Server`], and says which records each of its outputs needs (thesis §3.8).
 
-use std::collections::BTreeSet;
-use std::io;
-use std::sync::Arc;
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
-use crate::parts::alarm::Alarm;
-use crate::parts::held::{Held, Needs};
-use crate::parts::journal::Corruption;
-use crate::parts::{journal, packet};
-use crate::raft::{self, AddedBug, Body, HardState, Index, Life, Message, NodeId, Term, Time};
-use crate::system::{Address, Failure, Node, Socket};
+use crate::parts::store::storage::{Record, Save, Storage};
+use crate::raft::{self, AddedBug, Body, HardState, Index, Life, Message, NodeId, Term};
+use crate::runtime::storage::Recovered;
+use crate::runtime::transport::Bounded;
+use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
+use crate::system::{Address, Failure, Node};
 
 use super::defects::Bug;
 use super::message::{Ask, Packet};
 use super::server::{Output, RaftKvEvent, Server, Unfit};
 use super::startup::{Process, Startup};
 use super::{PORT, Settings};
-use crate::parts::store::storage::{Record, Storage};
-
-/// The delay of the sync in modes that acknowledge entries before it.
-pub(crate) const LAZY_SYNC: Duration = Duration::from_millis(250);
-
-/// The maximum size of a UDP payload over IPv4: 65,535 bytes minus the headers of IP and UDP.
-const MAX_DATAGRAM: usize = 65_507;
 
 /// The files that tell version 1 not to use the disk. Disks may lose one.
 const NEEDS_VERSION_2: [&str; 2] = ["needs-version-2", "needs-version-2-copy"];
 
 /// Runs a node until its process dies.
 pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
-    serve_with(node, settings, bug, None).await
+    serve_with(node, Config { settings, bug, added_bug: None }).await
 }
 
-pub(super) async fn serve_with(
-    node: Node,
-    settings: Settings,
-    bug: Option<Bug>,
-    added_bug: Option<AddedBug>,
-) -> Result<(), Failure> {
-    let socket = node.bind(PORT)?;
-    if settings.version == 1 && node.disk.list().iter().any(|name| NEEDS_VERSION_2.contains(&name.as_str())) {
+pub(super) async fn serve_with(node: Node, config: Config) -> Result<(), Failure> {
+    let socket = Bounded(node.bind(PORT)?);
+    if config.settings.version == 1 && node.disk.list().iter().any(|name| NEEDS_VERSION_2.contains(&name.as_str())) {
         return Err("this disk needs version 2".into());
     }
-    let (mut storage, found) = match Storage::open(node.disk.clone(), bug.and_then(Bug::in_store)).await {
-        Err(corruption @ Corruption::Hole { .. }) => {
-            tracing::warn!(event = "corruption-found", why = %corruption);
-            journal::give_up(&node.disk).await?;
-            Storage::open(node.disk.clone(), bug.and_then(Bug::in_store)).await?
-        }
-        opened => opened?,
-    };
-    if found.torn > 0 {
-        tracing::info!(event = "torn-record-found", bytes = found.torn);
-    }
-    let process =
-        Process { me: node.number() as NodeId, nodes: node.cluster.len() as NodeId, is_replacement: node.has_new_disk };
-    let Startup { start, is_new, defect_bit } =
-        Startup::new(found, process, settings, bug, || node.chance.next_u64()).numbered(node.start);
-    if defect_bit {
-        tracing::info!(event = "defect-bit");
-    }
-    let HardState { term, vote, life } = start.state;
-    if is_new {
-        storage.write(&[Record::State(term, vote, life)]).await?;
+
+    let open = || Storage::open(node.disk.clone(), config.bug.and_then(Bug::in_store));
+    let (mut storage, found) = storage::open_or_discard(&node.disk, open).await?;
+    if Startup::is_founder(&found, node.has_new_disk, config.bug) {
+        storage.write(&[Record::State(0, None, 0)]).await?;
         storage.sync().await?;
     }
-    let end = start.log.last_index();
-    if end > 0 || term > 0 {
-        let (base, chain) = (start.log.base().index, start.log.chain_at(end));
-        let vote = vote.map(|candidate| &*node.cluster[candidate as usize]);
-        tracing::info!(event = "recovered-from-disk", entries = end, term, base, chain, vote, life);
-    }
-    let mut out = Vec::new();
-    let server = Server::new(start, settings, bug, time_of(&node), &mut out).with_added_bug(added_bug);
-    let peers = node.cluster.iter().map(|host| Address { host: Arc::clone(host), port: PORT }).collect();
-    let lazy = settings.lazy_sync || bug == Some(Bug::AckBeforeSync);
-    Driver {
-        node,
-        socket,
-        storage,
-        server,
-        peers,
-        life,
-        lazy,
-        bug,
-        lazy_sync: None,
-        voted: None,
-        acknowledged: 0,
-        held: Held::default(),
-        unsynced: Held::default(),
-    }
-    .run(out)
-    .await
+
+    driver::run::<RaftNode>(node, socket, Recovered { storage, found }, config).await
 }
 
-fn time_of(node: &Node) -> Time {
-    Time { now: node.clock.monotonic(), wall: node.clock.now() }
+pub(super) struct Config {
+    pub settings: Settings,
+    pub bug: Option<Bug>,
+    pub added_bug: Option<AddedBug>,
 }
 
-struct Driver {
-    node: Node,
-    socket: Socket,
-    storage: Storage,
-    server: Server,
-    peers: Vec<Address>,
+#[derive(Clone)]
+pub(super) struct RaftNode {
+    pub server: Server,
     /// The machine's incarnation.
     life: Life,
-    /// True if entries are acknowledged before they are synced.
-    lazy: bool,
+    of_entries: Durability,
     bug: Option<Bug>,
-    /// The time of the next deferred sync.
-    lazy_sync: Option<Duration>,
     /// The last vote that this process has sent.
     voted: Option<(Term, NodeId)>,
     /// The index that this process last acknowledged.
     acknowledged: Index,
-    held: Held<Output>,
-    /// The ends of the log that are not durable yet.
-    unsynced: Held<Index>,
+    out: Vec<Output>,
 }
 
-impl Driver {
-    /// Repeats one cycle: read all pending datagrams, let the server process them, make its writes durable, and only
-    /// then send messages that depend on them (thesis §3.8).
-    async fn run(mut self, mut out: Vec<Output>) -> Result<(), Failure> {
-        let mut alarm = Alarm::new(&self.node.clock);
-        loop {
-            while let Some((from, bytes)) = self.socket.try_receive() {
-                self.handle_packet(from, &bytes, &mut out);
-            }
-            let time = time_of(&self.node);
-            if time.now >= self.server.raft().deadline() {
-                self.server.tick(time, &mut out);
-            }
-            self.server.settle(time, &mut out);
-            while self.storage.journal().take_progress() || !out.is_empty() {
-                let durable = self.carry_out(&mut out).await?;
-                if let Some(index) = durable {
-                    self.server.synced(index, time_of(&self.node), &mut out);
-                }
-            }
-            self.wait(&mut alarm).await?;
-        }
+/// The other fields are constant, or only affect the trace.
+impl Hash for RaftNode {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.server.hash(hasher);
     }
+}
 
-    fn handle_packet(&mut self, from: Address, bytes: &[u8], out: &mut Vec<Output>) {
-        let time = time_of(&self.node);
-        match packet::decode(bytes) {
-            Some(Packet::Node(message)) => {
-                let Some(peer) = packet::sender_among(&self.peers, &from) else { return };
-                self.server.message(peer as NodeId, message, time, out);
-            }
-            Some(Packet::Request(request)) => self.server.request(from, request, time, out),
-            // Version 1 cannot decode these messages.
-            Some(Packet::Ask(_, Ask::Flag(_)) | Packet::AskToAgree | Packet::Agrees(_)) if self.node.version == 1 => {}
-            Some(Packet::RequireAgreement) if self.node.version == 1 => out.push(Output::Exit(Unfit::Cluster)),
-            Some(packet @ (Packet::AskToAgree | Packet::Agrees(_) | Packet::RequireAgreement)) => {
-                let Some(peer) = packet::sender_among(&self.peers, &from) else { return };
-                match packet {
-                    Packet::Agrees(life) => self.server.agrees(peer as NodeId, life),
-                    _ => out.push(Output::Agree(peer as NodeId)),
-                }
-            }
-            Some(Packet::Ask(number, ask)) => {
-                let told = self.server.operate(number, &ask, out);
-                packet::send(&self.socket, &from, &Packet::Told(number, told));
-            }
-            Some(Packet::Reply(_) | Packet::Told(..)) | None => {}
-        }
-    }
+impl Protocol for RaftNode {
+    type Config = Config;
+    type Packet = Packet;
+    type Output = Output;
+    type Storage = Storage;
 
-    /// Writes, syncs and sends, and empties `out`. Returns the index up to which the log is durable, if that has changed.
-    async fn carry_out(&mut self, out: &mut Vec<Output>) -> Result<Option<Index>, Failure> {
-        let mut records = Vec::new();
-        let mut wrote = false;
-        let mut must_sync = false;
-        for output in &*out {
-            match output {
-                Output::Raft(raft::Output::WriteState(state)) => {
-                    records.push(Record::State(state.term, state.vote, state.life));
-                    must_sync = true;
-                }
-                Output::Raft(raft::Output::WriteTruncation(index)) => {
-                    records.push(Record::Truncate(*index));
-                    // These may speak of the removed entries.
-                    self.held.clear();
-                    self.unsynced.clear();
-                }
-                Output::Raft(raft::Output::WriteEntry(index, chain, entry)) => {
-                    records.push(Record::Entry(entry.clone()));
-                    tracing::info!(event = "appended", index, term = entry.term, chain);
-                }
-                Output::Raft(raft::Output::WriteSnapshot(snapshot, base)) => {
-                    self.storage.write(&std::mem::take(&mut records)).await?;
-                    self.storage.save(snapshot, *base).await?;
-                    wrote = true;
-                }
-                Output::Raft(raft::Output::Tell(term, event)) => self.report_raft(*term, *event),
-                Output::Tell(event) => report(*event),
-                Output::Agree(_) => self.refuse_version_1().await?,
-                Output::Exit(unfit) => return Err(unfit.to_string().into()),
-                Output::Raft(raft::Output::Send(..)) | Output::Reply(..) => {}
-                Output::AskToAgree(_) | Output::RequireAgreement(_) => {}
-            }
-        }
-        if !records.is_empty() {
-            self.storage.write(&records).await?;
-            wrote = true;
-        }
-        // Followers write entries in parallel with the leader, which counts its own copy only once it is durable
-        // (thesis §10.2.1).
-        let may_go_first = |output: &mut Output| match output {
-            Output::Raft(raft::Output::Send(_, message)) => !must_sync && message.body.is_from_leader(),
-            _ => false,
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> RaftNode {
+        let Boot { config: Config { settings, bug, added_bug }, found, chance } = boot;
+        let host = cx.host;
+        let process = Process { me: host.me, nodes: host.nodes(), is_replacement: host.has_new_disk };
+        let startup = Startup::new(found, process, settings, bug, || chance.next_u64()).numbered(host.start);
+        report_recovery(host, &startup);
+
+        let life = startup.start.state.life;
+        let mut out = Vec::new();
+        let mut server = Server::new(startup.start, settings, bug, cx.time, &mut out).with_added_bug(added_bug);
+        server.tune(host.terms.tuning);
+
+        let of_entries = match bug {
+            Some(Bug::AckBeforeSync) => Durability::LazyByDefect,
+            _ if settings.lazy_sync => Durability::Lazy,
+            _ => Durability::Forced,
         };
-        self.send(out.extract_if(.., may_go_first));
+        RaftNode { server, life, of_entries, bug, voted: None, acknowledged: 0, out }
+    }
 
-        let mut durable = wrote.then(|| self.server.raft().log().last_index());
-        if must_sync {
-            self.storage.sync().await?;
-        } else if !self.lazy {
-            self.storage.journal().commit().await?;
-        } else if wrote {
-            if self.bug == Some(Bug::AckBeforeSync) {
-                tracing::info!(event = "defect-bit");
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        let out = &mut self.out;
+        match (packet, cx.host.node_at(&from)) {
+            (Packet::Node(message), Some(peer)) => self.server.message(peer, message, cx.time, out),
+            (Packet::Request(request), _) => self.server.request(from, request, cx.time, out),
+            // Version 1 cannot decode these messages.
+            (Packet::Ask(_, Ask::Flag(_)) | Packet::AskToAgree | Packet::Agrees(_), _) if cx.host.version == 1 => {}
+            (Packet::RequireAgreement, _) if cx.host.version == 1 => out.push(Output::Exit(Unfit::Cluster)),
+            (Packet::AskToAgree | Packet::RequireAgreement, Some(peer)) => out.push(Output::Agree(peer)),
+            (Packet::Agrees(life), Some(peer)) => self.server.agrees(peer, life),
+            (Packet::Ask(number, ask), _) => {
+                cx.send(&from, &Packet::Told(number, self.server.operate(number, &ask, out)))
             }
-            self.lazy_sync.get_or_insert(self.node.clock.monotonic() + LAZY_SYNC);
+            _ => {}
         }
+    }
 
-        if !self.lazy {
-            // Replies show only committed entries.
-            let needs = |output: &Output| match output {
-                Output::Raft(raft::Output::Send(..)) => Needs::Everything,
-                _ => Needs::Nothing,
-            };
-            let commits = self.storage.journal().commits();
-            self.held.exchange(commits, out, needs);
-            durable = self.unsynced.latest(commits, durable);
+    fn deadline(&self) -> Duration {
+        self.server.raft().deadline()
+    }
+
+    fn tick(&mut self, cx: &mut Context<Self>) {
+        self.server.tick(cx.time, &mut self.out);
+    }
+
+    fn settle(&mut self, cx: &mut Context<Self>) {
+        self.server.settle(cx.time, &mut self.out);
+        self.submit(cx);
+    }
+
+    fn emit(&mut self, output: Output, cx: &mut Context<Self>) {
+        match output {
+            Output::Raft(raft::Output::Send(peer, message)) => {
+                self.report_vote(cx.host, peer, &message);
+                if let Body::Matched { index, .. } = message.body {
+                    self.report_acknowledged(index);
+                }
+                cx.send_to_node(peer, &Packet::Node(message));
+            }
+            Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
+            Output::AskToAgree(peer) => cx.send_to_node(peer, &Packet::AskToAgree),
+            Output::RequireAgreement(peer) => cx.send_to_node(peer, &Packet::RequireAgreement),
+            Output::Agree(peer) => cx.send_to_node(peer, &Packet::Agrees(self.life)),
+            Output::Raft(raft::Output::WriteEntry(index, chain, entry)) => {
+                tracing::info!(event = "appended", index, term = entry.term, chain);
+            }
+            Output::Raft(raft::Output::Tell(term, event)) => self.report_raft(cx.host, term, event),
+            Output::Tell(event) => report(event),
+            Output::Raft(_) | Output::Exit(_) => {}
         }
+    }
 
-        self.send(out.drain(..));
-        if let Some(end) = durable
-            && self.server.raft().leads()
-        {
+    fn resume(&mut self, durable: Option<Index>, cx: &mut Context<Self>) {
+        let Some(end) = durable else { return };
+        if self.server.raft().leads() {
             self.report_acknowledged(end);
         }
-        Ok(durable)
-    }
 
-    /// Marks the disk, so that version 1 does not start on files that it might misread.
-    async fn refuse_version_1(&self) -> io::Result<()> {
-        if self.bug == Some(Bug::RollbackNotRefused) {
-            // Planted defect: the disk is not marked.
-            tracing::info!(event = "defect-bit");
-            return Ok(());
-        }
-        let disk = &self.node.disk;
-        for name in NEEDS_VERSION_2 {
-            disk.append(name, &[2])?;
-            disk.sync(name).await?;
-        }
-        disk.sync_directory().await
+        self.server.synced(end, cx.time, &mut self.out);
+        self.submit(cx);
     }
+}
 
-    /// Sends the messages and replies among these outputs.
-    fn send(&mut self, out: impl Iterator<Item = Output>) {
-        for output in out {
+impl RaftNode {
+    fn submit(&mut self, cx: &mut Context<Self>) {
+        // Followers write entries in parallel with the leader, which counts its own copy only once it is durable
+        // (thesis §10.2.1). Its term must be durable first.
+        let writes_state = self.out.iter().any(|output| matches!(output, Output::Raft(raft::Output::WriteState(_))));
+        let of_leader = if writes_state { Needs::Everything } else { Needs::Written };
+
+        for output in self.out.drain(..) {
             match output {
-                Output::Raft(raft::Output::Send(peer, message)) => {
-                    self.report_vote(peer, &message);
-                    if let Body::Matched { index, .. } = message.body {
-                        self.report_acknowledged(index);
-                    }
-                    let peer = &self.peers[peer as usize];
-                    send_packet(&self.socket, peer, &Packet::Node(message));
+                Output::Raft(raft::Output::WriteState(state)) => {
+                    cx.write(Record::State(state.term, state.vote, state.life), Durability::Barrier);
                 }
-                Output::Reply(client, reply) => send_packet(&self.socket, &client, &Packet::Reply(reply)),
-                Output::AskToAgree(peer) => {
-                    send_packet(&self.socket, &self.peers[peer as usize], &Packet::AskToAgree);
+                Output::Raft(raft::Output::WriteTruncation(index)) => {
+                    // The held messages may speak of the removed entries.
+                    cx.drop_held();
+                    cx.write(Record::Truncate(index), self.of_entries);
                 }
-                Output::RequireAgreement(peer) => {
-                    send_packet(&self.socket, &self.peers[peer as usize], &Packet::RequireAgreement);
+                Output::Raft(raft::Output::WriteEntry(_, _, ref entry)) => {
+                    cx.write(Record::Entry(entry.clone()), self.of_entries);
+                    cx.output(Needs::Nothing, output);
                 }
-                Output::Agree(peer) => {
-                    send_packet(&self.socket, &self.peers[peer as usize], &Packet::Agrees(self.life));
+                Output::Raft(raft::Output::WriteSnapshot(snapshot, base)) => cx.save(Save::Snapshot(snapshot, base)),
+                Output::Raft(raft::Output::Send(_, ref message)) => {
+                    cx.output(if message.body.is_from_leader() { of_leader } else { Needs::Everything }, output);
                 }
-                _ => {}
+                Output::Raft(raft::Output::Tell(..)) | Output::Tell(_) => cx.output(Needs::Nothing, output),
+                Output::Agree(_) => {
+                    refuse_version_1(self.bug, cx);
+                    cx.output(Needs::Batch, output);
+                }
+                // Replies show only committed entries.
+                Output::Reply(..) | Output::AskToAgree(_) | Output::RequireAgreement(_) => {
+                    cx.output(Needs::Batch, output)
+                }
+                Output::Exit(unfit) => cx.exit(unfit.to_string()),
             }
         }
-    }
 
-    /// Waits for a datagram or the next deadline, and performs a deferred sync that is due.
-    async fn wait(&mut self, alarm: &mut Alarm) -> Result<(), Failure> {
-        let now = self.node.clock.monotonic();
-        if self.lazy_sync.is_some_and(|due| now >= due) {
-            self.lazy_sync = None;
-            self.storage.journal().commit().await?;
+        if cx.has_writes() {
+            cx.track(self.server.raft().log().last_index());
         }
-        let deadline = self.lazy_sync.unwrap_or(Duration::MAX).min(self.server.raft().deadline());
-        Ok(self.storage.journal().sync_until(alarm.wait(self.socket.readable(), deadline.saturating_sub(now))).await?)
     }
 
     /// Reports a vote when it leaves the node. A candidate that requests votes has voted for itself.
-    fn report_vote<C>(&mut self, peer: NodeId, message: &Message<C>) {
+    fn report_vote<C>(&mut self, host: &Host, peer: NodeId, message: &Message<C>) {
         let candidate = match message.body {
-            Body::RequestVote { .. } => self.node.number() as NodeId,
+            Body::RequestVote { .. } => host.me,
             Body::Vote { granted: true, .. } => peer,
             _ => return,
         };
         if self.voted.replace((message.term, candidate)) != Some((message.term, candidate)) {
-            let candidate = &*self.node.cluster[candidate as usize];
+            let candidate = host.name(candidate);
             tracing::info!(event = "voted", term = message.term, candidate, life = self.life);
         }
     }
@@ -323,17 +220,10 @@ impl Driver {
         }
     }
 
-    /// The names of the voters and of the learners.
-    fn members(&self) -> (String, String) {
-        let named = |set: &BTreeSet<NodeId>| {
-            set.iter().map(|node| &*self.node.cluster[*node as usize]).collect::<Vec<_>>().join(" ")
-        };
+    fn report_raft(&self, host: &Host, term: Term, event: raft::RaftEvent) {
+        let name = |node: NodeId| host.name(node);
         let members = self.server.raft().configuration();
-        (named(&members.voters), named(&members.learners))
-    }
 
-    fn report_raft(&self, term: Term, event: raft::RaftEvent) {
-        let name = |node: NodeId| &*self.node.cluster[node as usize];
         match event {
             raft::RaftEvent::Follows => tracing::info!(event = "role", role = "follower", term),
             raft::RaftEvent::Stands | raft::RaftEvent::StandsAgain => {
@@ -351,7 +241,7 @@ impl Driver {
                 tracing::info!(event = "log-found-behind", term, its_term, its_end, last_term, end);
             }
             raft::RaftEvent::Leads(end) => {
-                tracing::info!(event = "role", role = "leader", term, end, voters = self.members().0);
+                tracing::info!(event = "role", role = "leader", term, end, voters = host.names(&members.voters));
                 tracing::info!(event = "elected", term);
             }
             raft::RaftEvent::StepsDown => tracing::info!(event = "leader-stepped-down", term),
@@ -368,7 +258,8 @@ impl Driver {
             raft::RaftEvent::SnapshotStale => tracing::info!(event = "snapshot-stale"),
             raft::RaftEvent::SnapshotSent(to) => tracing::info!(event = "snapshot-sent", to = name(to)),
             raft::RaftEvent::Configuration(index) => {
-                let (voters, learners) = self.members();
+                let voters = host.names(&members.voters);
+                let learners = host.names(&members.learners);
                 tracing::info!(event = "configuration-changed", index, voters, learners);
             }
             raft::RaftEvent::JointConfiguration(index) => tracing::info!(event = "joint-configuration", index),
@@ -388,16 +279,28 @@ impl Driver {
     }
 }
 
-/// Sends a packet, or drops it if it exceeds the maximum size of a UDP datagram. Appends and snapshots are split, so
-/// this affects only very long values.
-fn send_packet(socket: &Socket, to: &Address, packet: &Packet) {
-    packet::with_encoded(packet, |bytes| {
-        if bytes.len() <= MAX_DATAGRAM {
-            socket.send(to, bytes);
-        } else {
-            tracing::warn!(event = "datagram-too-long", bytes = bytes.len());
-        }
-    });
+/// Marks the disk, so that version 1 does not start on files that it might misread.
+fn refuse_version_1(bug: Option<Bug>, cx: &mut Context<RaftNode>) {
+    if bug == Some(Bug::RollbackNotRefused) {
+        cx.output(Needs::Nothing, Output::Tell(RaftKvEvent::DefectBit));
+    } else {
+        cx.save(Save::Markers(&NEEDS_VERSION_2));
+    }
+}
+
+fn report_recovery(host: &Host, Startup { start, defect_bit, .. }: &Startup) {
+    if *defect_bit {
+        report(RaftKvEvent::DefectBit);
+    }
+
+    let HardState { term, vote, life } = start.state;
+    let end = start.log.last_index();
+    if end > 0 || term > 0 {
+        let base = start.log.base().index;
+        let chain = start.log.chain_at(end);
+        let vote = vote.map(|candidate| host.name(candidate));
+        tracing::info!(event = "recovered-from-disk", entries = end, term, base, chain, vote, life);
+    }
 }
 
 fn report(event: RaftKvEvent) {

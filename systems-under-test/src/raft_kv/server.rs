@@ -4,8 +4,8 @@ mod versions;
 
 use std::collections::BTreeMap;
 
-use crate::parts::terms;
 use crate::raft::{self, AddedBug, Body, Change, Index, NodeId, Payload, Raft, Refusal, Start, Term, Time};
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 use crate::system::limit;
 
@@ -141,6 +141,11 @@ impl Server {
         server
     }
 
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.raft.tuning = tuning;
+        self.machine.tuning = tuning;
+    }
+
     pub(super) fn with_added_bug(self, bug: Option<AddedBug>) -> Server {
         Server { raft: self.raft.with_added_bug(bug), ..self }
     }
@@ -171,7 +176,7 @@ impl Server {
                 Reads::Leader | Reads::Follower => return self.read_locally(from, request, out),
             }
         }
-        if self.waiting.len() >= terms::capacity(MAX_WAITING) {
+        if self.waiting.len() >= self.raft.tuning.capacity(MAX_WAITING) {
             out.push(Output::Tell(RaftKvEvent::Refused));
             return self.reply(from, &request, StoreAnswer::Refused, out);
         }
@@ -360,7 +365,7 @@ impl Server {
         }
         self.reads = self.reads.wrapping_add(1);
         let id = self.reads;
-        if self.undecided_reads.len() >= terms::capacity(MAX_WAITING) {
+        if self.undecided_reads.len() >= self.raft.tuning.capacity(MAX_WAITING) {
             // The client of the oldest read has timed out long ago.
             self.undecided_reads.pop_first();
         }
@@ -371,7 +376,7 @@ impl Server {
 
     fn read_locally(&mut self, from: Address, request: Request, out: &mut Vec<Output>) {
         if self.settings.session_index && request.at_least > self.applied {
-            if self.ready_reads.len() >= terms::capacity(MAX_WAITING) {
+            if self.ready_reads.len() >= self.raft.tuning.capacity(MAX_WAITING) {
                 self.ready_reads.remove(0);
             }
             return self.ready_reads.push((request.at_least, from, request));

@@ -1,5 +1,4 @@
-//! The start of a node from the state on its disk. It is pure, so that tests and `shakedown explore` start nodes
-//! exactly like the driver.
+//! The start of a node from the state on its disk.
 
 use crate::raft::{HardState, NodeId, Start};
 
@@ -44,7 +43,8 @@ impl Startup {
     ) -> Startup {
         let Process { me, nodes, is_replacement } = process;
         let has_lost_its_disk = found.state.is_none() && (is_replacement || found.has_given_up);
-        let is_joining = has_lost_its_disk && bug != Some(Bug::AmnesiacVotes);
+        let is_new = Startup::is_founder(&found, is_replacement, bug);
+        let is_joining = has_lost_its_disk && !is_new;
         let life = if is_joining { chance().max(1) } else { 0 };
         let start = Start {
             me,
@@ -58,7 +58,13 @@ impl Startup {
             bug: bug.filter(|bug| settings.version > 1 || *bug != Bug::PromotionsForgotten).and_then(Bug::in_raft),
             seed: chance(),
         };
-        Startup { start, is_new: found.state.is_none() && !is_joining, defect_bit: has_lost_its_disk && !is_joining }
+        Startup { start, is_new, defect_bit: has_lost_its_disk && !is_joining }
+    }
+
+    /// See [`Startup::is_new`].
+    pub(super) fn is_founder(found: &Found, is_replacement: bool, bug: Option<Bug>) -> bool {
+        let had_data = is_replacement || found.has_given_up;
+        found.state.is_none() && (!had_data || bug == Some(Bug::AmnesiacVotes))
     }
 
     /// Orders a new incarnation after all earlier ones, by the number of this start of the node. An empty disk cannot

@@ -12,7 +12,7 @@ use shakedown_workloads::saga::{Effect, SagaAnswer, SagaOperation, Step};
 
 use super::message::{NodeId, Packet, Placed, SagaId};
 use super::node::number_of_host;
-use crate::parts::terms;
+use crate::runtime::tuning::Retries;
 
 /// The time after which an unanswered request is sent again.
 pub const ATTEMPT: Duration = Duration::from_millis(100);
@@ -40,6 +40,7 @@ pub struct Caller {
     due: Duration,
     /// The time at which the request is given up.
     until: Duration,
+    pub(super) retries: Retries,
 }
 
 /// The request that awaits its answer.
@@ -54,7 +55,7 @@ impl Caller {
     /// Creates a client of a cluster with this many nodes.
     pub fn new(session: u32, nodes: NodeId) -> Caller {
         let question = u64::from(session) << 32;
-        Caller { nodes, question, request: None, due: Duration::MAX, until: Duration::MAX }
+        Caller { nodes, question, request: None, due: Duration::MAX, until: Duration::MAX, retries: Retries::default() }
     }
 
     /// The time at which [`Caller::timeout`] must be called.
@@ -78,15 +79,15 @@ impl Caller {
             self.question += 1;
         }
         // In a comparison, all requests of an operation share one time limit.
-        if self.request.is_none() || terms::policy().is_none() {
-            self.until = now + terms::patience(PATIENCE);
+        if self.request.is_none() || !self.retries.has_policy() {
+            self.until = now + self.retries.patience(PATIENCE);
         }
         self.request = Some(request);
         self.send(now)
     }
 
     fn send(&mut self, now: Duration) -> Next {
-        self.due = now + terms::timeout(ATTEMPT);
+        self.due = now + self.retries.timeout(ATTEMPT);
         let (order, step, packet) = match self.request.as_ref().expect("a request is under way") {
             Request::Open { order, .. } => (*order, Step::Reserve, Packet::Open(self.question)),
             Request::Place { saga, order, refused } => (*order, Step::Reserve, Packet::Place(*saga, *order, *refused)),

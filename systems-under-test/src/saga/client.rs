@@ -4,6 +4,7 @@ use shakedown_workloads::saga::{SagaAnswer, SagaOperation};
 use shakedown_workloads::{Invoke, Outcome, Saga};
 
 use crate::parts::asker::Asker;
+use crate::runtime::tuning::Retries;
 use crate::system;
 
 use super::PORT;
@@ -27,6 +28,8 @@ impl SagaClient {
 
 impl Invoke<Saga> for SagaClient {
     async fn invoke(&mut self, operation: &SagaOperation) -> Outcome<SagaAnswer> {
+        self.caller.retries = Retries::current(self.context.terms());
+
         let clock = &self.context.clock;
         let mut next = self.caller.begin(operation, clock.monotonic());
         loop {

@@ -1,45 +1,39 @@
-//! The driver of a node, which runs a shard and an orchestrator on one disk and one port.
+//! A node, which runs a shard and an orchestrator on one disk and one port.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rand::Rng;
+use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_workloads::saga::Step;
 
-use crate::parts::alarm::Alarm;
-use crate::parts::held::{Held, Needs};
-use crate::parts::journal::{Journal, Opened};
-use crate::parts::terms;
-use crate::parts::{epoch, packet};
-use crate::system::{Address, Failure, Node, Socket, limit};
+use crate::runtime::epoch;
+use crate::runtime::journal::Journal;
+use crate::runtime::tuning::Switch;
+use crate::runtime::unhashed::Unhashed;
+use crate::runtime::{Boot, Context, Durability, Needs, Protocol, driver, storage};
+use crate::system::{Address, Failure, Node, limit};
 
-use super::message::{Command, NodeId, Packet, Record};
+use super::message::{Command, Message, NodeId, Packet, Record};
 use super::orchestrator::{self, Orchestrator, Output};
 use super::shard::{self, Shard};
 use super::{Bug, Course, PORT};
 
+/// The number of records after which a checkpoint replaces them.
+const CHECKPOINT: usize = 400;
+/// One in this many compensations fails, as calls to external services may.
+const FAILS: u64 = 4;
+
 /// Runs a node until its process ends.
 pub async fn serve(node: Node, course: Course, bug: Option<Bug>) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
-    let Opened { mut journal, segments, .. } = Journal::<Record>::open(node.disk.clone(), None).await?;
-    let mut shard = Shard::new(bug);
-    let mut sagas = BTreeMap::new();
-    for record in segments.iter().flat_map(|(_, records)| records) {
-        shard.replay(record);
-        if let Record::Saga(id, order, progress) = record {
-            sagas.insert(*id, (*order, *progress));
-        }
-    }
-    if segments.is_empty() {
-        journal.roll(&[]).await?;
-    }
-    for (order, step, at, is_done) in shard.effects_found() {
-        tracing::info!(event = "effect-found", order, step = step as u64, at, done = u64::from(is_done));
-    }
-    let mut out = Vec::new();
-    let identity = (node.number() as NodeId, epoch::begin(&node.disk).await?);
-    let orchestrator = Orchestrator::new(identity, (course, bug), sagas, node.clock.monotonic(), &mut out);
-    Driver { node, socket, journal, shard, orchestrator, written: 0, held: Held::default() }.run(out).await
+    let opened = storage::open(&node.disk, None).await?;
+    let epoch = epoch::begin(&node.disk).await?;
+
+    let is_reliable = node.terms().tuning.has(Switch::ReliableCompensations);
+    let failing = if is_reliable { Failing::None } else { Failing::Random(Unhashed(node.chance.detached())) };
+    driver::run::<OrderNode>(node, socket, opened.into(), Config { course, bug, epoch, failing }).await
 }
 
 /// Returns the number of the node that executes a step of an order.
@@ -53,136 +47,148 @@ pub fn host_of(cluster: &[Arc<str>], order: u32, step: Step) -> Address {
     Address { host: Arc::clone(&cluster[usize::from(place)]), port: PORT }
 }
 
-/// The number of records after which a checkpoint replaces them.
-const CHECKPOINT: usize = 400;
-/// One in this many compensations fails, as calls to external services may. None does in a comparison, where the
-/// aborts of two-phase commit do not fail either.
-const FAILS: u64 = 4;
-
-struct Driver {
-    node: Node,
-    socket: Socket,
-    journal: Journal<Record>,
-    shard: Shard,
-    orchestrator: Orchestrator,
-    written: usize,
-    held: Held<Action>,
+pub(super) struct Config {
+    pub course: Course,
+    pub bug: Option<Bug>,
+    pub epoch: u32,
+    pub failing: Failing,
 }
 
-/// What the node does once the changes behind it are durable.
-enum Action {
+/// The compensations that fail.
+#[derive(Clone, Hash)]
+pub(super) enum Failing {
+    None,
+    Random(Unhashed<Xoshiro256PlusPlus>),
+    FirstAttempts,
+}
+
+#[derive(Clone, Hash)]
+pub(super) struct OrderNode {
+    pub shard: Shard,
+    pub orchestrator: Orchestrator,
+    failing: Failing,
+    out: Vec<Output>,
+}
+
+pub(super) enum Action {
     TellOfShard(shard::ShardEvent),
     Tell(orchestrator::OrchestratorEvent),
-    Send(Address, Packet, Needs),
+    Send(Address, Packet),
 }
 
-/// The results of the datagrams that were waiting.
-#[derive(Default)]
-struct Batch {
-    records: Vec<Record>,
-    of_shard: Vec<shard::ShardEvent>,
-    of_sagas: Vec<orchestrator::OrchestratorEvent>,
-    messages: Vec<Action>,
-}
+impl Protocol for OrderNode {
+    type Config = Config;
+    type Packet = Packet;
+    type Output = Action;
+    type Storage = Journal<Record>;
 
-impl Driver {
-    /// Handles input in batches: processes all waiting datagrams, makes the changes durable, and only then answers.
-    async fn run(mut self, mut out: Vec<Output>) -> Result<(), Failure> {
-        let mut alarm = Alarm::new(&self.node.clock);
-        loop {
-            let mut batch = Batch::default();
-            let now = self.node.clock.monotonic();
-            while let Some((from, bytes)) = self.socket.try_receive() {
-                if let Some(packet) = packet::decode(&bytes) {
-                    self.handle(from, packet, now, &mut batch, &mut out);
-                }
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> OrderNode {
+        let Config { course, bug, epoch, failing } = boot.config;
+        let mut shard = Shard::new(bug);
+        let mut sagas = BTreeMap::new();
+        for record in &boot.found {
+            shard.replay(record);
+            if let Record::Saga(id, order, progress) = record {
+                sagas.insert(*id, (*order, *progress));
             }
-            if now >= self.orchestrator.deadline() {
-                self.orchestrator.tick(now, &mut out);
-            }
-
-            out.drain(..).for_each(|output| self.add(output, &mut batch));
-            self.carry_out(batch).await?;
-
-            let left = self.orchestrator.deadline().saturating_sub(self.node.clock.monotonic());
-            self.journal.sync_until(alarm.wait(self.socket.readable(), left)).await?;
         }
+
+        for (order, step, at, is_done) in shard.effects_found() {
+            tracing::info!(event = "effect-found", order, step = step as u64, at, done = u64::from(is_done));
+        }
+
+        let mut out = Vec::new();
+        let mut orchestrator = Orchestrator::new((cx.host.me, epoch), (course, bug), sagas, cx.time.now, &mut out);
+        orchestrator.tuning = cx.host.terms.tuning;
+        OrderNode { shard, orchestrator, failing, out }
     }
 
-    fn handle(&mut self, from: Address, packet: Packet, now: Duration, batch: &mut Batch, out: &mut Vec<Output>) {
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        let now = cx.time.now;
+        let out = &mut self.out;
         match packet {
-            Packet::Ask(message) => {
-                let may_fail = message.command == Command::Undo && !terms::apply();
-                let fails = may_fail && self.node.chance.next_u64().is_multiple_of(FAILS);
-                if let Some((answer, response, record)) = self.shard.receive(message, fails, &mut batch.of_shard) {
-                    batch.records.extend(record);
-                    batch.messages.push(Action::Send(from, Packet::Answer(answer, response), Needs::Everything));
-                }
-            }
+            Packet::Ask(message) => self.execute(from, message, cx),
             Packet::Answer(message, response) => self.orchestrator.receive(message, response, now, out),
             Packet::Open(question) => self.orchestrator.open(from, question, now, out),
             Packet::Place(id, order, refused) => self.orchestrator.place(from, (id, order, refused), now, out),
             Packet::Look(question, order, step) => {
                 let effects = Packet::Effects(question, self.shard.effects(order, step));
-                batch.messages.push(Action::Send(from, effects, Needs::Key(order.into())));
+                cx.output(Needs::Key(order.into()), Action::Send(from, effects));
             }
             Packet::Opened(..) | Packet::Placed(..) | Packet::Effects(..) => {}
         }
     }
 
-    fn add(&self, output: Output, batch: &mut Batch) {
-        match output {
-            Output::Force(record) => batch.records.push(record),
-            Output::Ask(message) => {
-                let shard = host_of(&self.node.cluster, message.order, message.step);
-                batch.messages.push(Action::Send(shard, Packet::Ask(message), Needs::Everything));
+    fn deadline(&self) -> Duration {
+        self.orchestrator.deadline()
+    }
+
+    fn tick(&mut self, cx: &mut Context<Self>) {
+        self.orchestrator.tick(cx.time.now, &mut self.out);
+    }
+
+    fn settle(&mut self, cx: &mut Context<Self>) {
+        for output in self.out.drain(..) {
+            match output {
+                Output::Force(record) => cx.write(record, Durability::Forced),
+                Output::Ask(message) => {
+                    let shard = host_of(&cx.host.cluster, message.order, message.step);
+                    cx.output(Needs::Everything, Action::Send(shard, Packet::Ask(message)));
+                }
+                Output::Reply(client, packet @ Packet::Opened(..)) => {
+                    cx.output(Needs::Batch, Action::Send(client, packet))
+                }
+                Output::Reply(client, packet) => cx.output(Needs::Everything, Action::Send(client, packet)),
+                Output::Tell(event) => cx.output(Needs::Everything, Action::Tell(event)),
             }
-            Output::Reply(client, packet) => {
-                let needs = if matches!(packet, Packet::Opened(..)) { Needs::Nothing } else { Needs::Everything };
-                batch.messages.push(Action::Send(client, packet, needs));
-            }
-            Output::Tell(event) => batch.of_sagas.push(event),
         }
     }
 
-    async fn carry_out(&mut self, batch: Batch) -> Result<(), Failure> {
-        let Batch { records, of_shard, of_sagas, messages: mut actions } = batch;
-        self.keep(&records).await?;
-        actions
-            .splice(..0, of_shard.into_iter().map(Action::TellOfShard).chain(of_sagas.into_iter().map(Action::Tell)));
+    fn emit(&mut self, action: Action, cx: &mut Context<Self>) {
+        match action {
+            Action::TellOfShard(event) => tell_of_shard(event),
+            Action::Tell(event) => tell(event),
+            Action::Send(to, packet) => cx.send(&to, &packet),
+        }
+    }
 
-        let order = |record: &Record| match *record {
+    fn key_of(record: &Record) -> Option<u64> {
+        match *record {
             Record::Step(_, order, ..) | Record::Effects(order, ..) | Record::Saga(_, order, _) => Some(order.into()),
             Record::Horizon(_) => None,
-        };
-        let commits = self.journal.commits();
-        self.held.wrote(commits, records.iter().map(order));
-        self.held.exchange(commits, &mut actions, |action| match action {
-            Action::Send(.., needs) => *needs,
-            Action::TellOfShard(_) | Action::Tell(_) => Needs::Everything,
-        });
-
-        for action in actions {
-            match action {
-                Action::TellOfShard(event) => tell_of_shard(event),
-                Action::Tell(event) => tell(event),
-                Action::Send(to, packet, _) => packet::send(&self.socket, &to, &packet),
-            }
         }
-        Ok(())
     }
 
-    async fn keep(&mut self, records: &[Record]) -> Result<(), Failure> {
-        self.written += records.len();
-        self.journal.write(records)?;
-        self.journal.commit().await?;
-        if self.written > limit("checkpoint", CHECKPOINT) && self.journal.is_long() {
-            let all: Vec<Record> = self.shard.records().chain(self.orchestrator.records()).collect();
-            let segment = self.journal.roll(&all).await?;
-            self.journal.keep_from(segment);
-            self.written = 0;
+    fn wants_checkpoint(records: usize) -> bool {
+        records > limit("checkpoint", CHECKPOINT)
+    }
+
+    fn checkpoint(&mut self) -> Option<Vec<Record>> {
+        Some(self.shard.records().chain(self.orchestrator.records()).collect())
+    }
+}
+
+impl OrderNode {
+    /// Passes an orchestrator's command to the shard.
+    fn execute(&mut self, from: Address, message: Message, cx: &mut Context<Self>) {
+        let fails = match &mut self.failing {
+            _ if message.command != Command::Undo => false,
+            Failing::None => false,
+            Failing::Random(chance) => chance.0.next_u64().is_multiple_of(FAILS),
+            Failing::FirstAttempts => !self.shard.has_failed(message.id, message.step),
+        };
+
+        let mut events = Vec::new();
+        let executed = self.shard.receive(message, fails, &mut events);
+        for event in events {
+            cx.output(Needs::Everything, Action::TellOfShard(event));
         }
-        Ok(())
+
+        let Some((answer, response, record)) = executed else { return };
+        if let Some(record) = record {
+            cx.write(record, Durability::Forced);
+        }
+        cx.output(Needs::Everything, Action::Send(from, Packet::Answer(answer, response)));
     }
 }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use shakedown_workloads::saga::Step;
 
-use crate::parts::terms;
+use crate::runtime::tuning::Tuning;
 use crate::system::Address;
 
 use super::message::{Command, Message, NodeId, Packet, Placed, Progress, Record, Response, SagaId};
@@ -81,6 +81,7 @@ pub struct Orchestrator {
     /// Sagas that clients have asked for, with the time until which they are reserved.
     openings: BTreeMap<SagaId, Duration>,
     sagas: BTreeMap<SagaId, Saga>,
+    pub(crate) tuning: Tuning,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -123,7 +124,8 @@ impl Orchestrator {
     ) -> Orchestrator {
         let last = SagaId { orchestrator: me, epoch, number: 0 };
         let sagas = found.iter().map(|(id, (order, progress))| (*id, Saga::new(*order, *progress, now))).collect();
-        let mut orchestrator = Orchestrator { course, bug, last, clock: 0, openings: BTreeMap::new(), sagas };
+        let mut orchestrator =
+            Orchestrator { course, bug, last, clock: 0, openings: BTreeMap::new(), sagas, tuning: Tuning::default() };
         orchestrator.forget();
         for (id, (order, progress)) in found {
             // The previous process may have crashed before reporting it.
@@ -150,7 +152,7 @@ impl Orchestrator {
     pub fn open(&mut self, from: Address, question: u64, now: Duration, out: &mut Vec<Output>) {
         self.openings.retain(|_, until| now < *until);
         let under_way = self.sagas.values().filter(|saga| saga.ended().is_none()).count();
-        let opened = (under_way + self.openings.len() < terms::capacity(OPEN)).then(|| {
+        let opened = (under_way + self.openings.len() < self.tuning.capacity(OPEN)).then(|| {
             self.last.number += 1;
             self.openings.insert(self.last, now + OPENING);
             self.last

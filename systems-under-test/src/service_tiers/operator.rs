@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::parts::packet;
+use crate::runtime::packet;
 use crate::system::{Address, Client, Command, Failure};
 
 use super::PORT;

@@ -16,7 +16,7 @@ use shakedown_workloads::Outcome;
 use shakedown_workloads::txn::{Found, Next, Program, Step as Action};
 
 use crate::parts::route::Route;
-use crate::parts::terms;
+use crate::runtime::tuning::Retries;
 
 use super::message::{Age, Ask, NodeId, Reason, Reply, Request, TransactionAnswer, TransactionId};
 use super::shard_of;
@@ -55,6 +55,7 @@ pub struct Caller {
     /// The number of attempts so far, over all transactions.
     sequence: u32,
     call: Call,
+    pub(super) retries: Retries,
 }
 
 /// The state of the current transaction.
@@ -77,7 +78,15 @@ struct Call {
 impl Caller {
     /// Creates a client of a cluster with `nodes` nodes that starts with `coordinator`.
     pub fn new(number: u64, nodes: NodeId, coordinator: NodeId) -> Caller {
-        Caller { number, nodes, route: Route::default(), coordinator, sequence: 0, call: Call::default() }
+        Caller {
+            number,
+            nodes,
+            route: Route::default(),
+            coordinator,
+            sequence: 0,
+            call: Call::default(),
+            retries: Retries::default(),
+        }
     }
 
     /// Follows a route instead of choosing coordinators at random.
@@ -95,7 +104,7 @@ impl Caller {
     /// age is derived.
     pub fn begin<P: Program>(&mut self, program: &P, now: Duration, wall: Duration) -> Step<P::Answer> {
         let age = Age(wall.as_micros() as u64, self.number);
-        self.call = Call { age, until: now + terms::patience(PATIENCE), ..Call::default() };
+        self.call = Call { age, until: now + self.retries.patience(PATIENCE), ..Call::default() };
         self.attempt(program, now)
     }
 
@@ -139,9 +148,9 @@ impl Caller {
         let Some(request) = request else { return self.attempt(program, now) };
         let is_late = now >= *until;
         let is_given_up = match request.ask {
-            Ask::Steps(_) => is_late || now >= *asked + SILENCE || terms::policy().is_some(),
+            Ask::Steps(_) => is_late || now >= *asked + SILENCE || self.retries.has_policy(),
             // It may have committed, and only this coordinator knows.
-            Ask::Commit => is_late && (now >= *asked + OUTCOME || terms::policy().is_some()),
+            Ask::Commit => is_late && (now >= *asked + OUTCOME || self.retries.has_policy()),
             Ask::Abort => return self.abandon(program),
         };
         if !is_given_up {

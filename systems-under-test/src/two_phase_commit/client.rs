@@ -5,7 +5,7 @@ use shakedown_workloads::{Invoke, Outcome, Workload};
 
 use crate::parts::asker::Asker;
 use crate::parts::route::Route;
-use crate::parts::terms;
+use crate::runtime::tuning::Retries;
 use crate::system;
 
 use super::PORT;
@@ -32,6 +32,8 @@ impl TwoPhaseCommitClient {
 
     /// Runs a program as one transaction.
     async fn run<P: Program>(&mut self, program: &P) -> Outcome<P::Answer> {
+        self.caller.retries = Retries::current(self.context.terms());
+
         let clock = self.context.clock.clone();
         let mut step = self.caller.begin(program, clock.monotonic(), clock.now());
         loop {
@@ -48,13 +50,13 @@ impl TwoPhaseCommitClient {
 
     /// Sends a request and waits for the matching reply.
     async fn ask<P: Program>(&mut self, program: &P, node: NodeId, request: Request) -> Step<P::Answer> {
+        let timeout = self.caller.retries.timeout(ATTEMPT);
         let (caller, clock) = (&mut self.caller, &self.context.clock);
         let accept = |packet| match packet {
             Packet::Reply(reply) => caller.reply(program, reply, clock.monotonic()),
             _ => None,
         };
-        let answer =
-            self.asker.ask(usize::from(node), &Packet::Request(request), terms::timeout(ATTEMPT), accept).await;
+        let answer = self.asker.ask(usize::from(node), &Packet::Request(request), timeout, accept).await;
         let Some(step) = answer else { return self.time_out(program) };
         let node = &*self.context.cluster[usize::from(node)];
         tracing::info!(event = "answered", node, role = "coordinator");

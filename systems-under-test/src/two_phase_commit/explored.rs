@@ -1,28 +1,43 @@
 //! The store as pure steps, for `shakedown explore`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use shakedown_workloads::ListAppend;
 use shakedown_workloads::txn::{Step as Action, Transaction};
 
-use crate::system::Address;
-use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages, Party};
+use crate::runtime::stepped::{Observer, Stepped, stepped_nodes};
+use crate::system::explored::{Clocks, Ended, Explored, Input, Messages, Party};
 
 use super::TwoPhaseCommit;
 use super::call::{ATTEMPT, Caller, Step};
 use super::message::{NodeId, Packet, TransactionId};
+use super::node::{Config, ShardNode};
 use super::output::{Output, TransactionEvent};
-use super::server::{Found, Identity, Server};
 
 /// A node with its disk.
-#[derive(Clone, Hash)]
+#[derive(Clone)]
 pub struct StoreNode {
-    server: Server,
-    disk: Found,
-    /// The decisions of the node, with true for a commit. Nodes must not differ.
-    decided: BTreeSet<(TransactionId, bool)>,
+    stepped: Stepped<ShardNode, Decided>,
+}
+
+/// The disk also holds transactions that the node has forgotten.
+impl Hash for StoreNode {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.stepped, &self.stepped.disk).hash(hasher);
+    }
+}
+
+/// The decisions of a node, with true for a commit. Nodes must not differ.
+type Decided = BTreeSet<(TransactionId, bool)>;
+
+impl Observer<ShardNode> for Decided {
+    fn observe(&mut self, output: &Output) {
+        if let Output::Tell(TransactionEvent::Ended(id, commit) | TransactionEvent::Decided(id, commit)) = *output {
+            self.insert((id, commit));
+        }
+    }
 }
 
 /// A client with its transaction and the time at which its current wait ends.
@@ -31,40 +46,6 @@ pub struct StoreClient {
     caller: Caller,
     transaction: Transaction,
     due: Duration,
-}
-
-impl StoreNode {
-    /// Processes everything that is due.
-    fn settle(&mut self, system: &TwoPhaseCommit, sent: &mut Messages<Packet>) {
-        loop {
-            let out = self.server.settle();
-            if out.is_empty() {
-                return;
-            }
-            let mut is_forced = false;
-            for output in out {
-                match output {
-                    Output::Write(record) => self.disk.replay(&record, system.settings),
-                    Output::Force(record) => {
-                        is_forced = true;
-                        self.disk.replay(&record, system.settings);
-                    }
-                    Output::Send(to, message) => sent.push((Party::Node(to), Packet::Node(message))),
-                    Output::SendRaft(to, message) => sent.push((Party::Node(to), Packet::Raft(message))),
-                    Output::Reply(client, reply) => {
-                        sent.push((Party::Client(client.port as u8), Packet::Reply(reply)));
-                    }
-                    Output::Tell(TransactionEvent::Ended(id, commit) | TransactionEvent::Decided(id, commit)) => {
-                        self.decided.insert((id, commit));
-                    }
-                    Output::Tell(_) => {}
-                }
-            }
-            if is_forced {
-                self.server.synced();
-            }
-        }
-    }
 }
 
 fn carry_out(
@@ -108,36 +89,7 @@ impl Explored for TwoPhaseCommit {
         steps.into_iter().map(|steps| Transaction { steps }).collect()
     }
 
-    fn begin(&self, begin: Begin, disk: Option<&StoreNode>, sent: &mut Messages<Packet>) -> StoreNode {
-        let identity = Identity { me: begin.node, nodes: begin.nodes, epoch: begin.start, seed: begin.seed };
-        let (found, decided) = disk.map(|node| (node.disk.clone(), node.decided.clone())).unwrap_or_default();
-        let Clocks { monotonic, wall } = begin.clocks;
-        let server = Server::new(identity, self.settings, self.bug, found.clone(), monotonic);
-        let mut node = StoreNode { server, disk: found, decided };
-        node.server.advance(monotonic, wall);
-        node.settle(self, sent);
-        node
-    }
-
-    fn step(&self, node: &mut StoreNode, input: Input<'_, Packet>, clocks: Clocks, sent: &mut Messages<Packet>) {
-        node.server.advance(clocks.monotonic, clocks.wall);
-        match input {
-            Input::Message(Party::Node(from), Packet::Node(message)) => node.server.receive(from, message.clone()),
-            Input::Message(Party::Node(from), Packet::Raft(message)) => {
-                node.server.receive_raft(from, message.clone());
-            }
-            Input::Message(Party::Client(client), Packet::Request(request)) => {
-                let from = Address { host: Arc::from("clients"), port: client.into() };
-                node.server.request(from, request.clone());
-            }
-            Input::Message(..) | Input::Timer => {}
-        }
-        node.settle(self, sent);
-    }
-
-    fn deadline(&self, node: &StoreNode) -> Duration {
-        node.server.deadline()
-    }
+    stepped_nodes!(|system, begin| Config { system: *system, epoch: begin.start });
 
     fn client(&self, client: u8, nodes: u8) -> StoreClient {
         let caller = Caller::new(u64::from(client) + 1, nodes, client % nodes);
@@ -183,9 +135,11 @@ impl Explored for TwoPhaseCommit {
 
     /// No transaction commits at one node and aborts at another.
     fn broken(&self, nodes: &[&StoreNode]) -> Option<String> {
-        let committed =
-            |id: TransactionId, wanted| (0..).zip(nodes).find(|(_, node)| node.decided.contains(&(id, wanted)));
-        let aborted = (0..).zip(nodes).flat_map(|(at, node)| node.decided.iter().map(move |decision| (at, decision)));
+        let committed = |id: TransactionId, wanted| {
+            (0..).zip(nodes).find(|(_, node)| node.stepped.observed.contains(&(id, wanted)))
+        };
+        let aborted =
+            (0..).zip(nodes).flat_map(|(at, node)| node.stepped.observed.iter().map(move |decision| (at, decision)));
         aborted.filter(|(_, (_, commit))| !commit).find_map(|(one, (id, _)): (NodeId, _)| {
             let (other, _) = committed(*id, true)?;
             Some(format!("n{} aborted a transaction that n{} committed", one + 1, other + 1))

@@ -8,6 +8,7 @@ use shakedown_workloads::txn::Step;
 
 use crate::parts::replicated_log;
 use crate::raft;
+use crate::runtime::tuning::{Retries, Tuning};
 use crate::system::Address;
 
 use super::locks::Mode;
@@ -31,12 +32,6 @@ pub enum Output {
     Reply(Address, Reply),
     /// Report an event to the trace.
     Tell(TransactionEvent),
-}
-
-impl Output {
-    pub(super) fn record(&self) -> Option<&Record> {
-        if let Output::Write(record) | Output::Force(record) = self { Some(record) } else { None }
-    }
 }
 
 /// A prepared transaction, with everything that the shard needs to commit or abort it.
@@ -232,6 +227,8 @@ pub struct Context {
     clock: Timestamp,
     /// The highest timestamp allowed by the durable clock record. `None` without snapshots, which don't need one.
     bound: Option<Timestamp>,
+    pub(super) tuning: Tuning,
+    pub(super) retries: Retries,
 }
 
 /// The distance between a timestamp and the bound recorded for it, in microseconds.
@@ -241,7 +238,14 @@ impl Context {
     /// Creates the context of a new process. `bound` is the recorded bound, in modes where timestamps must never go
     /// back.
     pub fn new(now: Duration, bound: Option<Timestamp>) -> Context {
-        Context { now, out: Vec::new(), clock: bound.unwrap_or(0), bound }
+        Context {
+            now,
+            out: Vec::new(),
+            clock: bound.unwrap_or(0),
+            bound,
+            tuning: Tuning::default(),
+            retries: Retries::default(),
+        }
     }
 
     /// Sets the time: `now` is monotonic, `wall` is the time of day.

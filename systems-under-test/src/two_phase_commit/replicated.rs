@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::parts::replicated_log::{Effect, Kept, Record, ReplicatedLog};
 use crate::raft::{self, Index, Payload, Raft};
+use crate::runtime::tuning::Tuning;
 use crate::system::limit;
 
 use super::message::{Body, Decision, Horizons, NodeId, Timestamp, TransactionId};
@@ -48,6 +49,10 @@ impl Replicated {
         };
         replicated.restore();
         replicated
+    }
+
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.log.tune(tuning);
     }
 
     /// Returns the records for a checkpoint.

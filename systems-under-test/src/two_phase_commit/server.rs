@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::parts::replicated_log::Kept;
-use crate::parts::terms;
 use crate::raft;
+use crate::runtime::tuning::{Retries, Tuning};
 use crate::system::Address;
 
 use super::coordinator::{Coordinator, Wish};
@@ -96,6 +96,17 @@ impl Server {
         }
     }
 
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.context.tuning = tuning;
+        if let Consensus::Log(log) = &mut self.consensus {
+            log.tune(tuning);
+        }
+    }
+
+    pub(super) fn expect_retries(&mut self, retries: Retries) {
+        self.context.retries = retries;
+    }
+
     /// Returns records that replace all earlier ones.
     pub fn checkpoint(&mut self) -> Vec<Record> {
         let shard = Record::Shard(self.participant.state(&mut self.context));
@@ -175,25 +186,32 @@ impl Server {
     /// Like [`Server::settle`], but exchanges the outputs for an empty list, whose memory is used again.
     pub fn settle_into(&mut self, out: &mut Vec<Output>) {
         loop {
-            while let Some(message) = self.own.pop_front() {
-                self.receive(self.me, message);
-            }
-            self.step();
-            // With syncs in the background, only the driver knows when the node's messages to itself may arrive.
-            if terms::apply() {
-                return std::mem::swap(&mut self.context.out, out);
-            }
+            self.step_into(out);
 
             let is_own = |output: &mut Output| matches!(output, Output::Send(to, _) if *to == self.me);
-            for output in self.context.out.extract_if(.., is_own) {
+            for output in out.extract_if(.., is_own) {
                 if let Output::Send(_, message) = output {
                     self.own.push_back(message);
                 }
             }
-            if self.own.is_empty() || !self.context.out.is_empty() {
-                return std::mem::swap(&mut self.context.out, out);
+            if self.own.is_empty() || !out.is_empty() {
+                return;
             }
         }
+    }
+
+    /// One round of [`Server::settle_into`]. The outputs include the node's messages to itself.
+    pub(super) fn step_into(&mut self, out: &mut Vec<Output>) {
+        while let Some(message) = self.own.pop_front() {
+            self.receive(self.me, message);
+        }
+        self.step();
+        std::mem::swap(&mut self.context.out, out);
+    }
+
+    /// Queues a message of the node to itself. Like any other, it may arrive only once its records are durable.
+    pub(super) fn receive_own(&mut self, message: Message) {
+        self.own.push_back(message);
     }
 
     /// Handles expired timeouts, and passes decisions to the consensus module.

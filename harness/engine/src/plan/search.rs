@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
+use shakedown_system::tuning::Switch;
 
 use super::{LASTING_MS, Moment, Plan, PlanError, Setting};
 use crate::simulation::network::boundaries::Boundary;
@@ -24,6 +25,9 @@ pub(crate) struct SearchSetting {
     /// Chooses the limits that are not listed. Without it, they keep their usual values.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits_seed: Option<u64>,
+    /// The switches of a built-in system that are on.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tuning: Vec<Switch>,
 }
 
 /// An event for [`Moment::On`] that occurs once: at the first boundary of one kind after a time.

@@ -217,7 +217,6 @@ struct Run {
     nemesis: Nemesis,
     triggers: Triggers,
     size_limits: SizeLimits,
-    _terms: Option<shakedown_system::terms::TermsGuard>,
     observers: Observers,
     nodes: Vec<String>,
     seed: u64,
@@ -256,7 +255,6 @@ impl Run {
     ) -> (Box<Run>, Option<engines::Driver>) {
         let shared = Rc::new(Shared::of_simulation(spec, load.holds));
         let size_limits = SizeLimits::install(&spec.search);
-        let terms = terms::install(spec);
         let names = hosts::names(spec);
         let recording = Recording::begin(names.to_vec());
         spans::begin(options.plan_hash);
@@ -296,7 +294,6 @@ impl Run {
             nemesis: nemesis(spec, Rc::clone(cluster)),
             triggers: Triggers::watch(spec, own_nodes),
             size_limits,
-            _terms: terms,
             observers: Observers::new(cluster.invariants(), spec),
             nodes: spec.nodes.to_vec(),
             seed: spec.seed,

@@ -15,8 +15,8 @@ use std::time::Duration;
 use shakedown_workloads::Outcome;
 
 use crate::parts::route::Route;
-use crate::parts::terms;
 use crate::raft::NodeId;
+use crate::runtime::tuning::Retries;
 
 use super::Holds;
 use super::cell::Value;
@@ -120,6 +120,7 @@ pub struct Caller {
     /// The number of the last request.
     number: u64,
     pending: Option<Pending>,
+    pub(super) retries: Retries,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -152,6 +153,7 @@ impl Caller {
             contexts: BTreeMap::new(),
             number: u64::from(session) << 32,
             pending: None,
+            retries: Retries::default(),
         }
     }
 
@@ -206,7 +208,7 @@ impl Caller {
             (Call::Remove { element, .. }, Holds::Merged) => self.change(call, Change::Remove(element), now),
             // Other data types lack this change, so it becomes a read followed by a write.
             (Call::Read { .. } | Call::Count { .. } | Call::Insert { .. } | Call::Remove { .. }, _) => {
-                self.pending = Some(Pending { call, stage: Stage::Read, until: now + terms::patience(PATIENCE) });
+                self.pending = Some(Pending { call, stage: Stage::Read, until: now + self.retries.patience(PATIENCE) });
                 self.read(call)
             }
         }
@@ -312,7 +314,10 @@ impl Caller {
     }
 
     fn change(&mut self, call: Call, change: Change, now: Duration) -> Step {
-        self.greet_or_ask(Pending { call, stage: Stage::Greet(change), until: now + terms::patience(PATIENCE) }, now)
+        self.greet_or_ask(
+            Pending { call, stage: Stage::Greet(change), until: now + self.retries.patience(PATIENCE) },
+            now,
+        )
     }
 
     fn greet_or_ask(&mut self, mut pending: Pending, now: Duration) -> Step {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Flaw;
 use super::version::{Actor, Context, Dotted, Joined, Stamp};
-use crate::parts::bytewise::integers;
+use crate::runtime::bytewise::integers;
 
 /// A value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

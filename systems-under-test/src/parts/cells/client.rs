@@ -7,10 +7,10 @@ use shakedown_workloads::{
     RegistersOperation, Set, SetOperation, Workload,
 };
 
-use crate::parts::link::{Link, Parted};
 use crate::parts::route::Route;
-use crate::parts::terms;
 use crate::raft::NodeId;
+use crate::runtime::link::{Link, Parted};
+use crate::runtime::tuning::Retries;
 use crate::system::{self, Address};
 
 use super::Holds;
@@ -62,8 +62,10 @@ impl<P: CellPacket> CellClient<P> {
 
     /// Performs an operation. If another write came first, it starts again with the new value.
     async fn call(&mut self, call: Call) -> Outcome<Vec<Value>> {
-        let until = self.context.clock.now() + terms::patience(call::PATIENCE);
-        for _ in 0..terms::conflicts(usize::MAX) {
+        self.caller.retries = Retries::current(self.context.terms());
+
+        let until = self.context.clock.now() + self.caller.retries.patience(call::PATIENCE);
+        for _ in 0..self.caller.retries.conflicts() {
             match self.attempt(call).await {
                 Outcome::Fail(why) if why == call::CONFLICT && self.context.clock.now() < until => {}
                 outcome => return outcome,
@@ -77,6 +79,7 @@ impl<P: CellPacket> CellClient<P> {
             self.link = self.context.bind(0).ok().map(Link::new);
         }
         let Some(link) = &mut self.link else { return Outcome::Fail("no port is free".to_owned()) };
+        let timeout = self.caller.retries.timeout(ATTEMPT);
         let mut step = self.caller.begin(call, self.context.clock.now());
         loop {
             let (node, request) = match step {
@@ -100,7 +103,7 @@ impl<P: CellPacket> CellClient<P> {
             let answered = tokio::select! {
                 biased;
                 answered = answered => Some(answered),
-                () = clock.sleep(terms::timeout(ATTEMPT)) => None,
+                () = clock.sleep(timeout) => None,
             };
             step = match answered {
                 Some((reply, step)) => {

@@ -16,8 +16,8 @@ use std::time::Duration;
 use shakedown_workloads::Outcome;
 
 use crate::parts::route::Route;
-use crate::parts::terms;
 use crate::raft::{Index, NodeId};
+use crate::runtime::tuning::{Retries, Switch, Tuning};
 
 use super::Flaw;
 use super::message::{Reply, Request, StoreAnswer, StoreOperation, Value};
@@ -81,6 +81,8 @@ pub struct Caller {
     /// The latest log index whose effect the client has seen.
     seen: Index,
     call: Option<Call>,
+    pub(super) retries: Retries,
+    pub(super) tuning: Tuning,
 }
 
 /// The operation in progress.
@@ -117,6 +119,8 @@ impl Caller {
             first: None,
             seen: 0,
             call: None,
+            retries: Retries::default(),
+            tuning: Tuning::default(),
         }
     }
 
@@ -130,7 +134,7 @@ impl Caller {
     /// Starts an operation. The previous one must be complete.
     pub fn begin(&mut self, operation: StoreOperation, now: Duration) -> Step {
         self.home = self.route.take_declined().unwrap_or(self.home);
-        self.request(operation, now + terms::patience(PATIENCE), now)
+        self.request(operation, now + self.retries.patience(PATIENCE), now)
     }
 
     /// Handles a reply. Returns `None` if it does not belong to the current request.
@@ -147,7 +151,7 @@ impl Caller {
             answer => {
                 self.seen = self.seen.max(reply.index);
                 self.followers_read |= bypasses_log && !reply.leads && !self.route.is_empty();
-                if bypasses_log && reply.leads && terms::apply() {
+                if bypasses_log && reply.leads && self.tuning.has(Switch::SharedRoutes) {
                     self.leader = reply.node;
                 }
                 return Some(self.conclude(answer, now));
@@ -162,7 +166,7 @@ impl Caller {
         }
         let Some(leader) = leader.filter(|leader| *leader != reply.node) else {
             call.asked = None;
-            return Some(Step::Pause(terms::pause(PAUSE)));
+            return Some(Step::Pause(self.retries.pause(PAUSE)));
         };
         call.earlier += 1;
         *self.target() = leader;
@@ -179,7 +183,7 @@ impl Caller {
         *self.target() = routed.unwrap_or(((u64::from(failed) + step) % nodes) as NodeId);
 
         // Otherwise a read and a write would each wait for the silent node, unless the mode logs its reads.
-        if terms::apply() && self.call.as_ref().is_some_and(|call| call.asked.is_some()) {
+        if self.tuning.has(Switch::SharedRoutes) && self.call.as_ref().is_some_and(|call| call.asked.is_some()) {
             let next = *self.target();
             for node in [&mut self.home, &mut self.leader].into_iter().filter(|node| **node == failed) {
                 *node = next;

@@ -10,8 +10,8 @@ use shakedown_workloads::{
 
 use crate::parts::asker::Asker;
 use crate::parts::route::Route;
-use crate::parts::terms;
 use crate::raft::NodeId;
+use crate::runtime::tuning::Retries;
 use crate::system;
 
 use super::call::{ATTEMPT, Caller, MISMATCH, Options, Step};
@@ -95,12 +95,16 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
         let home = (context.chance.next_u64() % u64::from(nodes)) as NodeId;
         let number = u64::from(context.session) << 32 | (u64::from(context.number) + 1);
         let route = Route::of(&context).among(|node| node < nodes);
-        let caller = Caller::new(number, nodes, options, home).with_route(route);
+        let mut caller = Caller::new(number, nodes, options, home).with_route(route);
+        caller.tuning = context.terms().tuning;
+
         StoreClient { asker: Asker::new(&context, PORT), context, caller, nodes, trust, packets: PhantomData }
     }
 
     /// Runs an operation to its end.
     pub(crate) async fn perform(&mut self, operation: StoreOperation) -> Outcome<Option<Value>> {
+        self.caller.retries = Retries::current(self.context.terms());
+
         let mut step = self.caller.begin(operation, self.context.clock.now());
         loop {
             step = match step {
@@ -120,6 +124,7 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
 
     /// Sends a request and waits for a reply.
     async fn attempt(&mut self, node: NodeId, request: Request) -> Step {
+        let timeout = self.caller.retries.timeout(ATTEMPT);
         let packets = self.trust.ask(node, request);
         let questions: Vec<(usize, &P)> = packets.iter().map(|(node, packet)| (usize::from(*node), packet)).collect();
         let (caller, trust, clock) = (&mut self.caller, &mut self.trust, &self.context.clock);
@@ -128,7 +133,7 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
             Heard::Reply(reply) => caller.reply(&reply, clock.now()).map(|step| (Some(reply), step)),
             Heard::Contradiction => Some((None, caller.contradiction(clock.now()))),
         };
-        match self.asker.ask_nodes(&questions, terms::timeout(ATTEMPT), accept).await {
+        match self.asker.ask_nodes(&questions, timeout, accept).await {
             Some((reply, step)) => {
                 reply.iter().for_each(|reply| self.report_answer(reply));
                 step

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Flaw;
 use super::message::{Command, StoreAnswer, StoreOperation, Value};
-use crate::parts::terms;
+use crate::runtime::tuning::{Switch, Tuning};
 
 /// The idle time after which a session expires, in milliseconds of the leaders' clocks.
 const SESSION_TIMEOUT: u64 = 3_000;
@@ -25,6 +25,7 @@ pub struct Machine {
     by_activity: BTreeSet<(u64, u64)>,
     without_sessions: bool,
     flaw: Option<Flaw>,
+    pub(crate) tuning: Tuning,
 }
 
 /// The part that is stored in snapshots.
@@ -65,7 +66,13 @@ impl Machine {
     /// Creates an empty state machine. Without sessions, retried operations are applied again.
     pub fn new(without_sessions: bool, flaw: Option<Flaw>) -> Machine {
         let without_sessions = without_sessions || flaw == Some(Flaw::NoClientSessions);
-        Machine { state: State::default(), by_activity: BTreeSet::new(), without_sessions, flaw }
+        Machine {
+            state: State::default(),
+            by_activity: BTreeSet::new(),
+            without_sessions,
+            flaw,
+            tuning: Tuning::default(),
+        }
     }
 
     /// The value of a key.
@@ -123,7 +130,7 @@ impl Machine {
     }
 
     fn open(&mut self, index: u64) -> StoreAnswer {
-        if self.state.sessions.len() >= terms::capacity(MAX_SESSIONS) {
+        if self.state.sessions.len() >= self.tuning.capacity(MAX_SESSIONS) {
             self.remove_longest_idle();
         }
         let session = Session { sequence: 0, answer: StoreAnswer::Session(index), active: self.state.clock };
@@ -143,7 +150,7 @@ impl Machine {
     /// The number of sessions that have expired at this time.
     fn ended_at(&self, now: u64) -> usize {
         // The other systems of a comparison do not forget idle clients either.
-        if terms::apply() {
+        if self.tuning.has(Switch::LargeTables) {
             return 0;
         }
         self.by_activity.iter().take_while(|(active, _)| active + SESSION_TIMEOUT < now).count()

@@ -4,8 +4,8 @@ use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
 
-use crate::parts::bytewise::integers;
 use crate::raft::{self, Index, NodeId, Term};
+use crate::runtime::bytewise::integers;
 
 /// The value of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! Persistent storage of a node: its log in a [journal](crate::parts::journal), and snapshots.
+//! Persistent storage of a node: its log in a [journal](crate::runtime::journal), and snapshots.
 //!
 //! ```text
 //!   wal-00000001   hard state, entries and truncations, in the order of writing
@@ -12,8 +12,9 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::parts::journal::{Corruption, Journal, Opened, frame, segment_name};
 use crate::raft::{HardState, Index, Life, Log, NodeId, Place, Snapshot, SnapshotHead, Term};
+use crate::runtime::journal::{Corruption, Journal, Opened, frame, segment_name};
+use crate::runtime::storage;
 use crate::system::Disk;
 
 use super::Flaw;
@@ -244,11 +245,6 @@ impl Storage {
         self.journal.sync().await.map(drop)
     }
 
-    /// The journal, for commits in the background.
-    pub(crate) fn journal(&mut self) -> &mut Journal<Record> {
-        &mut self.journal
-    }
-
     /// Saves a snapshot, then deletes the data that it replaces. The retained log starts after `base`; with `None`, the
     /// whole log is discarded.
     ///
@@ -300,14 +296,69 @@ impl Storage {
     }
 }
 
+/// Data in files of its own.
+pub(crate) enum Save {
+    /// See [`Storage::save`].
+    Snapshot(Box<Snapshot>, Option<Index>),
+    /// Files whose existence is all that matters.
+    Markers(&'static [&'static str]),
+}
+
+impl storage::Storage for Storage {
+    type Record = Record;
+    type Save = Save;
+    type Found = Found;
+
+    fn journal(&mut self) -> &mut Journal<Record> {
+        &mut self.journal
+    }
+
+    async fn append(&mut self, records: &[Record]) -> io::Result<()> {
+        self.write(records).await
+    }
+
+    async fn persist(&mut self, save: Save) -> io::Result<()> {
+        match save {
+            Save::Snapshot(snapshot, base) => self.save(&snapshot, base).await,
+            Save::Markers(names) => {
+                for name in names {
+                    self.disk.append(name, &[1])?;
+                    self.disk.sync(name).await?;
+                }
+                self.disk.sync_directory().await
+            }
+        }
+    }
+
+    fn appended(found: &mut Found, record: Record) {
+        match record {
+            Record::State(term, vote, life) => found.state = Some(HardState { term, vote, life }),
+            Record::Truncate(index) => _ = found.log.truncate_from(index),
+            Record::Entry(entry) => _ = found.log.push(entry),
+            _ => unreachable!("only the storage itself writes {record:?}"),
+        }
+    }
+
+    fn persisted(found: &mut Found, save: Save) {
+        let Save::Snapshot(snapshot, base) = save else { return };
+        let Snapshot { index, term, chain, .. } = *snapshot;
+
+        match base {
+            Some(base) => found.log.compact(base),
+            None => found.log = Log::behind(Place { index, term, chain }),
+        }
+        found.snapshot = Some(*snapshot);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
     use std::sync::{Arc, Mutex};
 
     use super::*;
-    use crate::parts::journal;
     use crate::raft::{Configuration, Payload};
+    use crate::runtime::journal;
     use crate::system::{Files, Sent};
 
     /// An in-memory disk on which every write is durable at once.

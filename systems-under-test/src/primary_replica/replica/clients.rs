@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::parts::store::message::{Command, Entry, Reply, Request, StoreAnswer, StoreOperation, Value};
-use crate::parts::terms;
 use crate::raft::{Index, Payload, Time};
 use crate::system::Address;
 
@@ -33,7 +32,7 @@ impl Replica {
         match self.policy.reads {
             Reads::Replicas if is_read => return self.read(client, &request, out),
             Reads::ReplicasWithToken if is_read => {
-                if self.reads.len() >= terms::capacity(MAX_WAITING) {
+                if self.reads.len() >= self.tuning.capacity(MAX_WAITING) {
                     self.reads.remove(0);
                 }
                 return self.reads.push((request.at_least, client, request));
@@ -51,7 +50,7 @@ impl Replica {
             }
             return self.read(client, &request, out);
         }
-        if self.waiting.len() >= terms::capacity(MAX_WAITING) {
+        if self.waiting.len() >= self.tuning.capacity(MAX_WAITING) {
             return self.reply(client, &request, StoreAnswer::Refused, out);
         }
         let Request { session, sequence, ref operation, .. } = request;

@@ -49,12 +49,6 @@ impl Replica {
         Replica { span, ..self }
     }
 
-    /// The state on the disk, once all outputs are carried out.
-    pub(in crate::primary_replica) fn on_disk(&self) -> Start {
-        let cut = self.log.base().index;
-        Start { epoch: self.epoch, snapshot: (cut > 0).then(|| self.snapshot(cut, &self.base)), log: self.log.clone() }
-    }
-
     /// Makes a checkpoint if the last one is old enough, and cuts the log at the last one.
     pub(super) fn compact(&mut self, out: &mut Vec<Output>) {
         let last = self.checkpoint.as_ref().map_or(self.log.base().index, |(index, _)| *index);
@@ -188,6 +182,7 @@ impl Replica {
         let Snapshot { index, term, chain, .. } = snapshot;
         out.push(Output::Tell(ReplicaEvent::Installed(index, chain, self.commit)));
         self.base = restored(Some(&snapshot));
+        self.base.tuning = self.tuning;
         self.machine = self.base.clone();
         self.log = Log::behind(Place { index, term, chain });
         (self.applied, self.commit, self.durable) = (index, index, index);

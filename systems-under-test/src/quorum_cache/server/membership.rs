@@ -11,7 +11,6 @@
 //! of its removal finds no quorum in its old ring.
 
 use crate::parts::node_set::NodeSet;
-use crate::parts::terms;
 
 use super::super::merkle::Range;
 use super::super::ring::token;
@@ -92,7 +91,7 @@ impl Server {
         self.rings = members
             .into_iter()
             .flatten()
-            .map(|members| Ring::new(members, VIRTUAL_NODES).over_zones(terms::zones()))
+            .map(|members| Ring::new(members, VIRTUAL_NODES).over_zones(self.zones.clone()))
             .collect();
         self.handover.clear();
         if self.view.next.is_none() {

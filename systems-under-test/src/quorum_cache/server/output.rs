@@ -22,12 +22,6 @@ pub enum Output {
     Tell(CacheEvent),
 }
 
-impl Output {
-    pub(crate) fn record(&self) -> Option<&Record> {
-        if let Output::Write(record) = self { Some(record) } else { None }
-    }
-}
-
 /// An event for observers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CacheEvent {

@@ -2,7 +2,6 @@
 
 use shakedown_workloads::txn::Step;
 
-use crate::parts::terms;
 use crate::system::Address;
 
 use super::super::Protocol;
@@ -74,7 +73,7 @@ impl Coordinator {
         context: &mut Context,
     ) {
         let Ask::Steps(steps) = ask else { return };
-        if self.open.len() >= terms::capacity(OPEN) {
+        if self.open.len() >= context.tuning.capacity(OPEN) {
             context.tell(TransactionEvent::Aborted(Reason::Busy));
             return self.reply(
                 &from,
@@ -84,12 +83,12 @@ impl Coordinator {
                 context,
             );
         }
-        if self.sessions.len() >= terms::capacity(SESSIONS) {
+        if self.sessions.len() >= context.tuning.capacity(SESSIONS) {
             self.drop_idle_sessions();
         }
         self.sessions.insert(client, Session { sequence, part, address: from, answer: None, id: None, named: None });
         let mut open = OpenTransaction::new((client, sequence), age, context.clock(), context.now);
-        open.until = context.now + terms::before_timeout(EXECUTION);
+        open.until = context.now + context.retries.before_timeout(EXECUTION);
         self.take_steps(open, steps, context);
     }
 
@@ -119,7 +118,7 @@ impl Coordinator {
 
     fn more_steps(&mut self, id: TransactionId, steps: Vec<Step>, context: &mut Context) {
         if let Some(mut open) = self.open.remove(&id) {
-            open.until = context.now + terms::before_timeout(EXECUTION);
+            open.until = context.now + context.retries.before_timeout(EXECUTION);
             self.continue_steps(id, open, steps, context);
         }
     }

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use shakedown_system::tuning::Terms;
 use shakedown_system::{Client, Clock, Disk, Local, Node, SeededRng};
 
 use super::Supervisor;
@@ -27,6 +28,7 @@ pub(super) struct Processes {
     hosts: Arc<[Arc<str>]>,
     nodes: Arc<[Arc<str>]>,
     seed: Seed,
+    terms: Arc<Terms>,
 }
 
 impl Processes {
@@ -42,6 +44,7 @@ impl Processes {
             hosts: Arc::clone(hosts),
             nodes: hosts[..spec.nodes.len()].into(),
             seed: Seed(spec.seed),
+            terms: Arc::new(super::terms::of(spec)),
         }
     }
 
@@ -202,7 +205,7 @@ impl NodeHost {
         );
         node.has_new_disk = has_new_disk;
         node.version = self.machine.version.get();
-        node.with_lies(is_second && self.twins_lie)
+        node.with_lies(is_second && self.twins_lie).with_terms(Arc::clone(&self.run.terms))
     }
 }
 
@@ -261,7 +264,9 @@ impl ClientHost {
         let chance = SeededRng::new(self.run.seed.stream(stream));
         let route = self.routes.get(client as usize).cloned().flatten();
 
-        Client::new(client, session, Arc::clone(&self.run.nodes), self.clock.clone(), chance, backend).with_route(route)
+        Client::new(client, session, Arc::clone(&self.run.nodes), self.clock.clone(), chance, backend)
+            .with_route(route)
+            .with_terms(Arc::clone(&self.run.terms))
     }
 }
 

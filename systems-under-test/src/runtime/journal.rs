@@ -20,21 +20,18 @@ use std::marker::PhantomData;
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
-use crate::parts::checksum::checksum;
+use crate::runtime::checksum::checksum;
 use crate::system::Disk;
 use crate::system::limit;
 
-mod background;
 pub mod frame;
 mod header;
+mod sync;
 
-use background::Background;
-pub(crate) use background::Commits;
+use sync::RunningSync;
 
 /// The length in bytes above which a new segment should begin.
 pub const SEGMENT: u64 = 4 * 1024;
-/// The number of attempts with which [`Flaw::RetriesSync`] repeats a failed sync.
-const RETRIES: u32 = 20;
 /// A marker file: the node has discarded the rest of its disk. It stays until the next segment is durable, so that a
 /// restarted process does not mistake the disk for a new one.
 const GIVEN_UP: &str = "given-up";
@@ -89,11 +86,12 @@ pub struct Journal<R> {
     names: FileNames,
     /// The length of the current segment in bytes.
     length: u64,
-    dirty: bool,
+    written: u64,
+    durable: u64,
     has_given_up: bool,
     /// A buffer for encoding, reused by each write.
     encoded: Vec<u8>,
-    background: Background,
+    running: Option<RunningSync>,
     records: PhantomData<fn(R)>,
 }
 
@@ -127,10 +125,11 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
             segments: present.clone(),
             names: FileNames::default(),
             length: 0,
-            dirty: false,
+            written: 0,
+            durable: 0,
             has_given_up,
             encoded: Vec::new(),
-            background: Background::default(),
+            running: None,
             records: PhantomData,
         };
         let (mut segments, mut last_bytes) = (Vec::new(), Vec::new());
@@ -164,9 +163,12 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         }
         if !journal.segments.is_empty() {
             journal.rewrite_unsynced(&last_bytes)?;
-            journal.dirty = true;
+            journal.written += 1;
             journal.sync().await?;
             journal.sync_names().await?;
+        }
+        if torn > 0 {
+            tracing::info!(event = "torn-record-found", bytes = torn);
         }
         Ok(Opened { journal, segments, torn })
     }
@@ -244,51 +246,15 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     /// # Errors
     /// If the disk fails or is full.
     pub fn write(&mut self, records: &[R]) -> io::Result<()> {
-        self.write_each(records.iter())
-    }
-
-    /// Like [`Journal::write`], for records that are not in one list.
-    pub(crate) fn write_each<'a>(&mut self, records: impl Iterator<Item = &'a R>) -> io::Result<()>
-    where
-        R: 'a,
-    {
         self.encoded.clear();
-        records.for_each(|record| frame::put(record, &mut self.encoded));
+        records.iter().for_each(|record| frame::put(record, &mut self.encoded));
         if self.encoded.is_empty() {
             return Ok(());
         }
         self.disk.append(&self.names.segment, &self.encoded)?;
         self.length += self.encoded.len() as u64;
-        self.dirty = true;
-        self.background.has_uncommitted = true;
+        self.written += 1;
         Ok(())
-    }
-
-    /// Makes all written records durable. Returns false if they already were.
-    ///
-    /// # Errors
-    /// If the disk fails. It is then unknown how much is durable, and the process must exit.
-    pub async fn sync(&mut self) -> io::Result<bool> {
-        self.finish_running_sync().await?;
-        if !self.dirty {
-            return Ok(false);
-        }
-        let name = &self.names.segment;
-        let mut synced = self.disk.sync(name).await;
-        if synced.is_err() && self.flaw == Some(Flaw::RetriesSync) {
-            tracing::info!(event = "defect-bit");
-            for _ in 0..RETRIES {
-                synced = self.disk.sync(name).await;
-                if synced.is_ok() {
-                    break;
-                }
-            }
-        }
-        synced?;
-        self.dirty = false;
-        self.background.mark_all_durable();
-        self.record_synced_length(self.length)?;
-        Ok(true)
     }
 
     /// Returns true if the disk is empty because [`give_up`] discarded its data, not because it is new.
@@ -311,7 +277,8 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         self.segments.push(self.current() + 1);
         self.names = FileNames::of(self.current());
         self.disk.append(&self.names.segment, &header::of(first.len()))?;
-        (self.length, self.dirty) = (header::LENGTH as u64, true);
+        self.length = header::LENGTH as u64;
+        self.written += 1;
         self.write(first)?;
         self.sync().await?;
         if self.flaw == Some(Flaw::SyncsNoDirectory) {

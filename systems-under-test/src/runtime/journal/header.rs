@@ -24,7 +24,7 @@ pub fn split(segment: &[u8]) -> Option<(usize, &[u8])> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parts::journal::frame;
+    use crate::runtime::journal::frame;
 
     #[test]
     fn flipped_bits_zeros_and_records_are_no_headers() {

@@ -14,7 +14,7 @@ use crate::system::{Address, Socket};
 use super::packet;
 
 /// The maximum size of a UDP payload in bytes.
-const MAX_DATAGRAM: usize = 65_507;
+pub(crate) const MAX_DATAGRAM: usize = 65_507;
 /// The number of packet bytes per part, which leaves space for the part's header.
 const PART_SIZE: usize = MAX_DATAGRAM - 64;
 /// The maximum number of incomplete packets kept.
@@ -47,7 +47,7 @@ pub trait Parted: Serialize + DeserializeOwned {
 
 /// A socket for packets.
 pub struct Link<P> {
-    socket: Socket,
+    pub(super) socket: Socket,
     /// The number of the last packet sent in parts.
     last: u32,
     incomplete: Incomplete,

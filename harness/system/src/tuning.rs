@@ -1,0 +1,92 @@
+//! The choices of the built-in systems that a plan can change. A comparison turns all of them on, so that the systems run
+//! under equal terms, and the search draws them.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// One departure from a system's own behaviour. Its own sizes are small, so that a short run reaches them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Switch {
+    /// A node handles packets while its disk syncs. The next sync covers all that it wrote meanwhile.
+    GroupCommit,
+    /// No round trip fills a window of unanswered messages.
+    WideWindows,
+    /// No run fills a table of requests, sessions or entries, and sessions do not expire.
+    LargeTables,
+    /// Quorum reads fetch values instead of digests.
+    FullReads,
+    /// What a client learns about a node applies to both its reads and its writes.
+    SharedRoutes,
+    /// The compensations of sagas do not fail.
+    ReliableCompensations,
+}
+
+impl Switch {
+    pub const ALL: [Switch; 6] = [
+        Switch::GroupCommit,
+        Switch::WideWindows,
+        Switch::LargeTables,
+        Switch::FullReads,
+        Switch::SharedRoutes,
+        Switch::ReliableCompensations,
+    ];
+}
+
+/// The unanswered batches with [`Switch::WideWindows`]. A node sends about one in a millisecond.
+const WIDE_WINDOW: usize = 4_096;
+const ENTRIES_IN_BATCH: usize = 64;
+const LARGE_TABLE: usize = 1 << 24;
+
+/// The switches that are on; by default, none. Each method for a size takes the system's own value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Tuning(u8);
+
+impl Tuning {
+    pub fn of(switches: &[Switch]) -> Tuning {
+        Tuning(switches.iter().fold(0, |bits, switch| bits | 1 << *switch as u8))
+    }
+
+    pub fn has(self, switch: Switch) -> bool {
+        self.0 & 1 << switch as u8 != 0
+    }
+
+    /// The number of unanswered batches.
+    pub fn window(self, own: usize) -> usize {
+        if self.has(Switch::WideWindows) { WIDE_WINDOW } else { own }
+    }
+
+    /// The number of unanswered entries.
+    pub fn entries_in_flight(self, own: u64) -> u64 {
+        if self.has(Switch::WideWindows) { (WIDE_WINDOW * ENTRIES_IN_BATCH) as u64 } else { own }
+    }
+
+    /// The size of a table of requests, sessions or entries.
+    pub fn capacity(self, own: usize) -> usize {
+        if self.has(Switch::LargeTables) { LARGE_TABLE } else { own }
+    }
+}
+
+/// The behaviour of a client whose node does not answer. Times are on the client's clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ClientPolicy {
+    /// The time to wait for one node.
+    pub timeout: Duration,
+    /// The time limit of an operation, with all retries.
+    pub patience: Duration,
+    /// The delay after a node has answered that it knows no leader.
+    pub pause: Duration,
+    /// True if the nodes after the nearest one are asked in a random order.
+    pub shuffles_nodes: bool,
+}
+
+/// What a run gives to each of its nodes and clients.
+#[derive(Default)]
+pub struct Terms {
+    pub tuning: Tuning,
+    /// The zone of each node. Empty if all are in one place.
+    pub zones: Vec<usize>,
+    /// Returns the policy of a comparison while its load lasts. A short timeout must not fail the final reads.
+    pub policy: Option<Box<dyn Fn() -> Option<ClientPolicy> + Send + Sync>>,
+}

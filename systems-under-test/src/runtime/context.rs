@@ -1,0 +1,126 @@
+//! What a step of a [`Protocol`] knows, and the effects that it asks for.
+
+use std::sync::Arc;
+
+use super::protocol::{Durability, Needs, Protocol, Record, Save};
+use crate::parts::process::NodeId;
+use crate::raft::Time;
+use crate::runtime::packet;
+use crate::system::tuning::Terms;
+use crate::system::{Address, Node};
+
+/// The facts about a process that never change. [`Node`] describes most of them.
+pub struct Host {
+    pub me: NodeId,
+    pub cluster: Arc<[Arc<str>]>,
+    /// The addresses of all nodes, including this one.
+    pub addresses: Vec<Address>,
+    pub start: u32,
+    pub version: u32,
+    pub has_new_disk: bool,
+    pub is_liar: bool,
+    pub terms: Arc<Terms>,
+}
+
+impl Host {
+    pub fn of(node: &Node, port: u16) -> Host {
+        Host {
+            me: node.number() as NodeId,
+            cluster: Arc::clone(&node.cluster),
+            addresses: node.cluster.iter().map(|host| Address { host: Arc::clone(host), port }).collect(),
+            start: node.start,
+            version: node.version,
+            has_new_disk: node.has_new_disk,
+            is_liar: node.is_liar(),
+            terms: Arc::clone(node.terms()),
+        }
+    }
+
+    pub fn nodes(&self) -> NodeId {
+        self.cluster.len() as NodeId
+    }
+
+    pub fn name(&self, node: NodeId) -> &str {
+        &self.cluster[usize::from(node)]
+    }
+
+    /// The names of some nodes, separated by spaces.
+    pub fn names<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
+        nodes.into_iter().map(|node| self.name(*node)).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns `None` for the address of a client.
+    pub fn node_at(&self, address: &Address) -> Option<NodeId> {
+        packet::sender_among(&self.addresses, address).map(|node| node as NodeId)
+    }
+}
+
+/// A call of a [`Context`]. Effects are carried out in order, after the step.
+pub(super) enum Effect<P: Protocol> {
+    Write(Record<P>, Durability),
+    Save(Save<P>),
+    Output(Needs, P::Output),
+    Track(u64),
+    DropHeld,
+    Exit(String),
+}
+
+pub(crate) struct Context<'a, P: Protocol> {
+    pub host: &'a Host,
+    pub time: Time,
+    pub(super) effects: &'a mut Vec<Effect<P>>,
+    pub(super) send: &'a mut dyn FnMut(&Address, &P::Packet),
+}
+
+impl<P: Protocol> Context<'_, P> {
+    pub fn write(&mut self, record: Record<P>, durability: Durability) {
+        self.effects.push(Effect::Write(record, durability));
+    }
+
+    /// Makes a snapshot or a checkpoint durable. All later effects wait for that.
+    pub fn save(&mut self, save: Save<P>) {
+        self.effects.push(Effect::Save(save));
+    }
+
+    /// True if this batch changes the disk.
+    pub fn has_writes(&self) -> bool {
+        self.effects.iter().any(|effect| matches!(effect, Effect::Write(..) | Effect::Save(_)))
+    }
+
+    /// Passes an output to [`Protocol::emit`] once its needs are met.
+    pub fn output(&mut self, needs: Needs, output: P::Output) {
+        self.effects.push(Effect::Output(needs, output));
+    }
+
+    /// Passes a position in a log to [`Protocol::resume`] once this batch is durable.
+    pub fn track(&mut self, position: u64) {
+        self.effects.push(Effect::Track(position));
+    }
+
+    /// Drops the outputs and positions of earlier batches that still wait for a sync.
+    pub fn drop_held(&mut self) {
+        self.effects.push(Effect::DropHeld);
+    }
+
+    /// Ends the process with an error.
+    pub fn exit(&mut self, reason: String) {
+        self.effects.push(Effect::Exit(reason));
+    }
+
+    /// Sends a packet now.
+    pub fn send(&mut self, to: &Address, packet: &P::Packet) {
+        (self.send)(to, packet);
+    }
+
+    pub fn send_to_node(&mut self, node: NodeId, packet: &P::Packet) {
+        (self.send)(&self.host.addresses[usize::from(node)], packet);
+    }
+
+    /// Sends a packet to all other nodes.
+    pub fn broadcast(&mut self, packet: &P::Packet) {
+        let host = self.host;
+        for node in (0..host.nodes()).filter(|node| *node != host.me) {
+            self.send_to_node(node, packet);
+        }
+    }
+}

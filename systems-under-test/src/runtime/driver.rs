@@ -1,0 +1,277 @@
+//! The node loop of all built-in systems. It passes packets and time to a [`Protocol`], writes its records, and lets
+//! each output leave when the records that it needs are durable.
+
+use std::io;
+use std::time::Duration;
+
+use super::context::{Context, Effect, Host};
+use super::protocol::{Boot, Durability, LAZY_SYNC, Needs, Protocol, Record, Save};
+use super::storage::{Recovered, Storage};
+use super::transport::Transport;
+use super::tuning::Switch;
+use crate::raft::Time;
+use crate::runtime::alarm::Alarm;
+use crate::runtime::held::Held;
+use crate::system::{Clock, Failure, Node};
+
+/// Runs a node until its process dies.
+pub(crate) async fn run<P: Protocol>(
+    node: Node,
+    mut transport: impl Transport<P::Packet>,
+    Recovered { storage, found }: Recovered<P::Storage>,
+    config: P::Config,
+) -> Result<(), Failure> {
+    let host = Host::of(&node, transport.socket().address().port);
+    let time = time_on(&node.clock);
+    let mut effects = Vec::new();
+    let protocol = P::recover(
+        Boot { config, found, chance: node.rng() },
+        &mut Context { host: &host, time, effects: &mut effects, send: &mut |to, packet| transport.send(to, packet) },
+    );
+
+    let mut driver = Driver {
+        protocol,
+        host,
+        alarm: Alarm::new(&node.clock),
+        clock: node.clock,
+        time,
+        transport,
+        storage,
+        effects,
+        records: Vec::new(),
+        waiting: Vec::new(),
+        held: Held::default(),
+        requested: 0,
+        lazy_sync: None,
+        since_checkpoint: 0,
+    };
+    driver.carry_out().await?;
+
+    loop {
+        driver.take_input();
+        driver.carry_out().await?;
+        driver.maintain_journal().await?;
+        driver.wait().await?;
+    }
+}
+
+pub fn time_on(clock: &Clock) -> Time {
+    Time { now: clock.monotonic(), wall: clock.now() }
+}
+
+enum Waiting<O> {
+    Output(O),
+    Position(u64),
+}
+
+struct Driver<P: Protocol, T> {
+    protocol: P,
+    host: Host,
+    alarm: Alarm,
+    clock: Clock,
+    /// Read again after each wait for the disk or the network.
+    time: Time,
+    transport: T,
+    storage: P::Storage,
+    effects: Vec<Effect<P>>,
+    /// The records of this batch that are not written yet.
+    records: Vec<Record<P>>,
+    /// The outputs of this batch that could not leave at once.
+    waiting: Vec<(Needs, Waiting<P::Output>)>,
+    held: Held<Waiting<P::Output>>,
+    /// The number of the journal's last write that needs a sync.
+    requested: u64,
+    /// The time at which lazy records are synced.
+    lazy_sync: Option<Duration>,
+    /// The number of records since the last checkpoint.
+    since_checkpoint: usize,
+}
+
+impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
+    fn step(&mut self, step: impl FnOnce(&mut P, &mut Context<P>)) {
+        let send = &mut |to: &_, packet: &_| self.transport.send(to, packet);
+        step(&mut self.protocol, &mut Context { host: &self.host, time: self.time, effects: &mut self.effects, send });
+    }
+
+    fn emit(&mut self, output: P::Output) {
+        self.step(|protocol, cx| protocol.emit(output, cx));
+    }
+
+    fn has_group_commit(&self) -> bool {
+        self.host.terms.tuning.has(Switch::GroupCommit)
+    }
+
+    fn take_input(&mut self) {
+        while let Some((from, packet)) = self.transport.try_receive() {
+            self.step(|protocol, cx| protocol.handle(from, packet, cx));
+        }
+
+        if self.time.now >= self.protocol.deadline() {
+            self.step(P::tick);
+        }
+        self.step(P::settle);
+    }
+
+    /// Writes, syncs and emits until the protocol asks for nothing more.
+    async fn carry_out(&mut self) -> Result<(), Failure> {
+        while !self.effects.is_empty() || self.held.has_due(self.storage.journal().durable()) {
+            let durability = self.write_batch().await?;
+            self.emit_written();
+
+            if durability == Durability::LazyByDefect {
+                tracing::info!(event = "defect-bit");
+            }
+            match durability {
+                Durability::Unforced => {}
+                Durability::Lazy | Durability::LazyByDefect => {
+                    _ = self.lazy_sync.get_or_insert(self.time.now + LAZY_SYNC)
+                }
+                Durability::Forced | Durability::Barrier => {
+                    self.held.force(self.storage.journal().written());
+                    self.request_sync(durability).await?;
+                }
+            }
+
+            let position = self.emit_durable();
+            self.step(|protocol, cx| protocol.resume(position, cx));
+        }
+        Ok(())
+    }
+
+    /// Takes the effects in order. Returns the strictest durability among the records.
+    async fn write_batch(&mut self) -> Result<Durability, Failure> {
+        let mut strictest = Durability::Unforced;
+        let mut effects = std::mem::take(&mut self.effects);
+
+        for effect in effects.drain(..) {
+            match effect {
+                Effect::Write(record, durability) => {
+                    strictest = strictest.max(durability);
+                    if durability == Durability::Forced && self.has_group_commit() {
+                        self.held.add_key(P::key_of(&record));
+                    }
+                    self.records.push(record);
+                }
+                Effect::Save(save) => self.save(save).await?,
+                Effect::Output(Needs::Nothing, output) => self.emit(output),
+                Effect::Output(needs, output) => self.waiting.push((needs, Waiting::Output(output))),
+                Effect::Track(position) => self.waiting.push((Needs::Everything, Waiting::Position(position))),
+                Effect::DropHeld => self.held.clear(),
+                Effect::Exit(reason) => return Err(reason.into()),
+            }
+        }
+
+        assert!(self.effects.is_empty(), "`emit` only sends and reports");
+        self.effects = effects;
+        self.write_records().await?;
+        Ok(strictest)
+    }
+
+    async fn write_records(&mut self) -> io::Result<()> {
+        if !self.records.is_empty() {
+            self.storage.append(&self.records).await?;
+            self.since_checkpoint += self.records.len();
+            self.records.clear();
+            self.time = time_on(&self.clock);
+        }
+        Ok(())
+    }
+
+    async fn save(&mut self, save: Save<P>) -> io::Result<()> {
+        self.write_records().await?;
+        self.storage.persist(save).await?;
+        self.since_checkpoint = 0;
+        self.time = time_on(&self.clock);
+        Ok(())
+    }
+
+    /// Asks for a sync of all that is written. With group commit, the sync runs during [`Driver::wait`].
+    async fn request_sync(&mut self, durability: Durability) -> io::Result<()> {
+        self.requested = self.storage.journal().written();
+        if durability == Durability::Barrier || !self.has_group_commit() {
+            self.storage.journal().sync().await?;
+            self.time = time_on(&self.clock);
+        }
+        Ok(())
+    }
+
+    fn emit_written(&mut self) {
+        let mut waiting = std::mem::take(&mut self.waiting);
+        for (_, item) in waiting.extract_if(.., |(needs, _)| *needs == Needs::Written) {
+            self.release(item);
+        }
+        self.waiting = waiting;
+    }
+
+    /// Emits the outputs whose records are durable, older ones first, and holds the others. Returns the greatest
+    /// position that has become durable.
+    fn emit_durable(&mut self) -> Option<u64> {
+        let durable = self.storage.journal().durable();
+        let mut position = None;
+        for item in self.held.take_due(durable) {
+            position = position.max(self.release(item));
+        }
+
+        let mut waiting = std::mem::take(&mut self.waiting);
+        for (needs, item) in waiting.drain(..) {
+            if let Some(item) = self.held.pass(needs, item, durable) {
+                position = position.max(self.release(item));
+            }
+        }
+        self.waiting = waiting;
+        position
+    }
+
+    fn release(&mut self, item: Waiting<P::Output>) -> Option<u64> {
+        match item {
+            Waiting::Position(position) => Some(position),
+            Waiting::Output(output) => {
+                self.emit(output);
+                None
+            }
+        }
+    }
+
+    /// Performs a lazy sync and a checkpoint, if they are due.
+    async fn maintain_journal(&mut self) -> io::Result<()> {
+        if self.lazy_sync.take_if(|due| self.time.now >= *due).is_some() {
+            self.request_sync(Durability::Lazy).await?;
+        }
+
+        if P::wants_checkpoint(self.since_checkpoint)
+            && self.storage.journal().is_long()
+            && let Some(checkpoint) = self.protocol.checkpoint()
+        {
+            self.save(checkpoint).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits for a packet, a deadline or the end of a sync.
+    async fn wait(&mut self) -> io::Result<()> {
+        let journal = self.storage.journal();
+        // A checkpoint also syncs.
+        if self.held.has_due(journal.durable()) {
+            return Ok(());
+        }
+
+        let deadline = self.protocol.deadline().min(self.lazy_sync.unwrap_or(Duration::MAX));
+        let limit = deadline.saturating_sub(self.time.now).max(P::MIN_WAIT);
+        let input = self.alarm.wait(self.transport.socket().readable(), limit);
+        if journal.durable() < self.requested {
+            tokio::select! {
+                biased;
+                synced = journal.next_sync() => synced?,
+                () = input => {}
+            }
+        } else {
+            input.await;
+        }
+
+        self.time = time_on(&self.clock);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

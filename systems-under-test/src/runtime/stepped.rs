@@ -1,0 +1,161 @@
+//! A [`Protocol`] with its disk as one value, for `shakedown explore`. The disk syncs instantly, so all outputs leave in
+//! the step that made them.
+
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use rand::SeedableRng;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use super::context::{Context, Effect, Host};
+use super::protocol::{Boot, Found, Protocol};
+use super::storage::Storage;
+use crate::raft::Time;
+use crate::system::explored::{Begin, Clocks, Input, Messages, Party};
+use crate::system::{Address, SeededRng};
+
+/// The host of all clients. The port of a client is its number.
+const CLIENTS: &str = "clients";
+
+/// What the invariants of a system remember about the outputs of a node. It survives restarts.
+pub(crate) trait Observer<P: Protocol>: Clone + Default {
+    fn observe(&mut self, _output: &P::Output) {}
+}
+
+impl<P: Protocol> Observer<P> for () {}
+
+#[derive(Clone)]
+pub(crate) struct Stepped<P: Protocol, O = ()> {
+    pub protocol: P,
+    pub observed: O,
+    /// The time of the last step.
+    pub time: Time,
+    pub disk: Arc<Found<P>>,
+    host: Arc<Host>,
+}
+
+/// The disk is left out, so that the order of writes does not tell equal states apart. A system whose memory does not
+/// determine what it would recover hashes the disk too.
+impl<P: Protocol + Hash, O: Hash> Hash for Stepped<P, O> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.protocol.hash(hasher);
+        self.observed.hash(hasher);
+    }
+}
+
+impl<P: Protocol<Storage: Storage<Found: Clone>>, O: Observer<P>> Stepped<P, O> {
+    /// Starts a process on the disk of an earlier one, or on an empty disk.
+    pub fn begin(config: P::Config, begin: Begin, earlier: Option<&Self>, sent: &mut Messages<P::Packet>) -> Self {
+        let has_new_disk = earlier.map_or(begin.start > 1, |earlier| earlier.host.has_new_disk);
+        let host = Arc::new(host_of(begin, has_new_disk));
+        let disk = earlier.map(|earlier| Arc::clone(&earlier.disk)).unwrap_or_default();
+        let observed = earlier.map(|earlier| earlier.observed.clone()).unwrap_or_default();
+        let chance = SeededRng::new(Xoshiro256PlusPlus::seed_from_u64(begin.seed));
+        let time = time_of(begin.clocks);
+
+        let send = &mut |to: &_, packet: &P::Packet| sent.push((party_at(&host, to), packet.clone()));
+        let cx = &mut Context { host: &host, time, effects: &mut Vec::new(), send };
+        let protocol = P::recover(Boot { config, found: Found::<P>::clone(&disk), chance }, cx);
+
+        let mut node = Stepped { protocol, observed, time, disk, host: Arc::clone(&host) };
+        node.settle(cx);
+        node
+    }
+
+    pub fn step(&mut self, input: Input<'_, P::Packet>, clocks: Clocks, sent: &mut Messages<P::Packet>) {
+        self.time = time_of(clocks);
+        let host = Arc::clone(&self.host);
+        let send = &mut |to: &_, packet: &P::Packet| sent.push((party_at(&host, to), packet.clone()));
+        let cx = &mut Context { host: &host, time: self.time, effects: &mut Vec::new(), send };
+
+        match input {
+            Input::Message(from, packet) => self.protocol.handle(address_of(&host, from), packet.clone(), cx),
+            Input::Timer => self.protocol.tick(cx),
+        }
+        self.settle(cx);
+    }
+
+    fn settle(&mut self, cx: &mut Context<P>) {
+        self.protocol.settle(cx);
+
+        while !cx.effects.is_empty() {
+            let mut durable = None;
+            for effect in std::mem::take(cx.effects) {
+                match effect {
+                    Effect::Write(record, _) => P::Storage::appended(Arc::make_mut(&mut self.disk), record),
+                    Effect::Save(save) => P::Storage::persisted(Arc::make_mut(&mut self.disk), save),
+                    Effect::Output(_, output) => {
+                        self.observed.observe(&output);
+                        self.protocol.emit(output, cx);
+                    }
+                    Effect::Track(position) => durable = durable.max(Some(position)),
+                    // Nothing is held, and processes exit only in clusters of several versions.
+                    Effect::DropHeld | Effect::Exit(_) => {}
+                }
+            }
+            self.protocol.resume(durable, cx);
+        }
+    }
+}
+
+fn time_of(clocks: Clocks) -> Time {
+    Time { now: clocks.monotonic, wall: clocks.wall }
+}
+
+fn host_of(begin: Begin, has_new_disk: bool) -> Host {
+    let cluster: Arc<[Arc<str>]> = (1..=begin.nodes).map(|number| format!("n{number}").into()).collect();
+    Host {
+        me: begin.node,
+        addresses: cluster.iter().map(|host| Address { host: Arc::clone(host), port: 0 }).collect(),
+        cluster,
+        start: begin.start,
+        version: 1,
+        has_new_disk,
+        is_liar: false,
+        terms: Arc::default(),
+    }
+}
+
+fn address_of(host: &Host, party: Party) -> Address {
+    match party {
+        Party::Node(node) => host.addresses[usize::from(node)].clone(),
+        Party::Client(client) => Address { host: Arc::from(CLIENTS), port: client.into() },
+    }
+}
+
+fn party_at(host: &Host, address: &Address) -> Party {
+    host.node_at(address).map_or(Party::Client(address.port as u8), Party::Node)
+}
+
+/// Implements the methods of `Explored` that concern nodes, for a struct whose only field is `stepped`. The closure
+/// returns the configuration of a process.
+macro_rules! stepped_nodes {
+    ($config:expr) => {
+        fn begin(
+            &self,
+            begin: $crate::system::explored::Begin,
+            earlier: Option<&Self::Node>,
+            sent: &mut Messages<Self::Message>,
+        ) -> Self::Node {
+            let config: fn(&Self, $crate::system::explored::Begin) -> _ = $config;
+            let earlier = earlier.map(|node| &node.stepped);
+            Self::Node { stepped: Stepped::begin(config(self, begin), begin, earlier, sent) }
+        }
+
+        fn step(
+            &self,
+            node: &mut Self::Node,
+            input: Input<'_, Self::Message>,
+            clocks: $crate::system::explored::Clocks,
+            sent: &mut Messages<Self::Message>,
+        ) {
+            node.stepped.step(input, clocks, sent);
+        }
+
+        fn deadline(&self, node: &Self::Node) -> Duration {
+            $crate::runtime::Protocol::deadline(&node.stepped.protocol)
+        }
+    };
+}
+
+pub(crate) use stepped_nodes;

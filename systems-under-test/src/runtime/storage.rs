@@ -1,0 +1,93 @@
+//! The durable state of a node, as the driver sees it. Most systems keep it in a plain [`Journal`].
+
+use std::io;
+
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::runtime::journal::{self, Corruption, Flaw, Journal, Opened};
+use crate::system::Disk;
+
+pub(crate) trait Storage {
+    type Record: Serialize + DeserializeOwned;
+    /// A snapshot or a checkpoint.
+    type Save;
+    /// What a process finds when it starts.
+    type Found: Default;
+
+    fn journal(&mut self) -> &mut Journal<Self::Record>;
+
+    /// Writes records, which the next sync of the journal makes durable.
+    async fn append(&mut self, records: &[Self::Record]) -> io::Result<()>;
+
+    async fn persist(&mut self, save: Self::Save) -> io::Result<()>;
+
+    /// The effect of [`Storage::append`] on what the next process finds, for `shakedown explore`.
+    fn appended(found: &mut Self::Found, record: Self::Record);
+
+    /// The same for [`Storage::persist`].
+    fn persisted(found: &mut Self::Found, save: Self::Save);
+}
+
+pub(crate) struct Recovered<S: Storage> {
+    pub storage: S,
+    pub found: S::Found,
+}
+
+impl<R: Serialize + DeserializeOwned> Storage for Journal<R> {
+    type Record = R;
+    /// Records that replace all earlier ones.
+    type Save = Vec<R>;
+    type Found = Vec<R>;
+
+    fn journal(&mut self) -> &mut Journal<R> {
+        self
+    }
+
+    async fn append(&mut self, records: &[R]) -> io::Result<()> {
+        self.write(records)
+    }
+
+    async fn persist(&mut self, checkpoint: Vec<R>) -> io::Result<()> {
+        let segment = self.roll(&checkpoint).await?;
+        self.keep_from(segment);
+        Ok(())
+    }
+
+    fn appended(found: &mut Vec<R>, record: R) {
+        found.push(record);
+    }
+
+    fn persisted(found: &mut Vec<R>, checkpoint: Vec<R>) {
+        *found = checkpoint;
+    }
+}
+
+impl<R: Serialize + DeserializeOwned> From<Opened<R>> for Recovered<Journal<R>> {
+    fn from(Opened { journal, segments, .. }: Opened<R>) -> Self {
+        Recovered { storage: journal, found: segments.into_iter().flat_map(|(_, records)| records).collect() }
+    }
+}
+
+/// Opens a journal, and begins the first segment of a new one.
+pub async fn open<R: Serialize + DeserializeOwned>(disk: &Disk, flaw: Option<Flaw>) -> Result<Opened<R>, Corruption> {
+    let mut opened = Journal::open(disk.clone(), flaw).await?;
+    if opened.segments.is_empty() {
+        opened.journal.roll(&[]).await?;
+    }
+    Ok(opened)
+}
+
+/// Opens a storage. If synced data is damaged, it discards the whole disk and opens the empty one.
+pub async fn open_or_discard<T, F>(disk: &Disk, open: impl Fn() -> F) -> Result<T, Corruption>
+where
+    F: Future<Output = Result<T, Corruption>>,
+{
+    match open().await {
+        Err(corruption @ Corruption::Hole { .. }) => {
+            tracing::warn!(event = "corruption-found", why = %corruption);
+            journal::give_up(disk).await?;
+            open().await
+        }
+        opened => opened,
+    }
+}
