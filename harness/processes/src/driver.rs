@@ -54,6 +54,11 @@ pub trait Nodes {
         false
     }
 
+    /// True if the final reads should be repeated for a node that may catch up.
+    fn has_lagging_node(&self) -> bool {
+        false
+    }
+
     /// The reason why the system need not recover.
     fn excuse_for_outage(&self) -> Option<String> {
         None

@@ -2,32 +2,29 @@
 
 pub mod checks;
 mod commits;
+mod final_reads;
 pub mod further_load;
 mod generator;
 mod ledger;
 mod logs;
 mod operations;
 pub mod served;
-mod sweep;
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use clap::ValueEnum;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::{Claim, Level, Value};
-use shakedown_engine::run::clients::ClientRun;
+use shakedown_engine::run::clients::{Attempt, ClientRun};
+use shakedown_engine::run::untyped::Planned;
 use shakedown_engine::simulation::host::host_context::current_operation;
 use shakedown_workloads::kv::KvOperation;
 use shakedown_workloads::txn::Step;
-use shakedown_workloads::{
-    Check, FinalRead, Invocation, Outcome, Workload, final_reads_at_each, nodes_read_last, unique_for_probe,
-};
+use shakedown_workloads::{Check, FinalRead, Invocation, Outcome, Workload, nodes_read_last, unique_for_probe};
 use strum::IntoStaticStr;
-use tokio::time::Instant;
 
 use crate::protocol::bodies::UNAVAILABLE;
 use crate::protocol::session::{Served, Session};
@@ -35,7 +32,6 @@ pub use generator::{Generator, Shape};
 pub use ledger::Ledger;
 use logs::Offsets;
 pub use operations::{Answer, Operation, Request, items, number};
-use sweep::Sweep;
 
 /// Probes write an old key, because a store may accept only new ones. It has been read by then.
 const PROBED_KEY: u32 = 0;
@@ -92,19 +88,8 @@ impl MaelstromWorkload {
         self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// One client's share of the reads of every written key at every node.
-    fn reads_of_keys(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Operation>> {
-        let keys = self.ledger().keys_where(&|_| true);
-
-        let mut reads = Vec::new();
-        for (node, nth) in final_reads_at_each(client, clients, nodes, keys.len() as u32) {
-            reads.push(FinalRead { operation: self.kind.read_of(keys[nth as usize]), at: Some(node.clone()) });
-        }
-        reads
-    }
-
     /// False if a read that misses an acknowledged write breaks a claim at once.
-    fn allows_lag(&self) -> bool {
+    pub fn allows_lag(&self) -> bool {
         let fresh = [Level::Linearizable, Level::StrongSnapshotIsolation].map(Claim::Level);
         !self.claims().iter().any(|claim| fresh.iter().any(|level| claim.covers(*level)))
     }
@@ -179,10 +164,11 @@ impl WorkloadKind {
         self.converges() || self == Self::Kafka
     }
 
-    /// The read of a register or a list.
+    /// The read of a register, a list or a log.
     fn read_of(self, key: u32) -> Operation {
         match self {
             Self::LinKv => Operation::Register(KvOperation::Read { key }),
+            Self::Kafka => Operation::Seek([(key, 0)].into()),
             _ => Operation::Txn(vec![Step::Read(key)]),
         }
     }
@@ -241,17 +227,12 @@ impl Workload for MaelstromWorkload {
     }
 
     fn last_look(&self, client: u32, clients: u32, nodes: &[String]) -> Vec<FinalRead<Operation>> {
-        let operation = match self.target {
-            _ if self.kind.converges() => Operation::Read,
-            // `read_the_rest` reads the keys, because followers may refuse.
-            Target::MaelstromNodes { .. } => return Vec::new(),
-            // This poll waits until each node serves. `read_the_rest` then reads the logs.
-            Target::Servers if self.kind == WorkloadKind::Kafka => Operation::FinalPoll,
-            Target::Servers => return self.reads_of_keys(client, clients, nodes),
-        };
+        if !self.kind.converges() {
+            return self.reads_of_keys(client, clients, nodes);
+        }
 
         let nodes = nodes_read_last(client, clients, nodes);
-        nodes.map(|node| FinalRead { operation: operation.clone(), at: Some(node.clone()) }).collect()
+        nodes.map(|node| FinalRead { operation: Operation::Read, at: Some(node.clone()) }).collect()
     }
 
     fn resolve(planned: &Operation, offsets: &Offsets) -> Request {
@@ -303,15 +284,21 @@ impl Served for MaelstromWorkload {
         outcome
     }
 
-    async fn read_the_rest(&self, clients: &mut [&mut ClientRun], nodes: &[String], deadline: Instant) {
-        let lag = match self.target {
-            Target::Servers if self.kind != WorkloadKind::Kafka => return,
-            // Maelstrom's final polls also get ten seconds after the recovery.
-            Target::MaelstromNodes { .. } if self.allows_lag() => sweep::PATIENCE,
-            // For servers that lag, the ending repeats the whole round.
-            _ => Duration::ZERO,
+    fn begin_round(&self, nodes: &[String]) {
+        self.ledger().begin_round(nodes);
+    }
+
+    async fn read(&self, client: &mut ClientRun, reads: &[Planned], node: Option<&str>) -> Attempt {
+        let node = node.expect("each final read names its node");
+        let attempt = match self.kind {
+            WorkloadKind::Kafka => self.poll_to_the_end(client, reads, node).await,
+            _ => Attempt::single(client, reads, Some(node)).await,
         };
-        Sweep { workload: self, nodes, catch_up_by: Instant::now() + lag, serve_by: deadline }.run(clients).await;
+
+        if matches!(attempt, Attempt::Failed) && self.may_reorder_reads() {
+            return Attempt::Postponed { is_optional: self.ledger().can_do_without(node) };
+        }
+        attempt
     }
 }
 
@@ -335,6 +322,24 @@ mod tests {
             }
         }
         assert!(sent.len() > 200);
+    }
+
+    #[test]
+    fn any_number_of_clients_reads_each_log_once_at_each_node() {
+        let nodes = ["n1", "n2", "n3"].map(str::to_owned);
+        let workload = MaelstromWorkload::for_servers(WorkloadKind::Kafka);
+        workload.ledger().objects.extend((0..50).map(|key| (key, Default::default())));
+
+        for clients in 1..12 {
+            let mut read = BTreeSet::new();
+            for FinalRead { operation, at } in
+                (0..clients).flat_map(|client| workload.last_look(client, clients, &nodes))
+            {
+                let Operation::Seek(log) = operation else { panic!("no read of a log") };
+                assert!(read.insert((log, at)));
+            }
+            assert_eq!(read.len(), 150, "{clients} clients");
+        }
     }
 
     #[test]

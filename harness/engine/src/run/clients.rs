@@ -28,7 +28,7 @@ use schedule::Schedule;
 
 pub(crate) use commands::FaultCommand;
 pub(crate) use holds::{HeldRead, Holds};
-pub use inspector::Inspector;
+pub use inspector::{Attempt, Inspector};
 pub use pace::{InvokedStep, Pace};
 pub use rounds::Unread;
 pub use run::ClientRun;

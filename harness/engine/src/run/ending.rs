@@ -41,6 +41,11 @@ pub trait Steps {
     /// Lets all clients perform one round.
     async fn read_round(&mut self);
 
+    /// True if another round may show writes that a node still lacks, although no check waits for them.
+    fn has_lagging_node(&self) -> bool {
+        false
+    }
+
     /// Lets each client retry its probe. Returns true if a second round is to follow.
     async fn probe(&mut self) -> bool;
 }
@@ -89,7 +94,8 @@ impl Ending {
         loop {
             let assessment = self.state.assess(steps.shared().history.borrow_mut().for_checking());
             let left_ms = deadline_ms.saturating_sub(steps.now_ms());
-            if !assessment.waits || left_ms == 0 {
+            let waits = assessment.waits || steps.has_lagging_node();
+            if !waits || left_ms == 0 {
                 return assessment;
             }
 

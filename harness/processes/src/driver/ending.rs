@@ -9,6 +9,7 @@ use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::clients::{ClientRun, Inspector, Phase, Shared};
 use shakedown_engine::run::ending::{Ending, NO_RECOVERY, Steps};
 use shakedown_engine::run::runner::{Finding, MILLISECOND};
+use shakedown_engine::run::untyped::Planned;
 use shakedown_results::visible;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -51,7 +52,7 @@ impl Driver<'_> {
         let RunSpec { quiet_ms, recovery_ms, .. } = *self.spec;
         let Terms { ref state, convergence_ms, .. } = *self.terms;
         let convergence_ms = convergence_ms.unwrap_or_else(|| CONVERGENCE_MS + self.retransmission_ms());
-        let mut steps = HealedNodes { driver: self, nodes, clients, deadline: Instant::now(), problem: None };
+        let mut steps = HealedNodes { driver: self, nodes, clients, problem: None };
         let mut ended = Ending { state: state.clone(), quiet_ms, convergence_ms }.perform(&mut steps).await;
 
         let unread = ended.unread.take();
@@ -115,8 +116,6 @@ struct HealedNodes<'a> {
     driver: &'a Driver<'a>,
     nodes: Arc<[String]>,
     clients: Vec<Inspector>,
-    /// The end of the time for nodes and workloads that wait for convergence in their own way.
-    deadline: Instant,
     /// Set if the probes did not succeed in time.
     problem: Option<String>,
 }
@@ -131,8 +130,8 @@ impl Steps for HealedNodes<'_> {
     }
 
     async fn settle(&mut self) {
-        self.deadline = Instant::now() + Duration::from_millis(self.driver.spec.recovery_ms);
-        self.driver.nodes.settle(self.deadline).await;
+        let deadline = Instant::now() + Duration::from_millis(self.driver.spec.recovery_ms);
+        self.driver.nodes.settle(deadline).await;
     }
 
     async fn pause(&mut self, milliseconds: u64) -> bool {
@@ -141,11 +140,18 @@ impl Steps for HealedNodes<'_> {
     }
 
     async fn read_round(&mut self) {
+        let workload = self.driver.clients;
+        workload.begin_round(&self.nodes);
         self.shared().begin_round(self.driver.spec.recovery_ms);
-        join_all(self.clients.iter_mut().map(Inspector::read_round)).await;
 
-        let mut clients: Vec<&mut ClientRun> = self.clients.iter_mut().map(|inspector| &mut inspector.client).collect();
-        self.driver.clients.finish_reading(&mut clients, &self.nodes, self.deadline).await;
+        let attempt = async |client: &mut ClientRun, reads: &[Planned], node: Option<&str>| {
+            workload.read(client, reads, node).await
+        };
+        join_all(self.clients.iter_mut().map(|client| client.read_round(&attempt))).await;
+    }
+
+    fn has_lagging_node(&self) -> bool {
+        self.driver.nodes.has_lagging_node()
     }
 
     async fn probe(&mut self) -> bool {

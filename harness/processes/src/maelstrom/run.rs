@@ -56,7 +56,8 @@ pub fn execute(options: &Options, spec: &RunSpec, workload: &MaelstromWorkload) 
         let logs = drive(&network, spec, workload).inspect_err(|error| recorder.abort(error.to_string()));
 
         let mut ran = recorder.finish();
-        if ran.doubt.is_none() {
+        // Unlike the ending, the ledger can name the key of a failed final read.
+        if ran.doubt.is_none() || !ran.facts.is_aborted && workload.ledger().unread().is_some() {
             ran.doubt = doubt(options, workload, &ran.execution);
         }
 
@@ -112,7 +113,8 @@ fn drive(network: &Rc<Network>, spec: &RunSpec, workload: &MaelstromWorkload) ->
     let transport = Rc::new(MessageTransport::new(network, &nodes));
     let cluster = MaelstromNodes { network, spec, workload, nodes: &nodes, transport };
     let clients: Arc<dyn Clients> = Arc::new(workload.clone());
-    let terms = &Terms::default();
+    // Maelstrom's final polls also get ten seconds after the recovery.
+    let terms = &Terms { convergence_ms: Some(super::RECOVERY_MS), ..Terms::default() };
     recorder.block_on(async {
         let ended = Driver { spec, recorder, nodes: &cluster, clients: &clients, terms }.run().await;
         nodes.iter().for_each(|node| node.kill());
@@ -176,6 +178,10 @@ impl Nodes for MaelstromNodes<'_> {
 
     fn deliver(&self) {
         self.network.flush();
+    }
+
+    fn has_lagging_node(&self) -> bool {
+        self.workload.allows_lag() && self.workload.ledger().has_lagging_node()
     }
 
     fn await_ready(&self) -> Local<'_, Result<(), Error>> {

@@ -9,13 +9,12 @@ use serde_json::Value as Json;
 use shakedown_checkers::History;
 use shakedown_engine::plan::PlanError;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::run::clients::{ClientRun, Step, steps_of};
+use shakedown_engine::run::clients::{Attempt, ClientRun, Step, steps_of};
 use shakedown_engine::run::untyped::{AnyClient, Planned, any_client};
 use shakedown_engine::search::operations_stream;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_system::Local;
 use shakedown_workloads::{Invoke, Outcome, Workload};
-use tokio::time::Instant;
 
 use crate::protocol::bodies::{self, Body};
 
@@ -85,9 +84,13 @@ pub trait Served: Workload {
     async fn perform(&self, session: &Session, node: Option<&str>, operation: &Self::Operation)
     -> Outcome<Self::Value>;
 
-    /// Further final reads, which depend on what earlier ones return. Nodes get at least until the deadline to
-    /// serve them. They must end without a timeout, which would cut off slow nodes with many keys.
-    async fn read_the_rest(&self, _clients: &mut [&mut ClientRun], _nodes: &[String], _deadline: Instant) {}
+    /// Called before each round of final reads at these nodes.
+    fn begin_round(&self, _nodes: &[String]) {}
+
+    /// Makes one attempt at the first of the final reads that are left at a node.
+    async fn read(&self, client: &mut ClientRun, reads: &[Planned], node: Option<&str>) -> Attempt {
+        Attempt::single(client, reads, node).await
+    }
 
     /// The workload for one plan or one run of a mode.
     fn in_mode(&self, _mode: &str) -> Self {
@@ -130,13 +133,12 @@ pub trait Clients: Send + Sync {
     /// Fails after a [`Served::mistake`].
     fn check(&self) -> Result<(), String>;
 
-    /// See [`Served::read_the_rest`].
-    fn finish_reading<'a>(
-        &'a self,
-        clients: &'a mut [&mut ClientRun],
-        nodes: &'a [String],
-        deadline: Instant,
-    ) -> Local<'a, ()>;
+    /// See [`Served::begin_round`].
+    fn begin_round(&self, nodes: &[String]);
+
+    /// See [`Served::read`].
+    fn read<'a>(&'a self, client: &'a mut ClientRun, reads: &'a [Planned], node: Option<&'a str>)
+    -> Local<'a, Attempt>;
 }
 
 impl<W: Served> Clients for W {
@@ -166,13 +168,17 @@ impl<W: Served> Clients for W {
         any_client(self.clone(), Box::new(move || caller.clone()))
     }
 
-    fn finish_reading<'a>(
+    fn begin_round(&self, nodes: &[String]) {
+        Served::begin_round(self, nodes);
+    }
+
+    fn read<'a>(
         &'a self,
-        clients: &'a mut [&mut ClientRun],
-        nodes: &'a [String],
-        deadline: Instant,
-    ) -> Local<'a, ()> {
-        Box::pin(self.read_the_rest(clients, nodes, deadline))
+        client: &'a mut ClientRun,
+        reads: &'a [Planned],
+        node: Option<&'a str>,
+    ) -> Local<'a, Attempt> {
+        Box::pin(Served::read(self, client, reads, node))
     }
 }
 

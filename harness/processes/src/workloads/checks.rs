@@ -7,7 +7,7 @@ use shakedown_checkers::invariants::{self, Invariant};
 use shakedown_checkers::transactions::Workload as Transactions;
 use shakedown_checkers::{
     Anomaly, Consistency, History, Level, ModelName, Operation, Outcome, Question, Rule, Subject, Undecided, Value,
-    Verdict,
+    Verdict, read_rounds,
 };
 use shakedown_results::{plural, visible};
 use shakedown_workloads::{Check, LAST_LOOK};
@@ -120,7 +120,7 @@ fn last_round(history: &History) -> EventPosition {
 /// The operations that count in Maelstrom's figures. Of the final reads, it has only one of a set or a counter by each
 /// process. The crash of a client is no request.
 pub fn requests(kind: WorkloadKind, history: &History) -> Vec<Operation<'_>> {
-    let round = last_round(history);
+    let round = read_rounds::all(history).first().map_or(NEVER, |round| round.start);
     let mut readers = BTreeSet::new();
 
     let sent = history.operations().filter(|operation| operation.function() != "crash");

@@ -171,8 +171,15 @@ impl Ledger {
         }
     }
 
-    pub fn keys_where(&self, holds: &dyn Fn(&Object) -> bool) -> Vec<u32> {
-        self.objects.iter().filter(|(_, object)| holds(object)).map(|(key, _)| *key).collect()
+    pub fn has_lagging_node(&self) -> bool {
+        self.objects.values().any(|object| object.readings.keys().any(|node| object.lags_at(node)))
+    }
+
+    /// True if each key with acknowledged writes has an answer from the node or, for a follower, from any node.
+    pub fn can_do_without(&self, node: &str) -> bool {
+        let is_follower = self.followers.contains(node);
+        let mut written = self.objects.values().filter(|object| !object.acknowledged.is_empty());
+        written.all(|object| if is_follower { object.is_answered() } else { object.readings[node].is_answered })
     }
 
     pub fn has_acknowledged_write(&self) -> bool {

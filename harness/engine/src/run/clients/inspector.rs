@@ -15,19 +15,64 @@ use crate::run::untyped::Planned;
 
 /// The pause after failed reads doubles from the first of these times to the second.
 const PAUSE_MS: [u64; 2] = [10, 250];
+/// The time for a node to answer reads that the run can do without.
+const OPTIONAL_PATIENCE_MS: u64 = 2_000;
+
+/// The result of an attempt at the first of the reads that are left at a node.
+pub enum Attempt {
+    /// The node has answered, and this number of reads is complete.
+    Answered(usize),
+    /// The read has failed, and the others wait for it.
+    Failed,
+    /// The read has failed, and the others go first.
+    Postponed {
+        /// True if the run can do without the node's remaining reads.
+        is_optional: bool,
+    },
+}
+
+impl Attempt {
+    /// Performs the first read as one operation.
+    pub async fn single(client: &mut ClientRun, reads: &[Planned], node: Option<&str>) -> Attempt {
+        if client.perform(&reads[0], node).await { Attempt::Answered(1) } else { Attempt::Failed }
+    }
+}
 
 /// The reads that one client has yet to perform at one node.
 struct Queue {
     progress: Progress,
     reads: VecDeque<Planned>,
-    /// The failed attempts at the first read.
+    /// The failed attempts since the last answer.
     failures: usize,
+    /// The time of the last answer, or the start of the round.
+    answered_at_ms: u64,
     has_begun: bool,
+}
+
+impl Queue {
+    /// The reads that one attempt may combine. A failure may be due to their number, so single reads follow it.
+    fn batch(&self) -> &[Planned] {
+        let (reads, _) = self.reads.as_slices();
+        if self.progress.error.is_some() { &reads[..1] } else { reads }
+    }
+
+    fn note_answers(&mut self, count: usize, shared: &Shared) {
+        shared.note_progress();
+        self.reads.drain(..count);
+        self.failures = 0;
+        self.answered_at_ms = pace::now_ms();
+        self.has_begun = true;
+    }
+
+    fn note_failure(&mut self, shared: &Shared) {
+        self.failures += 1;
+        self.progress.error.clone_from(&shared.last_error.borrow());
+    }
 }
 
 /// A client in the ending of a run.
 pub struct Inspector {
-    pub client: ClientRun,
+    client: ClientRun,
     /// The nodes at which it reads and probes.
     pub nodes: Arc<[String]>,
     visits: Vec<String>,
@@ -55,7 +100,7 @@ impl Inspector {
         loop {
             if shared.is_reading() && shared.rounds.count.get() > rounds {
                 rounds = shared.rounds.count.get();
-                self.read_round().await;
+                self.read_round(&Attempt::single).await;
             } else if shared.phase.get() == Phase::Recovery && !has_probed {
                 has_probed = true;
                 self.client.await_recovery().await;
@@ -66,7 +111,7 @@ impl Inspector {
     }
 
     /// Performs this client's reads of the current round. Failed reads are retried while the round lasts.
-    pub async fn read_round(&mut self) {
+    pub async fn read_round(&mut self, attempt: &impl AsyncFn(&mut ClientRun, &[Planned], Option<&str>) -> Attempt) {
         let shared = Rc::clone(&self.client.seat.shared);
         let round = shared.rounds.count.get();
         let mut queues = self.queues(&shared);
@@ -82,7 +127,7 @@ impl Inspector {
                     continue;
                 }
 
-                self.read_until_failure(&mut queues[nth], round).await;
+                self.read_until_failure(&mut queues[nth], round, attempt).await;
                 shared.report(round, self.client.seat.number, queues.iter().map(|queue| &queue.progress));
             }
             if queues.iter().all(|queue| queue.progress.is_done) || !shared.lasts(round) {
@@ -108,6 +153,7 @@ impl Inspector {
                     progress: Progress { node: at, is_done: false, error: None },
                     reads: [operation].into(),
                     failures: 0,
+                    answered_at_ms: pace::now_ms(),
                     has_begun: false,
                 }),
             }
@@ -115,27 +161,39 @@ impl Inspector {
         queues
     }
 
-    async fn read_until_failure(&mut self, queue: &mut Queue, round: u32) {
+    async fn read_until_failure(
+        &mut self,
+        queue: &mut Queue,
+        round: u32,
+        attempt: &impl AsyncFn(&mut ClientRun, &[Planned], Option<&str>) -> Attempt,
+    ) {
         let shared = Rc::clone(&self.client.seat.shared);
-        let node = queue.progress.node.as_deref();
 
-        while let Some(read) = queue.reads.front() {
+        while !queue.reads.is_empty() {
             if !shared.lasts(round) {
                 return;
             }
 
-            if !self.session_at(node).perform(read, node).await {
-                queue.failures += 1;
-                queue.progress.error = shared.last_error.borrow().clone();
-                if queue.failures < FINAL_READ_ATTEMPTS || !self.may_be_missing(read) {
-                    return;
+            let node = queue.progress.node.as_deref();
+            match attempt(self.session_at(node), queue.batch(), node).await {
+                Attempt::Answered(count) => queue.note_answers(count, &shared),
+                Attempt::Failed => {
+                    queue.note_failure(&shared);
+                    if queue.failures < FINAL_READ_ATTEMPTS || !self.may_be_missing(&queue.reads[0]) {
+                        return;
+                    }
+                    queue.note_answers(1, &shared);
+                }
+                Attempt::Postponed { is_optional } => {
+                    queue.note_failure(&shared);
+                    queue.reads.rotate_left(1);
+                    if is_optional && pace::now_ms() > queue.answered_at_ms + OPTIONAL_PATIENCE_MS {
+                        queue.reads.clear();
+                    } else if queue.failures >= FINAL_READ_ATTEMPTS {
+                        return;
+                    }
                 }
             }
-
-            shared.note_progress();
-            queue.reads.pop_front();
-            queue.failures = 0;
-            queue.has_begun = true;
         }
         queue.progress.is_done = true;
     }

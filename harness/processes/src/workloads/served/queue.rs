@@ -1,19 +1,17 @@
 //! Clients enqueue and dequeue numbers. In the end, one of them drains the queue at every node.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use shakedown_checkers::invariants::{Invariant, Options};
 use shakedown_checkers::{self as checkers, History, Rule, Undecided, Value, Verdict, read_rounds};
-use shakedown_engine::run::clients::ClientRun;
+use shakedown_engine::run::clients::{Attempt, ClientRun};
 use shakedown_engine::run::untyped::Planned;
 use shakedown_workloads::set::WRITES_KEPT;
-use shakedown_workloads::{Check, Invocation, Outcome, Workload, unique, unique_for_probe};
-use tokio::time::{Instant, sleep};
+use shakedown_workloads::{Check, FinalRead, Invocation, Outcome, Reader, Workload, unique, unique_for_probe};
 
 use crate::protocol::bodies;
 use crate::protocol::session::{Served, Session};
@@ -21,10 +19,15 @@ use crate::protocol::session::{Served, Session};
 pub const EXACTLY_ONCE: Rule =
     Rule { name: "exactly-once", summary: "every enqueued element is dequeued exactly once" };
 
+/// A queue that returns each element this often at each node may never become empty.
+const MOST_COPIES: usize = 10;
+
 #[derive(Clone, Default)]
 pub struct Queue {
     /// The answer to the latest dequeue.
     was_empty: Arc<AtomicBool>,
+    /// The number of elements that the current round may still take.
+    allowance: Arc<AtomicUsize>,
 }
 
 /// An operation, in plans and as a request.
@@ -60,6 +63,16 @@ impl Workload for Queue {
 
     fn probe(&self, client: u32, attempt: u32) -> Vec<Operation> {
         vec![Operation::Enqueue { element: unique_for_probe(client, attempt) }]
+    }
+
+    fn reads_of_round(&self, reader: Reader<'_>) -> Vec<FinalRead<Operation>> {
+        if reader.client > 0 {
+            return Vec::new();
+        }
+
+        let enqueues = reader.history.operations().filter(|operation| operation.function() == "enqueue").count();
+        self.allowance.store(1 + MOST_COPIES * enqueues * reader.nodes.len(), Ordering::Relaxed);
+        reader.nodes.iter().map(|node| FinalRead { operation: Operation::Dequeue, at: Some(node.clone()) }).collect()
     }
 
     fn resolve(planned: &Operation, (): &()) -> Operation {
@@ -112,21 +125,18 @@ impl Served for Queue {
         outcome
     }
 
-    async fn read_the_rest(&self, clients: &mut [&mut ClientRun], nodes: &[String], deadline: Instant) {
-        let dequeue: Planned = Box::new(Operation::Dequeue);
-        for node in nodes {
-            loop {
-                let has_answered = clients[0].perform(&dequeue, Some(node)).await;
-                if self.was_empty.load(Ordering::Relaxed) {
-                    break;
-                }
-                if Instant::now() > deadline {
-                    return;
-                }
-                if !has_answered {
-                    sleep(Duration::from_millis(200)).await;
-                }
+    async fn read(&self, client: &mut ClientRun, reads: &[Planned], node: Option<&str>) -> Attempt {
+        // The last dequeue has returned an element, so `drained` leaves the run undecided.
+        if self.allowance.load(Ordering::Relaxed) == 0 {
+            return Attempt::Answered(1);
+        }
+
+        match Attempt::single(client, reads, node).await {
+            Attempt::Answered(_) if !self.was_empty.load(Ordering::Relaxed) => {
+                self.allowance.fetch_sub(1, Ordering::Relaxed);
+                Attempt::Answered(0)
             }
+            attempt => attempt,
         }
     }
 
