@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::definition::terms::Terms;
 use crate::protocol::session::{Clients, Session, Transport};
+use crate::verdict::overload::AssumedLoad;
 pub use recorder::{Recorder, on_own_thread, until};
 
 /// A problem of the nodes or of the machine, in words for the user.
@@ -93,6 +94,7 @@ impl Driver<'_> {
     }
 
     async fn through_all_phases(&self) -> Result<(), Error> {
+        self.recorder.assumed_load.set(AssumedLoad::from_environment()?);
         self.clients.check()?;
         let tasks = self.tasks()?;
         self.nodes.start().await?;

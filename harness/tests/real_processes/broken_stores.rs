@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 
+use crate::project::{WITHDRAWN, on_one_line};
 use crate::store::{FILE, REPLAY, RUN, plan_with_final_kill, store};
 
 const STORES: [&str; 5] = ["correct", "forgets-everything", "forgets-last-write", "drops-old-keys", "never-replicates"];
@@ -28,12 +29,14 @@ const CLAIMS: [(&str, &str); 17] = [
     ("kafka", "log-order"),
 ];
 
-/// On an overloaded machine, a run that has missed a deadline names the claim, but stays undecided.
 pub fn breaks(record: &Value, claim: &str) -> bool {
-    if record["verdict"] == "invalid" {
-        return record["anomalies"].as_array().unwrap().iter().any(|anomaly| anomaly["breaks"] == claim);
-    }
-    record["undecided"].as_str().is_some_and(|reason| reason.contains(&format!("`{claim}` may only have needed")))
+    let anomalies = record["anomalies"].as_array().unwrap();
+    record["verdict"] == "invalid" && anomalies.iter().any(|anomaly| anomaly["breaks"] == claim)
+}
+
+fn withdraws(record: &Value, claim: &str) -> bool {
+    let reason = record["undecided"].as_str().unwrap_or_default();
+    record["verdict"] == "unknown" && reason.contains(&format!("`{claim}` {WITHDRAWN}"))
 }
 
 /// Describes each store that gets the wrong verdict from this workload.
@@ -73,6 +76,33 @@ fn every_workload_tells_the_broken_stores_from_the_correct_one() {
 }
 
 #[test]
+#[ignore = "needs Python"]
+fn an_overload_withdraws_a_loss_unless_it_violates_safety() {
+    let replayed = |workload, claim| {
+        let plan = plan_with_final_kill(workload, claim, 1, &["n1", "n2"]);
+        store(workload, claim, "forgets-everything").with("converge_ms = 0").with_plan(&plan).overloaded().replayed()
+    };
+
+    for (workload, claim) in [("set", "writes-kept"), ("g-set", "delivery"), ("g-counter", "counting")] {
+        let record = replayed(workload, claim);
+        assert!(withdraws(&record, claim), "{record}");
+    }
+
+    let record = replayed("kv", "linearizable");
+    assert!(breaks(&record, "linearizable"), "{record}");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_unknown_assumption_about_the_machine_is_refused() {
+    let project = store("set", "writes-kept", "correct");
+    let output = project.command(RUN).env("SHAKEDOWN_ASSUME_MACHINE", "quiet").output().unwrap();
+
+    assert_eq!(output.status.code(), Some(2));
+    assert!(on_one_line(&output).contains("expected idle or overloaded"), "{output:?}");
+}
+
+#[test]
 fn the_table_has_every_workload() {
     // The error offers the workloads that the file has not named yet. `disks.rs` tests the other three on Redis.
     let names = CLAIMS.map(|(workload, _)| format!("{workload:?}, ")).concat();
@@ -86,8 +116,12 @@ fn a_store_that_never_serves_again_breaks_its_claim_to_recover() {
     let mut plan = plan_with_final_kill("set", "recovers", 1, &["n1", "n2"]);
     plan["recovery_ms"] = 2_000.into();
 
-    let record = store("set", "recovers", "stuck").with_plan(&plan).replayed();
+    let project = store("set", "recovers", "stuck").with_plan(&plan);
+    let record = project.replayed();
     assert!(breaks(&record, "recovers"), "{record}");
+
+    let record = project.overloaded().replayed();
+    assert!(withdraws(&record, "recovers"), "{record}");
 }
 
 #[test]
@@ -107,5 +141,7 @@ fn a_slow_replica_gets_time_to_converge() {
     let project = store("set", "eventual", "slow-replica").with_plan(&plan);
     project.expect(REPLAY, 0, "failed 0 of 1 times");
 
-    assert!(breaks(&project.with("converge_ms = 0").replayed(), "eventual"));
+    let project = project.with("converge_ms = 0");
+    assert!(breaks(&project.replayed(), "eventual"));
+    assert!(withdraws(&project.overloaded().replayed(), "eventual"));
 }

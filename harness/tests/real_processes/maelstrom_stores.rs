@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use crate::maelstrom::nodes;
-use crate::project::{WITHDRAWN, on_one_line, until_failure_is_named, without_overload};
+use crate::project::WITHDRAWN;
 
 /// The workloads whose claims forbid the loss of a write.
 const STORING: [&str; 8] =
@@ -22,14 +22,15 @@ struct Case {
     flags: String,
     status: i32,
     output: &'static str,
+    is_overloaded: bool,
 }
 
 fn fails(workload: &'static str, flags: &str) -> Case {
-    Case { workload, flags: flags.to_owned(), status: 1, output: "Analysis invalid!" }
+    Case { workload, flags: flags.to_owned(), status: 1, output: "Analysis invalid!", is_overloaded: false }
 }
 
 fn passes(workload: &'static str, flags: &str) -> Case {
-    Case { workload, flags: flags.to_owned(), status: 0, output: "Everything looks good!" }
+    Case { workload, flags: flags.to_owned(), status: 0, output: "Everything looks good!", is_overloaded: false }
 }
 
 /// The shim of a version manager starts ten times as slowly, which a busy machine can't afford for so many nodes.
@@ -45,15 +46,8 @@ impl Case {
         let arguments = format!("{usual} {flags} --bin journaled.py {workload} {behaviour}");
 
         let project = nodes().edit("journaled.py", "/usr/bin/env python3", python);
-        let run = if self.status == 1 { until_failure_is_named } else { without_overload };
-        let ended = run(&mut project.command(&arguments));
-        let line = on_one_line(&ended);
-
-        // On an overloaded machine, a loss is found too, but leaves the test undecided.
-        let is_withdrawn = self.status == 1 && line.contains(WITHDRAWN);
-        let is_expected = ended.status.code() == Some(self.status) && line.contains(self.output);
-        assert!(is_expected || is_withdrawn, "{arguments}: {}\n{line}", ended.status);
-        line
+        let project = if self.is_overloaded { project.overloaded() } else { project };
+        project.expect(&arguments, self.status, self.output)
     }
 }
 
@@ -84,6 +78,19 @@ fn a_store_that_forgets_at_a_restart_fails() {
         let killed = STORING.map(|workload| fails(workload, KILLED_AT_THE_END));
         run(behaviour, killed.into_iter().chain([fails("unique-ids", CRASHING)]));
     }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn an_overload_withdraws_a_loss_unless_it_violates_safety() {
+    let overloaded = |workload| Case { is_overloaded: true, ..fails(workload, KILLED_AT_THE_END) };
+    let withdrawn = ["broadcast", "g-counter", "kafka"].map(|workload| Case {
+        status: 2,
+        output: WITHDRAWN,
+        ..overloaded(workload)
+    });
+
+    run("forgets-everything", withdrawn.into_iter().chain(["lin-kv", "txn-list-append"].map(overloaded)));
 }
 
 #[test]

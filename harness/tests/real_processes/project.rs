@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Command, Output};
-use std::sync::RwLock;
+use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -16,20 +16,21 @@ pub const RUN: &str = "run --system store/store.toml --seed 0 --time 2s --client
 /// The words for a failure that an overload may explain.
 pub const WITHDRAWN: &str = "may only have needed more time";
 
-/// Runs share the machine, unless one has found it overloaded.
-static MACHINE: RwLock<()> = RwLock::new(());
-const ATTEMPTS_ALONE: usize = 3;
+/// Runs mostly wait, but too many at once would miss their deadlines.
+const RUNS_PER_CORE: usize = 3;
 
 pub struct Project {
     directory: TempDir,
     pub namespaces: &'static str,
+    /// The assumed load, so that the real one does not excuse a failure.
+    machine: &'static str,
 }
 
 impl Project {
     pub fn empty() -> Project {
         let directory = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o755)).tempdir().unwrap();
         fs::create_dir(directory.path().join("tmp")).unwrap();
-        Project { directory, namespaces: "on" }
+        Project { directory, namespaces: "on", machine: "idle" }
     }
 
     /// A project with the files of `shakedown new`.
@@ -59,6 +60,10 @@ impl Project {
         project
     }
 
+    pub fn overloaded(self) -> Project {
+        Project { machine: "overloaded", ..self }
+    }
+
     pub fn path(&self, file: &str) -> PathBuf {
         self.directory.path().join(file)
     }
@@ -80,23 +85,24 @@ impl Project {
         let mut command = Command::new(program);
         command.args(arguments.split(' ')).current_dir(self.path("")).env("TMPDIR", self.path("tmp"));
         command.env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR")).env("SHAKEDOWN_NAMESPACES", self.namespaces);
+        command.env("SHAKEDOWN_ASSUME_MACHINE", self.machine);
         command
     }
 
     /// Checks the exit status and a part of the output. Returns the output on one line.
     #[track_caller]
     pub fn expect(&self, arguments: &str, status: i32, part: &str) -> String {
-        let output = without_overload(&mut self.command(arguments));
+        let output = run_in_turn(&mut self.command(arguments));
         let line = on_one_line(&output);
         assert!(output.status.code() == Some(status) && line.contains(part), "{arguments}: {}\n{line}", output.status);
         line
     }
 
-    /// Checks that the final reads break a claim. An overloaded machine names the claim, but leaves the run undecided.
+    /// Checks that the final reads break a claim.
     #[track_caller]
     pub fn expect_loss(&self, arguments: &str, claim: &str) {
-        let output = until_failure_is_named(&mut self.command(arguments));
-        assert!(crate::broken_stores::breaks(&self.record(), claim), "{arguments}: {output:?}");
+        let output = self.expect(arguments, 1, "FAILED");
+        assert!(crate::broken_stores::breaks(&self.record(), claim), "{arguments}: {output}");
     }
 
     /// The record of the latest run.
@@ -117,31 +123,18 @@ impl Project {
     }
 }
 
-/// Runs a command. If an overloaded machine leaves it without a verdict, repeats it while the other tests wait.
-pub fn without_overload(command: &mut Command) -> Output {
-    repeated_alone(command, |_| false)
-}
+/// Runs a command once, as soon as few enough others run.
+pub fn run_in_turn(command: &mut Command) -> Output {
+    static RUNNING: Mutex<usize> = Mutex::new(0);
+    static ENDED: Condvar = Condvar::new();
 
-/// Like [`without_overload`], for a run that must fail. It is enough that it names the broken claim.
-pub fn until_failure_is_named(command: &mut Command) -> Output {
-    repeated_alone(command, |output| on_one_line(output).contains(WITHDRAWN))
-}
+    let limit = RUNS_PER_CORE * shakedown::checkers::parallel::cores();
+    *ENDED.wait_while(RUNNING.lock().unwrap(), |running| *running >= limit).unwrap() += 1;
+    let output = command.output();
 
-fn repeated_alone(command: &mut Command, is_enough: fn(&Output) -> bool) -> Output {
-    let shared = MACHINE.read().unwrap();
-    let mut output = command.output().unwrap();
-    drop(shared);
-
-    for _ in 0..ATTEMPTS_ALONE {
-        let has_verdict = matches!(output.status.code(), Some(0 | 1));
-        if has_verdict || is_enough(&output) || !on_one_line(&output).contains("the machine was overloaded") {
-            break;
-        }
-
-        let _alone = MACHINE.write().unwrap();
-        output = command.output().unwrap();
-    }
-    output
+    *RUNNING.lock().unwrap() -= 1;
+    ENDED.notify_one();
+    output.unwrap()
 }
 
 pub fn on_one_line(output: &Output) -> String {

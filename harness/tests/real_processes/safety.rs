@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
-use crate::project::{Project, RUN, without_overload};
+use crate::project::{Project, RUN, run_in_turn};
 
 #[test]
 #[ignore = "needs Python"]
@@ -66,7 +66,7 @@ fn postgres_on_loopback_runs_with_its_client_in_a_private_home() {
     let mut project = Project::empty();
     project.namespaces = "off";
     let mut run = project.command("run postgres/serializable --seed 0 --time 1s --faults none");
-    let output = without_overload(run.env("XDG_CACHE_HOME", cache));
+    let output = run_in_turn(run.env("XDG_CACHE_HOME", cache));
     assert!(output.status.success(), "{output:?}");
 }
 
@@ -76,7 +76,7 @@ fn etcd_on_loopback_ignores_the_settings_of_the_user() {
     let mut project = Project::empty();
     project.namespaces = "off";
     let mut run = project.command("run etcd/linearizable-reads --seed 0 --time 1s --faults none");
-    let output = without_overload(run.env("ETCD_CONFIG_FILE", "/nowhere"));
+    let output = run_in_turn(run.env("ETCD_CONFIG_FILE", "/nowhere"));
 
     assert!(output.status.success(), "{output:?}");
     assert!(project.read(&format!("{}/servers/n1.log", project.run())).to_lowercase().contains("authentication"));
@@ -89,7 +89,7 @@ fn a_server_that_libfaketime_breaks_is_not_blamed() {
     let project = Project::new("python").edit("store/store.toml", "[node]", &format!("[node]\n{breaks}"));
     let project = project.edit("store/store.toml", "fault_ms =", "ready_ms = 8000\nfault_ms =");
 
-    let output = without_overload(&mut project.command(&format!("{RUN} --faults clock-jump")));
+    let output = run_in_turn(&mut project.command(&format!("{RUN} --faults clock-jump")));
     assert!(matches!(output.status.code(), Some(2 | 3)), "{output:?}");
     assert!(project.record()["undecided"].as_str().unwrap().starts_with("libfaketime breaks this server"));
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::project::{Project, without_overload};
+use crate::project::{Project, run_in_turn};
 
 pub const FILE: &str = "store.toml";
 pub const RUN: &str = "run --system store.toml --seed 0 --time 1s";
@@ -65,7 +65,7 @@ impl Project {
 
     /// Runs [`REPLAY`], and returns the record.
     pub fn replayed(&self) -> Value {
-        let output = without_overload(&mut self.command(&format!("{REPLAY} --format json")));
+        let output = run_in_turn(&mut self.command(&format!("{REPLAY} --format json")));
         assert!(!output.stdout.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
         serde_json::from_slice::<Value>(&output.stdout).unwrap()["run"].take()
     }

@@ -25,7 +25,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::monitor::Monitor;
 use crate::verdict::Ran;
-use crate::verdict::overload::Load;
+use crate::verdict::overload::{AssumedLoad, Load};
 
 pub struct Recorder {
     pub nodes: Vec<String>,
@@ -54,6 +54,7 @@ pub struct Recorder {
     pub restarts: Cell<u64>,
     /// The nodes that have refused their damaged files.
     pub refusals: Cell<u64>,
+    pub(super) assumed_load: Cell<Option<AssumedLoad>>,
     client_count: u32,
     launched: Instant,
     monitor: Cell<Option<Monitor>>,
@@ -81,6 +82,7 @@ impl Recorder {
             spoiled: RefCell::default(),
             restarts: Cell::new(0),
             refusals: Cell::new(0),
+            assumed_load: Cell::new(None),
             client_count: spec.clients.len() as u32,
             launched,
             monitor: Cell::new(Some(Monitor::start(launched))),
@@ -192,7 +194,7 @@ impl Recorder {
         Ran {
             facts: RealRun::new(startup_ns, self.error.get().is_some()),
             execution,
-            load: Load { samples, startup_ns },
+            load: Load { samples, startup_ns, assumed: self.assumed_load.get() },
             traffic: Traffic { messages, ..Traffic::default() },
             doubt: self.error.get().cloned().or(self.unfinished.take()),
         }

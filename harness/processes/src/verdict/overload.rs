@@ -12,7 +12,7 @@ use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
 
 use crate::verdict::Ran;
 use load::Overload;
-pub use load::{Demand, Load, Sample, Worker};
+pub use load::{AssumedLoad, Demand, Load, Sample, Worker};
 use shortfall::Throughput;
 
 /// A run that is aborted sooner has met no time limit.
@@ -76,11 +76,11 @@ fn excuse(anomaly: &AnomalyRecord, execution: &Execution, load: &Load) -> Option
     let Phases { healed, ended, .. } = execution.phases;
 
     match Deadline::of(&anomaly.breaks, &anomaly.name)? {
-        Deadline::Ending => load.during(healed..anomaly.at.unwrap_or(ended)),
+        Deadline::Ending => load.before_deadline(healed..anomaly.at.unwrap_or(ended)),
         Deadline::Request => {
             let request = execution.history.operations().find(|one| anomaly.operations.contains(&one.index()))?;
             let open = request.invoked_at()?..request.completed_at().unwrap_or(ended);
-            load.during(open)
+            load.before_deadline(open)
         }
     }
 }

@@ -4,8 +4,8 @@
 //! always has work, and gets its core, is slow by its own fault.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::Range;
+use std::{env, fmt};
 
 /// A shorter time has too few samples.
 const SHORTEST_NS: u64 = 900_000_000;
@@ -22,6 +22,28 @@ pub struct Load {
     pub samples: Vec<Sample>,
     /// The time of the samples at which the clock of the run starts.
     pub startup_ns: u64,
+    pub assumed: Option<AssumedLoad>,
+}
+
+/// Replaces the samples when a deadline was missed. It decides between a failed and an undecided run, and so can't
+/// cause a pass.
+#[derive(Clone, Copy)]
+pub enum AssumedLoad {
+    Idle,
+    Overloaded,
+}
+
+impl AssumedLoad {
+    const VARIABLE: &str = "SHAKEDOWN_ASSUME_MACHINE";
+
+    pub fn from_environment() -> Result<Option<AssumedLoad>, String> {
+        match &*env::var_os(Self::VARIABLE).unwrap_or_default().to_string_lossy() {
+            "" => Ok(None),
+            "idle" => Ok(Some(AssumedLoad::Idle)),
+            "overloaded" => Ok(Some(AssumedLoad::Overloaded)),
+            other => Err(format!("{} is {other:?}; expected idle or overloaded", Self::VARIABLE)),
+        }
+    }
 }
 
 pub struct Sample {
@@ -53,6 +75,7 @@ pub enum Overload {
     Stalled { percent: u64 },
     Starved { percent: u64 },
     DriverBusy { percent: u64 },
+    Assumed,
 }
 
 #[derive(Default)]
@@ -65,6 +88,15 @@ impl Load {
     /// `window` is on the clock of the run.
     pub fn during(&self, window: Range<u64>) -> Option<Overload> {
         self.since_launch(window.start + self.startup_ns..window.end + self.startup_ns)
+    }
+
+    /// The overload that excuses a deadline at the end of `window`.
+    pub fn before_deadline(&self, window: Range<u64>) -> Option<Overload> {
+        match self.assumed {
+            None => self.during(window),
+            Some(AssumedLoad::Idle) => None,
+            Some(AssumedLoad::Overloaded) => Some(Overload::Assumed),
+        }
     }
 
     pub fn since_launch(&self, window: Range<u64>) -> Option<Overload> {
@@ -108,6 +140,9 @@ impl fmt::Display for Overload {
             Overload::Stalled { percent } => ("timers were overdue", percent),
             Overload::Starved { percent } => ("a process waited for a core", percent),
             Overload::DriverBusy { percent } => ("Shakedown itself was computing", percent),
+            Overload::Assumed => {
+                return write!(f, "the machine was overloaded (according to {})", AssumedLoad::VARIABLE);
+            }
         };
         write!(f, "the machine was overloaded ({measured} {percent} % of the time)")
     }

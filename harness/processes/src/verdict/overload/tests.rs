@@ -21,7 +21,7 @@ fn load(seconds: Range<u64>, worker: Worker, busy: u64, running: u64) -> Load {
         late_ns: 0,
         demands: vec![Demand { worker, is_runnable: nth % 10 < busy, ran_ns: running * SECOND / 100 }],
     });
-    Load { samples: samples.collect(), startup_ns: 0 }
+    Load { samples: samples.collect(), startup_ns: 0, assumed: None }
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn a_machine_is_overloaded_only_if_work_waits_for_it() {
 #[test]
 fn a_suspended_machine_is_overloaded_for_that_time() {
     let sample = Sample { period: 10 * SECOND..15 * SECOND, late_ns: 4 * SECOND, demands: Vec::new() };
-    let load = Load { samples: vec![sample], startup_ns: 10 * SECOND };
+    let load = Load { samples: vec![sample], startup_ns: 10 * SECOND, assumed: None };
 
     assert_eq!(load.during(0..5 * SECOND), Some(Overload::Stalled { percent: 80 }));
     assert_eq!(load.during(5 * SECOND..10 * SECOND), None);
@@ -72,6 +72,18 @@ fn an_overload_excuses_only_the_deadlines_that_it_met() {
     assert_eq!(verdicts(&[Level::Eventual], &late), [Unknown; 3]);
     assert_eq!(verdicts(&[Level::Eventual], &early), [Invalid, Unknown, Invalid]);
     assert_eq!(verdicts(&[Level::Eventual, Level::Linearizable], &late), [Invalid, Invalid, Unknown]);
+}
+
+#[test]
+fn an_assumed_load_decides_only_about_missed_deadlines() {
+    use VerdictWord::{Invalid, Unknown};
+    let idle = Load { assumed: Some(AssumedLoad::Idle), ..load(0..10, NODE, 10, 2) };
+    let overloaded = Load { assumed: Some(AssumedLoad::Overloaded), ..Load::default() };
+
+    assert_eq!(verdicts(&[Level::Eventual], &idle)[0], Invalid);
+    assert_eq!(verdicts(&[Level::Eventual], &overloaded)[0], Unknown);
+    assert_eq!(verdicts(&[Level::Linearizable], &overloaded)[0], Invalid);
+    assert!(idle.during(0..5 * SECOND).is_some(), "the doubts about a pass use the samples");
 }
 
 #[test]
