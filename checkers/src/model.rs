@@ -40,7 +40,7 @@ pub use counter::Counter;
 pub use etcd::Etcd;
 pub(crate) use external::Limit;
 #[doc(hidden)]
-pub use external::{External, Oracle, Traits};
+pub use external::{External, ModelError, Oracle, Traits};
 pub use fifo_queue::FifoQueue;
 pub(crate) use fifo_queue::is_empty_answer;
 pub use fit::NoModel;

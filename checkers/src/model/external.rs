@@ -8,27 +8,49 @@ use std::time::{Duration, Instant};
 
 use indexmap::IndexSet;
 use rustc_hash::{FxBuildHasher, FxHashMap};
+use thiserror::Error;
 
 use crate::History;
 use crate::history::{Operation, Value};
 use crate::verdict::Budget;
 
-/// The other program. States and operations are text in its notation, and errors are sentences.
+/// The other program. States and operations are text in its notation.
 pub trait Oracle: Send {
     /// Equal texts stand for equal operations.
     fn encode(&self, operation: Operation<'_>) -> String;
 
     /// The states before the first operation.
-    fn initial(&mut self) -> Result<Vec<String>, String>;
+    fn initial(&mut self) -> Result<Vec<String>, ModelError>;
 
     /// What the program knows about each operation by itself.
-    fn classify(&mut self, operations: &[&str]) -> Result<Vec<Traits>, String>;
+    fn classify(&mut self, operations: &[&str]) -> Result<Vec<Traits>, ModelError>;
 
     /// For each pair of a state and an operation, the states that may follow.
-    fn steps(&mut self, steps: &[(&str, &str)]) -> Result<Vec<Vec<String>>, String>;
+    fn steps(&mut self, steps: &[(&str, &str)]) -> Result<Vec<Vec<String>>, ModelError>;
 
     /// A state in words.
-    fn describe(&mut self, state: &str) -> Result<String, String>;
+    fn describe(&mut self, state: &str) -> Result<String, ModelError>;
+}
+
+/// A mistake of the other program. No verdict counts after one.
+#[derive(Clone, Debug, Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum ModelError {
+    #[error("the model {problem}\n  - the step: {question:.2000}")]
+    NoValidAnswer { problem: String, question: String },
+    #[error("the model has no initial state")]
+    NoInitialState,
+    #[error("the model names a partition for #{with}, but none for #{without}: expected one for all or for none")]
+    MissingPartition { with: u64, without: u64 },
+    #[error(
+        "the model contradicts itself: for {operation:.300} in the state {state:.300} it answered {answer}, but {problem}"
+    )]
+    ContradictoryStep { operation: String, state: String, answer: String, problem: String },
+    #[error(
+        "the model contradicts itself: for {operation:.300} it answered with another partition or `read_only` than before"
+    )]
+    ContradictoryTraits { operation: String },
 }
 
 /// The properties of an operation that do not depend on a state.
@@ -80,15 +102,15 @@ pub(crate) struct Answers {
     pub exhausted: Option<Limit>,
     at_once: usize,
     /// The first error. No step is legal afterwards, which ends a search.
-    error: Option<String>,
+    error: Option<ModelError>,
 }
 
 impl External {
     /// Asks for the initial states.
-    pub fn new(mut oracle: Box<dyn Oracle>) -> Result<External, String> {
+    pub fn new(mut oracle: Box<dyn Oracle>) -> Result<External, ModelError> {
         let initial = oracle.initial()?;
         if initial.is_empty() {
-            return Err("the model has no initial state".to_owned());
+            return Err(ModelError::NoInitialState);
         }
 
         let mut answers = Answers {
@@ -111,7 +133,7 @@ impl External {
     }
 
     /// The same history with its partitions as keys.
-    pub fn partitioned(&self, history: History) -> Result<History, String> {
+    pub fn partitioned(&self, history: History) -> Result<History, ModelError> {
         let mut answers = self.answers();
         let classes = answers.classes(history.operations());
         answers.error.clone().map_or(Ok(()), Err)?;
@@ -119,18 +141,14 @@ impl External {
         let partition = |one: Operation<'_>| answers.traits[classes[one.id().row()] as usize].partition.clone();
         let Some(with) = history.operations().find(|one| partition(*one).is_some()) else { return Ok(history) };
         if let Some(without) = history.operations().find(|one| partition(*one).is_none()) {
-            return Err(format!(
-                "the model names a partition for #{}, but none for #{}: expected one for all or for none",
-                with.index(),
-                without.index()
-            ));
+            return Err(ModelError::MissingPartition { with: with.index(), without: without.index() });
         }
         let keys = history.operations().map(partition).collect();
         Ok(history.with_keys(keys))
     }
 
     /// Fails if the program has failed, or gives another answer to some question. No verdict counts without this.
-    pub fn confirm(&self) -> Result<(), String> {
+    pub fn confirm(&self) -> Result<(), ModelError> {
         let mut answers = self.answers();
         answers.error.clone().map_or(Ok(()), Err)?;
 
@@ -247,7 +265,7 @@ impl Answers {
         texts.join(" or ")
     }
 
-    fn ask(&mut self, steps: &[(Id, Id)]) -> Result<(), String> {
+    fn ask(&mut self, steps: &[(Id, Id)]) -> Result<(), ModelError> {
         let texts = steps
             .iter()
             .map(|(state, operation)| (&*self.states[*state as usize], &*self.operations[*operation as usize]));
@@ -265,18 +283,18 @@ impl Answers {
                 }
                 _ => continue,
             };
-            return Err(format!(
-                "the model contradicts itself: for {:.300} in the state {:.300} it answered {}, but {problem}",
-                self.operations[operation as usize],
-                self.states[state as usize],
-                self.text_of(set)
-            ));
+            return Err(ModelError::ContradictoryStep {
+                operation: self.operations[operation as usize].clone(),
+                state: self.states[state as usize].clone(),
+                answer: self.text_of(set),
+                problem,
+            });
         }
         Ok(())
     }
 
     /// A partition that varies would split the operations of one object.
-    fn confirm_traits(&mut self) -> Result<(), String> {
+    fn confirm_traits(&mut self) -> Result<(), ModelError> {
         const AT_ONCE: usize = 4;
         let sample = Vec::from_iter((0..self.traits.len()).step_by(self.traits.len() / (REPEATED / 4) + 1));
 
@@ -284,10 +302,7 @@ impl Answers {
         for places in sample.chunks(AT_ONCE).take_while(|_| begun.elapsed() < TIME_TO_REPEAT) {
             let again = self.oracle.classify(&Vec::from_iter(places.iter().map(|at| &*self.operations[*at])))?;
             if let Some((at, _)) = places.iter().zip(again).find(|(at, again)| self.traits[**at] != *again) {
-                return Err(format!(
-                    "the model contradicts itself: for {:.300} it answered with another partition or `read_only` than before",
-                    self.operations[*at]
-                ));
+                return Err(ModelError::ContradictoryTraits { operation: self.operations[*at].clone() });
             }
         }
         Ok(())

@@ -8,6 +8,7 @@ use std::fmt;
 use shakedown_engine::faults::{Bridge, FaultKind, Kill, Partition, Pause, SlowNode, THERE, largest_minority};
 use shakedown_engine::plan::{Deployment, Moment, Region, Regions, offered};
 use shakedown_system::{ComparedUnder, ModeInfo};
+use thiserror::Error;
 
 use super::setting::Setting;
 
@@ -58,13 +59,29 @@ impl fmt::Display for Failure {
     }
 }
 
+/// The reason why an entry of `--lose` names no failure.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum InvalidFailure {
+    #[error("there is no such failure; {offer}")]
+    UnknownKind { offer: String },
+    #[error("use region:{0} or partition:{0}")]
+    BareRegion(String),
+    #[error("it needs several regions, such as --regions eu=2,us=1 --rtt eu-us=80ms")]
+    NeedsRegions,
+    #[error("there is no region {name:?}; {offer}")]
+    UnknownRegion { name: String, offer: String },
+    #[error("{0} has no nodes; partition:{0} cuts off its clients")]
+    EmptyRegion(String),
+}
+
 impl Failure {
     /// Parses a name such as `region:eu`. `region` and `partition` alone stand for one failure in each region. The
     /// caller checks the names of nodes, which depend on the system.
     ///
     /// # Errors
     /// If the failure is unknown or does not fit the regions.
-    pub fn parse(text: &str, setting: &Setting) -> Result<Vec<Failure>, String> {
+    pub fn parse(text: &str, setting: &Setting) -> Result<Vec<Failure>, InvalidFailure> {
         let (kind, target) = text.split_once(':').map_or((text, None), |(kind, target)| (kind, Some(target)));
         Ok(vec![match (kind, target) {
             ("none", None) => Failure::None,
@@ -76,19 +93,19 @@ impl Failure {
             ("bridge", None) => Failure::Bridge,
             ("pause", None) => Failure::Pause,
             _ if setting.region_names().contains(&text) => {
-                return Err(format!("use region:{text} or partition:{text}"));
+                return Err(InvalidFailure::BareRegion(text.to_owned()));
             }
             _ => {
                 let known = ["node", "leader", "region", "partition", "slow-node", "bridge", "pause", "none"];
-                return Err(format!("there is no such failure; {}", offered(kind, &known)));
+                return Err(InvalidFailure::UnknownKind { offer: offered(kind, &known) });
             }
         }])
     }
 
     /// The loss of one region or of each, or their isolation.
-    pub fn of_regions(cuts_off: bool, target: Option<&str>, setting: &Setting) -> Result<Vec<Failure>, String> {
+    pub fn of_regions(cuts_off: bool, target: Option<&str>, setting: &Setting) -> Result<Vec<Failure>, InvalidFailure> {
         let Some(sizes) = setting.regions.as_ref().map(Regions::sizes).filter(|sizes| sizes.len() > 1) else {
-            return Err("it needs several regions, such as --regions eu=2,us=1 --rtt eu-us=80ms".to_owned());
+            return Err(InvalidFailure::NeedsRegions);
         };
         let failure = |name: &str| match cuts_off {
             true => Failure::Partition(Some(name.to_owned())),
@@ -103,8 +120,11 @@ impl Failure {
             return Ok(hit.map(|(name, _)| failure(name)).collect());
         };
         match sizes.iter().find(|(name, _)| name == target) {
-            None => Err(format!("there is no region {target:?}; {}", offered(target, &setting.region_names()))),
-            Some((_, 0)) if !cuts_off => Err(format!("{target} has no nodes; partition:{target} cuts off its clients")),
+            None => Err(InvalidFailure::UnknownRegion {
+                name: target.to_owned(),
+                offer: offered(target, &setting.region_names()),
+            }),
+            Some((_, 0)) if !cuts_off => Err(InvalidFailure::EmptyRegion(target.to_owned())),
             Some(_) => Ok(vec![failure(target)]),
         }
     }

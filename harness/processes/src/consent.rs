@@ -4,13 +4,14 @@
 //! that, because whoever sends the plan can send those files too.
 
 use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::{env, fs, io};
 
 use clap::Args;
-use shakedown_engine::plan::Plan;
 use shakedown_engine::plan::spec::{Origin, RunSpec};
+use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::Pairing;
 use shakedown_history::internal::quoted;
+use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::definition::Definition;
@@ -31,40 +32,65 @@ pub struct Programs {
     arguments: Vec<String>,
 }
 
+/// The reason why the programs of a plan or of a system file are not started.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum ProgramError {
+    #[error("the plan would run a program that you have not named. If you trust it, add: {options}")]
+    UnnamedProgram { options: String },
+    #[error(
+        "the plan would run the commands of a file that you have not named{example}. Read it, and then add: {option}"
+    )]
+    UnnamedFile { example: String, option: String },
+    #[error("its system file {0} is not here; name it with --system FILE")]
+    MissingFile(String),
+    #[error("--bin is for a plan of Maelstrom's nodes")]
+    NeedlessBin,
+    #[error("--system is for a plan of real processes")]
+    NeedlessSystem,
+    /// A mistake in a system file or in Maelstrom's options. Their released functions return text.
+    #[error("{0}")]
+    Invalid(String),
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+    #[error(transparent)]
+    Path(#[from] io::Error),
+}
+
 impl Programs {
     /// The pairings for the plan in `file`; none for a simulated plan.
     ///
     /// # Errors
     /// If the user has not named its programs, or their description is invalid.
-    pub fn pairings(&self, plan: &Plan, file: &Path) -> Result<Vec<Box<dyn Pairing>>, String> {
+    pub fn pairings(&self, plan: &Plan, file: &Path) -> Result<Vec<Box<dyn Pairing>>, ProgramError> {
         #[cfg(unix)]
         if let Some(test) = crate::maelstrom::Maelstrom::of(plan) {
-            return Ok(vec![Box::new(self.of_maelstrom(test?)?)]);
+            return Ok(vec![Box::new(self.of_maelstrom(test.map_err(ProgramError::Invalid)?)?)]);
         }
         if self.bin.is_some() {
-            return Err("--bin is for a plan of Maelstrom's nodes".to_owned());
+            return Err(ProgramError::NeedlessBin);
         }
 
-        match (RunSpec::decode(plan).map_err(|error| error.to_string())?.origin, &self.system) {
-            (None, None) => Ok(Vec::new()),
-            (None, Some(_)) => Err("--system is for a plan of real processes".to_owned()),
-            (Some(origin), Some(system)) => Definition::named(Origin { system: system.clone(), ..origin })?.pairings(),
+        let definition = match (RunSpec::decode(plan)?.origin, &self.system) {
+            (None, None) => return Ok(Vec::new()),
+            (None, Some(_)) => return Err(ProgramError::NeedlessSystem),
+            (Some(origin), Some(system)) => Definition::named(Origin { system: system.clone(), ..origin })?,
             (Some(origin), None) => {
-                Definition::load(Origin { system: locate(&origin.system, file)?, ..origin })?.pairings()
+                let system = locate(&origin.system, file)?;
+                Definition::load(Origin { system, ..origin }).map_err(ProgramError::Invalid)?
             }
-        }
+        };
+        definition.pairings().map_err(ProgramError::Invalid)
     }
 
     #[cfg(unix)]
-    fn of_maelstrom(&self, mut test: crate::maelstrom::Maelstrom) -> Result<crate::maelstrom::Maelstrom, String> {
+    fn of_maelstrom(&self, mut test: crate::maelstrom::Maelstrom) -> Result<crate::maelstrom::Maelstrom, ProgramError> {
         if let Some(bin) = &self.bin {
-            test.set_program(std::path::absolute(bin).map_err(|error| error.to_string())?, self.arguments.clone());
+            test.set_program(std::path::absolute(bin)?, self.arguments.clone());
             test.note_consent();
         } else if !is_noted(&test.program_options()) {
-            let options = test.program_options();
-            return Err(format!(
-                "the plan would run a program that you have not named. If you trust it, add: {options}"
-            ));
+            return Err(ProgramError::UnnamedProgram { options: test.program_options() });
         }
         Ok(test)
     }
@@ -73,8 +99,8 @@ impl Programs {
 impl Definition {
     /// Like [`Definition::load`], for a system that the user has named. Its plans may start it from now on.
     #[doc(hidden)]
-    pub fn named(origin: Origin) -> Result<Definition, String> {
-        let definition = Definition::load(origin)?;
+    pub fn named(origin: Origin) -> Result<Definition, ProgramError> {
+        let definition = Definition::load(origin).map_err(ProgramError::Invalid)?;
         if let Some(file) = identity(Path::new(&definition.origin.system))
             && !is_included(&definition.origin.system)
         {
@@ -107,7 +133,7 @@ fn is_included(system: &str) -> bool {
 }
 
 /// Looks in the current directory, and then from the plan upwards. There, only a file counts that the user has named.
-fn locate(system: &str, plan: &Path) -> Result<String, String> {
+fn locate(system: &str, plan: &Path) -> Result<String, ProgramError> {
     if is_included(system) || is_own_below_here(Path::new(system), plan) {
         return Ok(system.to_owned());
     }
@@ -120,18 +146,16 @@ fn locate(system: &str, plan: &Path) -> Result<String, String> {
     match (found.iter().find(is_named), found.first()) {
         (Some(named), _) => Ok(named.display().to_string()),
         (None, Some(other)) => Err(refusal(other.display().to_string())),
-        (None, None) => Err(format!("its system file {system} is not here; name it with --system FILE")),
+        (None, None) => Err(ProgramError::MissingFile(system.to_owned())),
     }
 }
 
-fn refusal(system: String) -> String {
+fn refusal(system: String) -> ProgramError {
     let option = format!("--system {}", quoted(&system));
     let definition = Definition::load(Origin { system, claims: Vec::new() });
     let start = definition.ok().and_then(|definition| definition.roles[0].keys(0).start);
     let example = start.map(|words| format!(", such as `{}`", words.join(" "))).unwrap_or_default();
-    format!(
-        "the plan would run the commands of a file that you have not named{example}. Read it, and then add: {option}"
-    )
+    ProgramError::UnnamedFile { example, option }
 }
 
 /// A file in the directory of a stored run has arrived with that run, even if the user has unpacked it.

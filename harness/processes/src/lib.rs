@@ -45,7 +45,7 @@ mod workloads;
 
 pub use cluster::{missing_namespaces, serve_if_keeper};
 #[doc(hidden)]
-pub use consent::{Programs, is_real};
+pub use consent::{ProgramError, Programs, is_real};
 pub use definition::included::INCLUDED;
 pub use definition::starter::{LANGUAGES, starter_files, starter_model, starter_service};
 pub use definition::{Definition, Origin};

@@ -310,7 +310,7 @@ impl CheckRequest {
         let trouble = |CliError(error)| CliError(format!("{name}: {error}"));
         let (external, (history, subject)) = match &self.model_command {
             Some(command) => {
-                let (model, history) = own_model::start(command, history).map_err(|error| trouble(CliError(error)))?;
+                let (model, history) = own_model::start(command, history).map_err(trouble)?;
                 (Some(model), (history, self.subject))
             }
             None => (None, self.with_known_names(history)),

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use shakedown_checkers::history::{RAW_CALL, write_value};
-use shakedown_checkers::model::{External, Oracle, Traits};
+use shakedown_checkers::model::{External, ModelError, Oracle, Traits};
 use shakedown_checkers::{History, Operation, Outcome, Value};
 use shakedown_results::visible;
 
@@ -26,7 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const FIRST_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the model behind a program, and the history as the model sees it, with its partitions as keys.
-pub fn own_model(dialogue: Dialogue, history: History) -> Result<(Arc<External>, History), String> {
+pub fn own_model(dialogue: Dialogue, history: History) -> Result<(Arc<External>, History), ModelError> {
     let model = External::new(Box::new(OwnModel { dialogue, patience: FIRST_PATIENCE }))?;
     let history = model.partitioned(as_calls(history))?;
     Ok((Arc::new(model), history))
@@ -84,7 +84,7 @@ impl States {
 }
 
 impl OwnModel {
-    fn ask<A: DeserializeOwned>(&mut self, questions: &[String]) -> Result<Vec<A>, String> {
+    fn ask<A: DeserializeOwned>(&mut self, questions: &[String]) -> Result<Vec<A>, ModelError> {
         let mut answers = Vec::with_capacity(questions.len());
         let asked = self.dialogue.ask(questions, std::mem::replace(&mut self.patience, PATIENCE), &mut |line| {
             let wrong =
@@ -99,7 +99,7 @@ impl OwnModel {
             Ok(()) => Ok(answers),
             Err(problem) => {
                 let question = &questions[answers.len().min(questions.len() - 1)];
-                Err(format!("the model {}\n  - the step: {:.2000}", visible(&problem), visible(question)))
+                Err(ModelError::NoValidAnswer { problem: visible(&problem), question: visible(question) })
             }
         }
     }
@@ -120,11 +120,11 @@ impl Oracle for OwnModel {
         String::from_utf8(text).expect("JSON is text")
     }
 
-    fn initial(&mut self) -> Result<Vec<String>, String> {
+    fn initial(&mut self) -> Result<Vec<String>, ModelError> {
         Ok(self.ask::<States>(&[r#"{"ask":"init"}"#.to_owned()])?.remove(0).texts())
     }
 
-    fn classify(&mut self, operations: &[&str]) -> Result<Vec<Traits>, String> {
+    fn classify(&mut self, operations: &[&str]) -> Result<Vec<Traits>, ModelError> {
         let questions: Vec<String> =
             operations.iter().map(|fields| format!(r#"{{"ask":"operation",{fields}}}"#)).collect();
         let traits = |Properties { partition, read_only }| Traits {
@@ -134,12 +134,12 @@ impl Oracle for OwnModel {
         Ok(self.ask(&questions)?.into_iter().map(traits).collect())
     }
 
-    fn steps(&mut self, steps: &[(&str, &str)]) -> Result<Vec<Vec<String>>, String> {
+    fn steps(&mut self, steps: &[(&str, &str)]) -> Result<Vec<Vec<String>>, ModelError> {
         let questions = steps.iter().map(|(state, fields)| format!(r#"{{"ask":"step","state":{state},{fields}}}"#));
         Ok(self.ask(&questions.collect::<Vec<_>>())?.into_iter().map(States::texts).collect())
     }
 
-    fn describe(&mut self, state: &str) -> Result<String, String> {
+    fn describe(&mut self, state: &str) -> Result<String, ModelError> {
         let Description { text } = self.ask(&[format!(r#"{{"ask":"describe","state":{state}}}"#)])?.remove(0);
         Ok(text.unwrap_or_else(|| state.to_owned()))
     }

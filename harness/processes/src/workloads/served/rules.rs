@@ -92,7 +92,7 @@ pub(super) fn checks(own: &Own) -> Vec<Check> {
         Check::claim(claim, move |history, budget| {
             let verdict = match claim {
                 Claim::Rule(rule) if rule == MODEL => {
-                    by_model(&own, history, budget).map_err(|error| own.program.mistake.set(error)).ok()
+                    by_model(&own, history, budget).map_err(|error| own.program.mistake.set(error.to_string())).ok()
                 }
                 Claim::Rule(rule) if own.rules_of_file().is_final(rule) => finally(&own, rule.name, history),
                 _ => always(&own.program, claim.name(), history),
@@ -167,7 +167,7 @@ fn finally(own: &Own, rule: &str, history: &History) -> Option<Verdict> {
     verdict
 }
 
-fn by_model(own: &Own, history: &History, budget: &Budget) -> Result<Verdict, String> {
+fn by_model(own: &Own, history: &History, budget: &Budget) -> Result<Verdict, Box<dyn std::error::Error>> {
     let words = own.rules_of_file().model.as_deref().unwrap_or_default();
     let (model, history) = own_model(own.program.start(words)?, history.clone())?;
 
