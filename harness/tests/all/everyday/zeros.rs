@@ -95,3 +95,53 @@ fn an_empty_stack_may_answer_with_a_number() {
     let file = nested("pop > result=-1; push value=4 >; pop > result=4");
     assert!(said(&file, &[]).contains("valid if -1 means empty"));
 }
+
+#[test]
+fn a_condition_that_is_0_in_every_put_is_judged() {
+    for counter in ["revision", "version"] {
+        let history = |second_key| {
+            format!(
+                "put key=x value=a if_{counter}=0 > {counter}=5; put key={second_key} value=b if_{counter}=0 > {counter}=6; \
+                 delete key={second_key} if_{counter}=6 > {counter}=7"
+            )
+        };
+
+        for options in [&[][..], &["--strict", "--model", "store"]] {
+            assert_eq!(in_layouts(&history("x"), options), ["invalid"; 4], "{counter} {options:?}");
+            assert_eq!(in_layouts(&history("y"), options), ["valid"; 4], "{counter} {options:?}");
+        }
+    }
+}
+
+#[test]
+fn a_zero_that_may_be_padding_is_a_question_if_it_decides_the_verdict() {
+    for (field, history) in [
+        ("put:existed", "put value=a > existed=false; put value=b > existed=false; get > result=b existed=true"),
+        ("delete:existed", "put value=a > existed=false; get > result=a existed=true; delete > existed=false"),
+        ("put:previous", "put value=a > previous=null; put value=b > previous=null; delete > previous=b"),
+        ("put:applied", "put value=a > applied=false; cas if_value=a value=b > applied=true"),
+        ("put:if_value", "put value=1 if_value=0 >; put value=2 if_value=0 >; cas if_value=2 value=3 >"),
+        (
+            "put:expected_version",
+            "put value=a expected_version=0 > version=1; put value=b expected_version=0 > version=2; \
+             delete expected_version=2 >",
+        ),
+    ] {
+        let history = history.replace('>', "key=x >");
+        assert_eq!(in_layouts(&history, &[]), ["refused", "refused", "refused", "invalid"], "{field}");
+        assert_eq!(in_json(&history, &["--rename", &format!("{field}=ignored")]), ["valid"; 2], "{field}");
+    }
+}
+
+#[test]
+fn strict_refuses_padding_that_could_be_a_condition_or_an_answer() {
+    for history in [
+        "put value=a > found=false; put value=b > found=false; get > result=b found=true",
+        "put value=a > prev=null; put value=b > prev=null; delete > prev=b",
+        "put value=1 expected=0 >; put value=2 expected=0 >; cas expected=2 value=3 >",
+    ] {
+        let file = nested(&history.replace('>', "key=x >"));
+        assert_eq!(verdicts(&[], &[&file]), ["valid"], "{history}");
+        assert_eq!(verdicts(&["--strict"], &[&file]), ["refused"], "{history}");
+    }
+}

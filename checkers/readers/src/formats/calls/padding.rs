@@ -4,6 +4,9 @@
 //!   put    {"Value":"","Found":false}      a put finds nothing: both are padding
 //!   get    {"Value":"","Found":false}      an answer
 //! ```
+//!
+//! A bug that always happens looks like padding too. So a condition or an answer that has the name which the model
+//! gives it, such as `if_revision` or `existed`, is judged in every write.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use shakedown_history::Value;
@@ -13,7 +16,8 @@ use super::record::{Parser, Part, Record};
 use super::role::{Place, Role};
 use crate::formats::column::{Column, has_result};
 use crate::formats::detail::{APPLIED, Detail, EXISTED};
-use crate::words::Answer;
+use crate::question::Stake;
+use crate::words::{Answer, plain};
 
 const VERSION: Role = Role::Detail(Detail::Answer("version"));
 
@@ -32,6 +36,8 @@ pub(super) struct Padding {
     unused: FxHashSet<(u32, usize)>,
     /// Such pairs in which `false` may be padding as well as a failure.
     doubtful: FxHashSet<(u32, usize)>,
+    /// Such pairs that look like padding but are judged, each with the effect of that doubt on a violation.
+    judged: FxHashMap<(u32, usize), Stake>,
     /// The fields that the records of several functions have, and whether any sets them.
     shared: FxHashMap<u32, bool>,
     /// The functions whose value only pads their result.
@@ -62,6 +68,7 @@ impl Padding {
                 uses.values().filter(|one| wanted(one)).map(|one| parser.functions[one.function].of_store).collect()
             };
             let shared = Shared {
+                name: plain(&parser.catalogue.fields[field as usize].name),
                 place: parser.catalogue.fields[field as usize].place,
                 setters: functions(|one| one.is_ever_set),
                 has_conditional: parser.functions.iter().any(|function| is_conditional(function.of_store)),
@@ -87,7 +94,10 @@ impl Padding {
                             && is_left_empty
                             && StoreFunction::named(name) == Some(StoreFunction::Delete) => {}
                     Role::Detail(EXISTED) if !one.is_always_nil && is_left_empty => {}
-                    role if shared.pads(role, name) => _ = padding.unused.insert((field, one.function)),
+                    role if shared.pads(role, name) => match shared.stake_if_judged(role, name) {
+                        Some(stake) => _ = padding.judged.insert((field, one.function), stake),
+                        None => _ = padding.unused.insert((field, one.function)),
+                    },
                     Role::Of(Column::Success) if shared.may_pad_success(name) => {
                         _ = padding.doubtful.insert((field, one.function))
                     }
@@ -107,6 +117,10 @@ impl Padding {
         self.doubtful.contains(&(field, function))
     }
 
+    pub fn stake_if_judged(&self, field: u32, function: usize) -> Option<Stake> {
+        self.judged.get(&(field, function)).copied()
+    }
+
     pub fn has_answers_in_result(&self, function: usize) -> bool {
         self.with_only_results.contains(&function)
     }
@@ -122,6 +136,8 @@ impl Padding {
 
 /// A field that the records of all functions have.
 struct Shared {
+    /// In its [`plain`] spelling.
+    name: String,
     place: Place,
     /// The functions in which it is ever more than zero.
     setters: Vec<Option<StoreFunction>>,
@@ -184,11 +200,33 @@ impl Shared {
         self.place == Place::Reply && !has_result(name) && !is_conditional(StoreFunction::named(name))
     }
 
-    /// True if the field means nothing in a function in which it is always zero.
+    /// True if the field may exist only for the functions that always have a condition.
+    fn is_of_conditions(&self) -> bool {
+        self.has_conditional && self.setters.iter().all(|setter| is_conditional(*setter))
+    }
+
+    /// Returns `None` unless a write has a use for the zero of this field. Counters and etags of 0 were not recorded.
+    fn stake_if_judged(&self, role: Role, name: &str) -> Option<Stake> {
+        let Role::Detail(detail) = role else { return None };
+        let function = StoreFunction::named(name).filter(|function| !function.is_read())?;
+        let has_own_name = self.name == plain(detail.name());
+
+        match detail {
+            Detail::Condition(_) if !self.is_of_conditions() => {
+                // The condition 0 asks for a missing key, which a delete hardly does on purpose.
+                let is_certain = has_own_name && function != StoreFunction::Delete;
+                Some(if is_certain { Stake::Noted } else { Stake::Tried })
+            }
+            Detail::Condition(_) | EXISTED | APPLIED | Detail::Answer("previous") if has_own_name => Some(Stake::Tried),
+            _ => None,
+        }
+    }
+
+    /// True if the field may mean nothing in a function in which it is always zero.
     fn pads(&self, role: Role, name: &str) -> bool {
         use StoreFunction::{Cas, Delete, Exists, Get, Swap};
         let function = StoreFunction::named(name);
-        let is_of_conditions = self.has_conditional && self.setters.iter().all(|setter| is_conditional(*setter));
+        let is_of_conditions = self.is_of_conditions();
 
         match role {
             Role::Of(Column::Success) => self.place == Place::Reply && is_of_conditions && !is_conditional(function),

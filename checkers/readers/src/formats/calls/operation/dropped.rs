@@ -6,7 +6,7 @@ use shakedown_history::internal::{StoreFunction, is_zero};
 use super::Reading;
 use crate::formats::calls::role::{Place, Role};
 use crate::formats::column::{Column, has_result};
-use crate::formats::detail::{Detail, EXISTED, RESULT};
+use crate::formats::detail::{APPLIED, Detail, EXISTED, RESULT};
 use crate::question::{IGNORED, NO_END, OpenQuestion, Stake};
 use crate::renaming::Target;
 
@@ -26,13 +26,28 @@ impl Reading<'_> {
         }
     }
 
-    /// A `false` or a 0 that could be an answer is listed.
+    /// A `false` or a 0 that could be a condition or an answer is listed.
     pub(super) fn drop_padding(&mut self) {
         self.parts.retain(|part| {
             let is_padding = self.padding.is_unused(part.field, self.record.function);
             let field = &self.fields[part.field as usize];
             let subject = || format!("{}:{}", self.function.name, field.path);
             let line = self.record.line as usize;
+
+            if let Role::Detail(detail) = part.role
+                && let Some(for_invalid) = self.padding.stake_if_judged(part.field, self.record.function)
+            {
+                if is_unset(detail, &part.value) {
+                    return false;
+                }
+
+                // Taking a write as refused could hide its loss.
+                let for_valid = if detail == APPLIED { Stake::Tried } else { Stake::None };
+                let finding = format!("`{}` was judged, but it is always {} and may be padding", subject(), part.value);
+                let question = OpenQuestion::new(finding, &subject(), detail.name(), &[IGNORED]);
+                self.survey.ask(line, question.at_stake(for_valid, for_invalid));
+                return true;
+            }
 
             match (part.role, &part.value, is_padding) {
                 (Role::Detail(EXISTED), _, false)
@@ -86,9 +101,19 @@ impl Reading<'_> {
                 (_, Value::Bool(false), _) | (Role::Detail(Detail::Answer(_)), Value::Int(0), _) => {
                     self.survey.dismiss(&subject(), line)
                 }
+                (Role::Detail(detail), zero, _) if !is_unset(detail, zero) => self.survey.dismiss(&subject(), line),
                 _ => {}
             }
             !is_padding
         });
+    }
+}
+
+/// True if this zero states no condition and no answer.
+fn is_unset(detail: Detail, zero: &Value) -> bool {
+    match detail {
+        Detail::Answer("previous") => false,
+        Detail::Condition("if_absent" | "if_present") | Detail::Range(_) => true,
+        _ => !matches!(zero, Value::Int(_) | Value::Bool(_)),
     }
 }
