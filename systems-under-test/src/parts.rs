@@ -1,6 +1,7 @@
 //! Building blocks shared by several systems.
 
 pub mod asker;
+pub(crate) mod backoff;
 pub(crate) mod by_node;
 pub(crate) mod catch_up;
 pub mod cells;

@@ -46,7 +46,7 @@ use preparation::Preparation;
 use proposals::Proposals;
 
 /// The shortest time without a leader after which a node stands for election. The actual time is random, up to twice as
-/// long.
+/// long, and grows if several ballots fail in a row.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
 /// The interval at which leaders and candidates repeat their messages.
 pub const HEARTBEAT: Duration = Duration::from_millis(30);
@@ -197,6 +197,7 @@ impl<C: Command> Paxos<C> {
                 self.count_promise(from, learned, votes, out);
             }
             Message::Accept { ballot, proposals, learned } => {
+                self.election.ballot_won();
                 self.join(ballot, now, out);
                 self.role = Role::Follower { leader: Some(from) };
                 self.vote(from, ballot, proposals, out);
@@ -233,6 +234,7 @@ impl<C: Command> Paxos<C> {
     fn join(&mut self, ballot: Ballot, now: Duration, out: &mut Vec<Output<C>>) {
         if ballot > self.memory.promised {
             self.write(Record::Promise(ballot), out);
+            self.election.ballot_began();
             self.follow(now, out);
         }
         self.election.hear(now);

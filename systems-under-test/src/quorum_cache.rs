@@ -72,8 +72,8 @@ use crate::parts::summary;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
 use crate::system::{
-    Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Client, Command, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
+    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -205,6 +205,8 @@ pub struct QuorumCache {
     /// nodes.
     copies: Option<usize>,
     bug: Option<Bug>,
+    /// Plants [`defects::ANSWER_OF_OLD_RING`].
+    keeps_old_answers: bool,
 }
 
 impl QuorumCache {
@@ -281,7 +283,15 @@ impl SystemWithModes for QuorumCache {
     const DEFECTS: &'static [Defect<Bug>] = defects::LIST;
 
     fn new(mode: Settings, bug: Option<Bug>) -> QuorumCache {
-        QuorumCache { settings: mode, copies: None, bug }
+        QuorumCache { settings: mode, copies: None, bug, keeps_old_answers: false }
+    }
+
+    fn added_defects() -> Vec<DefectInfo> {
+        vec![defects::ANSWER_OF_OLD_RING]
+    }
+
+    fn with_added_defect(self, name: &str) -> QuorumCache {
+        QuorumCache { keeps_old_answers: name == defects::ANSWER_OF_OLD_RING.name, ..self }
     }
 }
 
@@ -289,7 +299,7 @@ impl System for QuorumCache {
     type Client = CellClient<Packet>;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        boxed(node::serve_copies(node, self.settings, self.copies(), self.bug))
+        boxed(node::serve_system(node, *self))
     }
 
     fn client(&self, client: Client) -> CellClient<Packet> {

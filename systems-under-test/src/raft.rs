@@ -64,7 +64,7 @@ use snapshot::Incoming;
 use transfer::Transfer;
 
 /// The shortest time without a leader after which a follower starts an election. The actual timeout is random, up to
-/// twice as long.
+/// twice as long, and grows if several elections fail in a row.
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
 /// The interval at which a leader sends heartbeats and a candidate repeats its requests.
 pub const HEARTBEAT: Duration = Duration::from_millis(30);

@@ -64,8 +64,8 @@ use crate::raft;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
 use crate::system::{
-    Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes, WholeMessage,
+    Client, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
+    Properties, Recovery, System, SystemWithModes, WholeMessage,
 };
 
 use client::TwoPhaseCommitClient;
@@ -86,6 +86,8 @@ pub fn shard_of(key: u32, nodes: NodeId) -> NodeId {
 pub struct TwoPhaseCommit {
     settings: Settings,
     bug: Option<Bug>,
+    /// Plants [`defects::DUELLING_BALLOTS`].
+    has_fixed_ballot_limit: bool,
 }
 
 impl SystemWithModes for TwoPhaseCommit {
@@ -98,7 +100,15 @@ impl SystemWithModes for TwoPhaseCommit {
     const DEFECTS: &'static [Defect<Bug>] = defects::LIST;
 
     fn new(mode: Settings, bug: Option<Bug>) -> TwoPhaseCommit {
-        TwoPhaseCommit { settings: mode, bug }
+        TwoPhaseCommit { settings: mode, bug, has_fixed_ballot_limit: false }
+    }
+
+    fn added_defects() -> Vec<DefectInfo> {
+        vec![defects::DUELLING_BALLOTS]
+    }
+
+    fn with_added_defect(self, name: &str) -> TwoPhaseCommit {
+        TwoPhaseCommit { has_fixed_ballot_limit: name == defects::DUELLING_BALLOTS.name, ..self }
     }
 }
 
@@ -106,7 +116,7 @@ impl System for TwoPhaseCommit {
     type Client = TwoPhaseCommitClient;
 
     fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
-        boxed(node::serve(node, self.settings, self.bug))
+        boxed(node::serve_system(node, *self))
     }
 
     fn client(&self, client: Client) -> TwoPhaseCommitClient {

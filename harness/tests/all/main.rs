@@ -42,6 +42,7 @@ mod service_tiers;
 mod shared_runtime;
 mod shrink;
 mod simulation;
+mod slow_clusters;
 mod traces;
 mod two_phase_commit;
 mod user_systems;

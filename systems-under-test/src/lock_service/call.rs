@@ -34,6 +34,8 @@ pub struct Caller {
     pub node: NodeId,
     /// The number of the last question.
     question: u64,
+    /// The number of the first question about the current operation.
+    first_question: u64,
     operation: Operation,
     /// The time limit of the operation.
     until: Duration,
@@ -48,6 +50,7 @@ impl Caller {
             nodes,
             node,
             question: 0,
+            first_question: 1,
             operation: Operation::Read,
             until: Duration::ZERO,
             retries: Retries::default(),
@@ -56,6 +59,7 @@ impl Caller {
 
     /// Starts an operation.
     pub fn begin(&mut self, operation: &SetOperation, now: Duration) -> Step {
+        self.first_question = self.question + 1;
         self.operation = match *operation {
             SetOperation::Read => Operation::Read,
             SetOperation::Add { element } => Operation::Add(element),
@@ -74,10 +78,13 @@ impl Caller {
         Step::Done(if self.operation == Operation::Read { Outcome::Fail(why) } else { Outcome::Info(why) })
     }
 
-    /// Handles a packet. Returns `None` unless it answers the last question.
+    /// Handles a packet. Returns `None` unless it completes the operation or answers the last question.
     pub fn reply(&mut self, packet: Packet, now: Duration) -> Option<Step> {
         let Packet::Reply(question, reply) = packet else { return None };
-        (question == self.question).then(|| match reply {
+
+        // A slow holder completes every attempt only after the next one has begun.
+        let oldest = if matches!(reply, Reply::NotHolder(_)) { self.question } else { self.first_question };
+        (oldest..=self.question).contains(&question).then(|| match reply {
             Reply::Content(elements) => Step::Done(Outcome::Ok(elements)),
             Reply::Added => Step::Done(Outcome::Ok(Vec::new())),
             Reply::NotHolder(Some(holder)) if holder != self.node => {

@@ -12,6 +12,7 @@ use std::time::Duration;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
+use crate::parts::backoff;
 use crate::runtime::unhashed::Unhashed;
 use crate::system::SeededRng;
 
@@ -21,13 +22,15 @@ use super::{Bug, Output};
 
 /// The time between two renewals.
 pub(crate) const RENEWAL: Duration = Duration::from_millis(80);
-/// The time limit for the votes on a new claim.
+/// The time limit for the votes on a new claim. It grows if they keep arriving too late.
 pub const PATIENCE: Duration = Duration::from_millis(100);
 /// The minimum pause before another attempt. The maximum is twice as long, so that candidates rarely collide again.
 pub(crate) const PAUSE: Duration = Duration::from_millis(40);
 
 /// The time after which the witness receives the claim too.
 const ALONE: Duration = Duration::from_millis(20);
+/// The resulting time limits exceed a lease, after which a vote is useless.
+const MAX_DOUBLINGS: u64 = 2;
 
 /// The votes for one claim.
 #[derive(Clone, Copy, Debug, Hash)]
@@ -74,6 +77,10 @@ pub struct Candidate {
     /// The holder, as far as known.
     holder: Option<NodeId>,
     rounds: u32,
+    /// True if a vote has missed its round since the last timeout.
+    has_late_vote: bool,
+    /// The rounds that timed out although votes were arriving, since the last quick one.
+    slow_rounds: u64,
     bug: Option<Bug>,
 }
 
@@ -90,6 +97,8 @@ impl Candidate {
             highest: 0,
             holder: None,
             rounds: process.first_number(),
+            has_late_vote: false,
+            slow_rounds: 0,
             bug: None,
         }
     }
@@ -122,10 +131,14 @@ impl Candidate {
     /// The time of the next [`tick`](Candidate::tick).
     pub fn due(&self) -> Duration {
         let round_due = |round: Round, end| if round.is_complete { end } else { round.sent + ALONE };
+        let factor = backoff::factor(self.slow_rounds, MAX_DOUBLINGS);
         match self.state {
             State::Idle { next } => next,
-            State::Asking(round) => round_due(round, round.sent + PATIENCE),
-            State::Holding { until, round, .. } => until.min(round_due(round, round.sent + RENEWAL)),
+            State::Asking(round) => round_due(round, round.sent + PATIENCE * factor),
+            State::Holding { until, round, .. } => {
+                let interval = if self.is_won(round) { RENEWAL } else { RENEWAL * factor };
+                until.min(round_due(round, round.sent + interval))
+            }
         }
     }
 
@@ -150,11 +163,28 @@ impl Candidate {
             | State::Holding { round: Round { is_complete: false, .. }, .. } => {
                 self.ask_spare(out);
             }
-            State::Asking(round) => self.withdraw(round, now, out),
-            State::Holding { claim, until, .. } => {
+            State::Asking(round) => {
+                self.count_timeout();
+                self.withdraw(round, now, out);
+            }
+            State::Holding { claim, until, round } => {
+                if !self.is_won(round) {
+                    self.count_timeout();
+                }
                 self.state = State::Holding { claim, until, round: self.ask(claim, now, out) };
             }
         }
+    }
+
+    /// Silence alone does not count: the voters may be down, and a longer limit would delay the recovery.
+    fn count_timeout(&mut self) {
+        if std::mem::take(&mut self.has_late_vote) {
+            self.slow_rounds += 1;
+        }
+    }
+
+    fn is_won(&self, round: Round) -> bool {
+        round.granted.count_ones() as usize > self.voters.len() / 2
     }
 
     /// Handles a vote.
@@ -164,17 +194,27 @@ impl Candidate {
             self.highest = self.highest.max(highest);
             self.holder = holder.or(self.holder);
         }
-        let (State::Asking(round) | State::Holding { round, .. }) = &mut self.state else { return };
-        if round.number != number {
-            return;
-        }
+
+        let round = match &mut self.state {
+            State::Asking(round) | State::Holding { round, .. } if round.number == number => round,
+            _ => {
+                self.has_late_vote = true;
+                return;
+            }
+        };
         match vote {
             Vote::Granted => round.granted |= bit,
             Vote::Refused(..) => round.refused |= bit,
         }
+
         let (round, all) = (*round, self.voters.len() as u32);
-        let is_won = round.granted.count_ones() > all / 2;
+        let is_won = self.is_won(round);
         let is_over = round.refused.count_ones() >= all - all / 2;
+        if (is_won || is_over) && now < round.sent + RENEWAL {
+            self.has_late_vote = false;
+            self.slow_rounds = 0;
+        }
+
         let mut until = round.sent.saturating_add(self.hold);
         if self.bug == Some(Bug::LockAfterLapse) && is_won && now >= until {
             out.push(Output::DefectBit);

@@ -18,6 +18,7 @@ use litemap::LiteMap;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
+use crate::parts::backoff;
 use crate::runtime::unhashed::Unhashed;
 
 use super::{ELECTION_TIMEOUT, HEARTBEAT, NodeId};
@@ -26,6 +27,8 @@ use super::{ELECTION_TIMEOUT, HEARTBEAT, NodeId};
 pub(crate) const PING: Duration = Duration::from_millis(60);
 /// The time after which a node without answers counts as unreachable.
 pub const CONTACT: Duration = Duration::from_millis(300);
+/// Clients give up on a cluster that is too slow for the resulting timeout.
+const MAX_DOUBLINGS: u64 = 2;
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Election {
@@ -33,6 +36,8 @@ pub(super) struct Election {
     /// The time of the last message from a leader or candidate.
     heard: Option<Duration>,
     deadline: Duration,
+    /// The ballots that this node has promised since it last knew a leader.
+    ballots: u64,
     next_ping: Duration,
     /// The last answer of each node: its time, and whether the node heard a leader.
     answers: LiteMap<NodeId, (Duration, bool)>,
@@ -43,7 +48,8 @@ impl Election {
     pub fn new(needs_connection: bool, seed: u64, now: Duration) -> Election {
         let chance = Unhashed(Xoshiro256PlusPlus::seed_from_u64(seed));
         let (answers, next_ping) = (LiteMap::new(), now);
-        let mut election = Election { needs_connection, heard: None, deadline: now, next_ping, answers, chance };
+        let mut election =
+            Election { needs_connection, heard: None, deadline: now, ballots: 0, next_ping, answers, chance };
         election.reset(now);
         election
     }
@@ -56,7 +62,16 @@ impl Election {
     /// Restarts the timer. Its random length makes it unlikely that two nodes stand at once.
     pub fn reset(&mut self, now: Duration) {
         let timeout = ELECTION_TIMEOUT.as_micros() as u64;
-        self.deadline = now + Duration::from_micros(self.chance.0.random_range(timeout..2 * timeout));
+        let timeout = Duration::from_micros(self.chance.0.random_range(timeout..2 * timeout));
+        self.deadline = now + timeout * backoff::factor(self.ballots.saturating_sub(1), MAX_DOUBLINGS);
+    }
+
+    pub fn ballot_began(&mut self) {
+        self.ballots += 1;
+    }
+
+    pub fn ballot_won(&mut self) {
+        self.ballots = 0;
     }
 
     /// Retries soon, because only a rule about other nodes kept this one from becoming a candidate.

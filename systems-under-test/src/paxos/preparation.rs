@@ -42,6 +42,7 @@ impl<C: Command> Paxos<C> {
         let ballot = known + 1 + (me + nodes - (known + 1) % nodes) % nodes;
         // The candidate must remember the ballot, so that it never uses it again (PMS §2.5).
         self.write(Record::Promise(ballot), out);
+        self.election.ballot_began();
         self.role = Role::Candidate(Preparation { promises: Vec::new(), is_durable: false });
         // Slow disks delay the answers. Without any, another node may have a higher ballot.
         self.election.reset(now + 2 * ELECTION_TIMEOUT);
@@ -100,6 +101,7 @@ impl<C: Command> Paxos<C> {
         let change = found.iter().find(|(_, vote)| matches!(vote.value, Value::Members(_)));
         let end = change.or(found.last_key_value()).map_or(learned, |(slot, _)| *slot);
         self.role = Role::Leader(Proposals::after(end));
+        self.election.ballot_won();
         out.push(Output::Tell(PaxosEvent::Leads(self.memory.promised, end)));
         for slot in learned + 1..=end {
             let value = match found.remove(&slot) {

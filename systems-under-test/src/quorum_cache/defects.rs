@@ -2,6 +2,7 @@
 
 use crate::parts::cells::Flaw;
 use crate::parts::defects::defects;
+use crate::system::DefectInfo;
 
 defects! {
     RepairWithFirstAnswer, "repair-with-first-answer" in "abd", 1:
@@ -41,6 +42,15 @@ defects! {
     OrsetKeepsRemoved, "orset-keeps-removed" in "crdt", 5:
         "an element on both replicas survives a merge although each has seen the other's removed" ("basho/riak_dt#82");
 }
+
+/// Not a [`Bug`], because that released enum gains no variant.
+pub(super) const ANSWER_OF_OLD_RING: DefectInfo = DefectInfo {
+    name: "answer-of-old-ring",
+    wrong: "a replica's answer from before a change of the ring counts towards the new ring's quorum",
+    source: "found in this system",
+    mode: "abd",
+    difficulty: 5,
+};
 
 impl Bug {
     /// The corresponding defect of merging, if it is one.

@@ -27,7 +27,7 @@ pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(
 
 /// Like [`serve`], with this many replicas of each key.
 pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Option<Bug>) -> Result<(), Failure> {
-    serve_system(node, QuorumCache { settings, copies: Some(copies), bug }).await
+    serve_system(node, QuorumCache { settings, copies: Some(copies), bug, keeps_old_answers: false }).await
 }
 
 pub(super) async fn serve_system(mut node: Node, system: QuorumCache) -> Result<(), Failure> {
@@ -65,7 +65,8 @@ impl Protocol for CacheNode {
             bug: system.bug,
         };
         let mut out = Vec::new();
-        let server = Server::numbered(start, host.start, system.copies(), &host.terms, time_of(cx), &mut out);
+        let server = Server::numbered(start, host.start, system.copies(), &host.terms, time_of(cx), &mut out)
+            .with_added_defect(&system);
 
         if records == 0 {
             // The state becomes durable together with the first segment. Otherwise a node that has lost its data could

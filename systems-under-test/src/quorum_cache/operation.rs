@@ -319,6 +319,22 @@ impl CoordinatedOperation {
         self.replicas = replicas;
     }
 
+    /// Discards the responses from an earlier ring; the next retry asks all replicas. A new replica may have responded
+    /// before it was handed the key, and a former one may have deleted what it stored.
+    pub(super) fn discard_responses(&mut self) {
+        match &mut self.phase {
+            Phase::Look(responses) => *responses = Responses::default(),
+            Phase::Store { holders, stand_ins, .. } => {
+                *holders = NodeSet::default();
+                stand_ins.clear();
+            }
+        }
+    }
+
+    pub(super) fn is_answered(&self) -> bool {
+        self.is_answered
+    }
+
     /// The key.
     pub fn key(&self) -> u32 {
         self.key

@@ -123,7 +123,11 @@ impl Operator {
         for node in self.nodes() {
             loop {
                 match self.ask(node, None).await {
-                    Some((_, true)) => break,
+                    Some((known, _)) if known.version > view.version => {
+                        return Err("another change replaced this one".into());
+                    }
+                    // A node in an earlier view has handed over nothing for this one.
+                    Some((known, true)) if known == view || self.can_miss(node, &view) => break,
                     None if self.can_miss(node, &view) => break,
                     _ => self.check_time(Some(node))?,
                 }
@@ -154,8 +158,10 @@ impl Operator {
     /// request a few times.
     async fn ask(&mut self, node: NodeId, view: Option<View>) -> Option<(View, bool)> {
         let to = Address { host: Arc::clone(&self.client.cluster[usize::from(node)]), port: PORT };
+
+        // All attempts have the same number, so that a response counts even if it takes longer than one attempt.
+        self.number += 1;
         for _ in 0..ATTEMPTS {
-            self.number += 1;
             self.link.send(&to, &Packet::Operate(self.number, view.clone()));
             let (link, last) = (&mut self.link, self.number);
             let told = async {

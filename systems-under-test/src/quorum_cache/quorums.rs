@@ -65,7 +65,7 @@ impl Quorums {
 
     /// The store in this mode. It needs at least N nodes.
     pub fn system(self) -> QuorumCache {
-        QuorumCache { settings: self.settings, copies: Some(self.copies), bug: None }
+        QuorumCache { settings: self.settings, copies: Some(self.copies), bug: None, keeps_old_answers: false }
     }
 
     /// The guarantees that follow from the numbers.

@@ -28,7 +28,7 @@ use super::record::{Record, Remembered};
 use super::replica::Replica;
 use super::ring::{NodeId, Ring, VIRTUAL_NODES, View};
 use super::version::{Actor, Stamp};
-use super::{Caching, Hints as Hinting, Holds, Repair, Settings};
+use super::{Caching, Hints as Hinting, Holds, QuorumCache, Repair, Settings};
 
 mod membership;
 mod messages;
@@ -77,6 +77,8 @@ pub struct Server {
     /// The number of replicas of each key (N).
     copies: usize,
     bug: Option<Bug>,
+    /// A planted defect.
+    keeps_old_answers: bool,
     view: View,
     /// The ring of the current view, and that of the next one during a change.
     rings: Vec<Ring>,
@@ -166,6 +168,7 @@ impl Server {
             settings,
             copies,
             bug,
+            keeps_old_answers: false,
             view,
             rings: Vec::new(),
             replica: Replica::new(cells, bug),
@@ -197,6 +200,11 @@ impl Server {
             out.push(Output::Write(server.all()));
         }
         server
+    }
+
+    /// Plants the defect of a system that [`Start::bug`] cannot name.
+    pub(super) fn with_added_defect(self, system: &QuorumCache) -> Server {
+        Server { keeps_old_answers: system.keeps_old_answers, ..self }
     }
 
     /// Discards all data. The node becomes a new replica, to which the others must return the data that belongs to it.

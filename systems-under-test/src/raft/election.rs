@@ -9,6 +9,10 @@ use rand::RngExt;
 use super::{
     Body, Bug, Command, ELECTION_TIMEOUT, HEARTBEAT, Index, NodeId, Output, Payload, Raft, RaftEvent, Reads, Role, Term,
 };
+use crate::parts::backoff;
+
+/// Clients give up on a cluster that is too slow for the resulting timeout.
+const MAX_DOUBLINGS: u64 = 2;
 
 impl<C: Command> Raft<C> {
     /// Returns true if the node may become leader. A removed node may do so until its removal is committed: if it is
@@ -182,8 +186,16 @@ impl<C: Command> Raft<C> {
     /// Draws a new random election timeout.
     pub(super) fn reset_election_timer(&mut self) {
         let spread = ELECTION_TIMEOUT.as_millis() as u64;
-        self.election =
-            self.time.now + ELECTION_TIMEOUT + Duration::from_millis(self.chance.0.timeouts.random_range(0..spread));
+        let timeout = ELECTION_TIMEOUT + Duration::from_millis(self.chance.0.timeouts.random_range(0..spread));
+        self.election = self.time.now + timeout * backoff::factor(self.failed_elections(), MAX_DOUBLINGS);
+    }
+
+    /// The number of terms in a row that ended without an entry. Pre-votes keep a partition from raising it.
+    fn failed_elections(&self) -> u64 {
+        if self.leader().is_some() {
+            return 0;
+        }
+        self.state.term.saturating_sub(self.log.last_term() + 1)
     }
 }
 

@@ -23,7 +23,7 @@ const COUNT: Duration = Duration::from_millis(200);
 
 /// Runs a node until its process ends.
 pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
-    serve_system(node, TwoPhaseCommit { settings, bug }).await
+    serve_system(node, TwoPhaseCommit { settings, bug, has_fixed_ballot_limit: false }).await
 }
 
 pub(super) async fn serve_system(node: Node, system: TwoPhaseCommit) -> Result<(), Failure> {
@@ -63,7 +63,8 @@ impl Protocol for ShardNode {
         boot.found.iter().for_each(|record| found.replay(record, system.settings));
 
         let identity = Identity { me: cx.host.me, nodes: cx.host.nodes(), epoch, seed: boot.chance.next_u64() };
-        let mut server = Server::new(identity, system.settings, system.bug, found, cx.time.now);
+        let mut server =
+            Server::new(identity, system.settings, system.bug, found, cx.time.now).with_added_defect(&system);
         server.tune(cx.host.terms.tuning);
         ShardNode { server, counts: Unhashed(Counts::since(cx.time.now)), out: Vec::new() }
     }

@@ -14,14 +14,19 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 
+use crate::parts::backoff;
+use crate::parts::node_set::NodeSet;
+
 use super::message::{Ballot, Body, Horizon, Horizons, NodeId, Paxos, Timestamp, TransactionId, Vote};
 use super::output::{Accepted, Context, Record, TransactionEvent};
 
 /// The ballot that belongs to the participants.
 pub const FIRST: Ballot = (0, 0);
 /// The time limit of a ballot, before a higher one is started. It grows with the node's number, so that nodes take
-/// turns.
+/// turns, and when ballots keep failing although a majority answers.
 pub(crate) const ROUND: Duration = Duration::from_millis(80);
+/// The resulting time limit exceeds that of a client.
+const MAX_DOUBLINGS: u64 = 4;
 
 /// A node as an acceptor, and as the leader of ballots.
 #[derive(Clone, Debug, Hash)]
@@ -31,6 +36,8 @@ pub struct Acceptor {
     accepted: LiteMap<TransactionId, Accepted>,
     horizons: Horizons,
     rounds: BTreeMap<TransactionId, Round>,
+    /// A planted defect.
+    pub(super) has_fixed_limit: bool,
 }
 
 /// A ballot that this node leads.
@@ -44,6 +51,26 @@ struct Round {
     /// The highest round that an acceptor reported when it refused this ballot.
     refused_for: u32,
     until: Duration,
+    backoff: Backoff,
+}
+
+/// The evidence that the ballots for a transaction are too short. Silence is none: the acceptors may be down, and a
+/// longer limit would delay the recovery.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+struct Backoff {
+    /// The ballots that failed although a majority had answered.
+    failures: u64,
+    /// The acceptors that have answered any ballot since the last such failure.
+    answered: NodeSet,
+}
+
+impl Backoff {
+    fn after_timeout(self, majority: usize) -> Backoff {
+        if self.answered.len() < majority {
+            return self;
+        }
+        Backoff { failures: self.failures + 1, answered: NodeSet::default() }
+    }
 }
 
 impl Acceptor {
@@ -53,7 +80,14 @@ impl Acceptor {
         accepted: BTreeMap<TransactionId, Accepted>,
         horizons: Horizons,
     ) -> Acceptor {
-        Acceptor { me, nodes, accepted: accepted.into_iter().collect(), horizons, rounds: BTreeMap::new() }
+        Acceptor {
+            me,
+            nodes,
+            accepted: accepted.into_iter().collect(),
+            horizons,
+            rounds: BTreeMap::new(),
+            has_fixed_limit: false,
+        }
     }
 
     /// Returns the records for a checkpoint.
@@ -71,7 +105,9 @@ impl Acceptor {
         let seen = self.accepted.get(&id).map_or(0, |accepted| accepted.promised.0);
         let number = last.map_or(0, |round| round.ballot.0.max(round.refused_for)).max(seen) + 1;
         let ballot = (number, self.me);
-        let until = context.now + ROUND * (1 + u32::from(self.me));
+
+        let backoff = last.map_or_else(Backoff::default, |round| round.backoff.after_timeout(self.majority()));
+        let until = context.now + self.time_limit(backoff, context);
         let round = Round {
             ballot,
             participants,
@@ -79,9 +115,19 @@ impl Acceptor {
             accepted_by: BTreeSet::new(),
             refused_for: 0,
             until,
+            backoff,
         };
         self.rounds.insert(id, round);
         (0..self.nodes).for_each(|acceptor| context.send(acceptor, id, Body::Paxos(Paxos::Prepare(ballot))));
+    }
+
+    fn time_limit(&self, backoff: Backoff, context: &mut Context) -> Duration {
+        let mut factor = backoff::factor(backoff.failures, MAX_DOUBLINGS);
+        if self.has_fixed_limit && factor > 1 {
+            context.tell(TransactionEvent::DefectBit);
+            factor = 1;
+        }
+        ROUND * (factor + u32::from(self.me))
     }
 
     /// Starts new ballots for those that timed out, and drops the ones that are no longer wanted.
@@ -110,6 +156,12 @@ impl Acceptor {
         paxos: Paxos,
         context: &mut Context,
     ) -> Option<Option<Timestamp>> {
+        if matches!(paxos, Paxos::Promise(..) | Paxos::Refused(_))
+            && let Some(round) = self.rounds.get_mut(&id)
+        {
+            round.backoff.answered.insert(from);
+        }
+
         match paxos {
             // The transaction has ended everywhere and its votes are forgotten, so there must be no new vote on it.
             Paxos::Prepare(_) | Paxos::Accept { .. } if self.horizons.cover(id) => {}
@@ -295,6 +347,26 @@ mod tests {
         nodes[2].tick(|_| true, &mut context);
         let messages = sent(2, context);
         assert_eq!(run(&mut nodes, &[0, 1, 2], messages), [Some(5)]);
+    }
+
+    #[test]
+    fn the_time_limit_grows_only_if_a_majority_answers() {
+        let tenth_limit = |acceptors: &[NodeId]| {
+            let mut leader = nodes().remove(0);
+            let mut context = Context::default();
+            leader.resolve(ID, [1, 2].into(), &mut context);
+            for number in 1..10 {
+                context.now = leader.deadline();
+                leader.tick(|_| true, &mut context);
+                for acceptor in acceptors {
+                    leader.receive(*acceptor, ID, Paxos::Promise((number, 0), BTreeMap::new()), &mut context);
+                }
+            }
+            leader.deadline() - context.now
+        };
+
+        assert_eq!(tenth_limit(&[0]), ROUND);
+        assert_eq!(tenth_limit(&[0, 1]), ROUND * 16);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use super::output::{Accepted, Context, CoordinatorState, Output, Record, ShardSt
 use super::participant::Participant;
 use super::paxos_commit::{Acceptor, FIRST};
 use super::replicated::Replicated;
-use super::{Protocol, Settings};
+use super::{Protocol, Settings, TwoPhaseCommit};
 
 /// The identity of a node's process.
 #[derive(Clone, Copy, Debug, Hash)]
@@ -105,6 +105,14 @@ impl Server {
 
     pub(super) fn expect_retries(&mut self, retries: Retries) {
         self.context.retries = retries;
+    }
+
+    /// Plants the defect of a system that no [`Bug`] names.
+    pub(super) fn with_added_defect(mut self, system: &TwoPhaseCommit) -> Server {
+        if let Consensus::Votes(acceptor) = &mut self.consensus {
+            acceptor.has_fixed_limit = system.has_fixed_ballot_limit;
+        }
+        self
     }
 
     /// Returns records that replace all earlier ones.

@@ -8,7 +8,8 @@
 //! The operator installs each view on all nodes before the next one. Any two quorums of consecutive views intersect,
 //! either in the old ring or in the new one. (If a new view takes effect at once, its quorums can miss those of the old
 //! one: scylladb#5251.) Nodes respond to each other only if they have the same view, so a removed node that is unaware
-//! of its removal finds no quorum in its old ring.
+//! of its removal finds no quorum in its old ring. For the same reason, a response counts only in the view that it was
+//! given in.
 
 use crate::parts::node_set::NodeSet;
 
@@ -55,11 +56,24 @@ impl Server {
         out.push(Output::Write(Record::Lacking(self.lacking.clone())));
         self.redirect_hints(time, out);
         self.delete_foreign_keys(out);
+        self.move_operations(out);
+    }
+
+    /// Makes the open operations continue in the current view.
+    fn move_operations(&mut self, out: &mut Vec<Output>) {
         let keys: Vec<(u64, u32)> = self.operations.iter().map(|(id, open)| (*id, open.operation.key())).collect();
         for (id, key) in keys {
             let replicas = self.replicas(key);
-            if let Some(open) = self.operations.get_mut(&id) {
-                open.operation.moved(replicas);
+            let Some(open) = self.operations.get_mut(&id) else { continue };
+            open.operation.moved(replicas);
+            if open.operation.is_answered() {
+                continue;
+            }
+
+            if self.keeps_old_answers {
+                out.push(Output::Tell(CacheEvent::DefectBit));
+            } else {
+                open.operation.discard_responses();
             }
         }
     }
