@@ -1,5 +1,6 @@
 //! Helpers for the tests of built-in systems: searches for planted defects, and plans with chosen faults.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
@@ -37,6 +38,36 @@ pub fn run(pairing: &dyn Pairing, scenario: &Scenario, seeds: Range<u64>, until_
         interrupted: &AtomicBool::new(false),
     };
     campaign.run(&jobs, |_, _| {})
+}
+
+/// Runs each mode under all its faults, with one workload after another, until each claim has held in a run in which a
+/// fault took effect. Every run must pass.
+pub fn assert_claims_hold(system: &str, workloads: &[&str], seeds: Range<u64>) {
+    let all: Vec<_> = pairings().into_iter().filter(|pairing| pairing.system().name == system).collect();
+    let modes = all.iter().flat_map(|pairing| &pairing.system().modes);
+    let mut unjudged: BTreeSet<(&str, &str)> =
+        modes.flat_map(|mode| mode.claims.iter().map(|claim| (mode.name.as_str(), claim.name()))).collect();
+
+    for workload in workloads {
+        let pairing = serving(system, workload);
+        for mode in &pairing.system().modes {
+            if unjudged.iter().all(|(name, _)| *name != mode.name) {
+                continue;
+            }
+
+            let scenario = Scenario { stop_ms: 2_500, ..Scenario::new(system, &mode.name) };
+            for record in run(&*pairing, &scenario, seeds.clone(), false) {
+                assert_eq!(record.verdict, VerdictWord::Valid, "{} {:?}", record.run, record.anomalies.first());
+                unjudged.retain(|(name, claim)| *name != mode.name || !held_under_faults(&record, claim));
+            }
+        }
+    }
+    assert!(unjudged.is_empty(), "never judged: {unjudged:?}");
+}
+
+fn held_under_faults(record: &RunRecord, claim: &str) -> bool {
+    record.applied_faults.iter().any(|fault| fault.was_felt())
+        && record.claims.iter().any(|judged| judged.claim == claim && judged.verdict == VerdictWord::Valid)
 }
 
 /// A planted defect with the faults that it needs, the guarantee that it breaks, and the seeds that must find it.
@@ -128,6 +159,17 @@ pub fn documented(name: &str) -> JudgedRun {
     let plan = Plan::read(&plans.join(name).with_extension("json")).expect("the plan can be read");
     assert!(!plan.is_edited(), "{name} has another hash: {}", plan.content_hash());
     serving(&plan.system, &plan.workload).run(plan).expect("the plan is valid")
+}
+
+/// The documented plan of a defect must break this guarantee, and must pass without the defect.
+pub fn find_documented(defect: &str, breaks: &str) {
+    let JudgedRun { plan, record, .. } = documented(defect);
+    let is_found = record.anomalies.iter().any(|anomaly| anomaly.claimed && anomaly.breaks == breaks);
+    assert!(is_found && record.reach["defect-bit"] > 0, "{defect} is not found: {:?}", record.anomalies.first());
+
+    let pairing = serving(&plan.system, &plan.workload);
+    let record = pairing.run(Plan { defect: None, ..plan }).expect("the plan is valid").record;
+    assert_eq!(record.verdict, VerdictWord::Valid, "without {defect}: {:?}", record.anomalies.first());
 }
 
 /// Searches for each defect with its plan. The seed that finds it must pass without the defect.

@@ -14,9 +14,30 @@ use shakedown_results::VerdictWord;
 use shakedown_systems::QuorumCache;
 use shakedown_workloads::{Counter, Registers, Set, Workload};
 
-use crate::defect_search::{Pinned, Planted, at, find_all, find_pinned, names, run, serving};
+use crate::defect_search::{
+    Pinned, Planted, assert_claims_hold, at, find_all, find_documented, find_pinned, names, run, serving,
+};
 
 const NAME: &str = "quorum-cache";
+
+#[test]
+fn the_claims_of_every_mode_hold_in_short_runs() {
+    assert_claims_hold(NAME, &["registers", "set", "cart"], 0..3);
+}
+
+#[test]
+fn a_planted_defect_is_found_and_the_run_without_it_passes() {
+    let planted = Planted {
+        defect: "stamp-from-clock",
+        mode: "abd",
+        workload: "registers",
+        faults: vec!["clock-jump"],
+        nodes: None,
+        breaks: "linearizable",
+        seeds: 0..12,
+    };
+    find_all(NAME, vec![planted]);
+}
 
 #[test]
 #[cfg_attr(not(long_tests), ignore = "long")]
@@ -193,6 +214,12 @@ fn late_messages_are_ignored() {
         assert_eq!(verdict(Some(defect.to_owned())), VerdictWord::Invalid, "{defect} is not found");
         assert_eq!(verdict(None), VerdictWord::Valid, "without {defect}");
     }
+}
+
+/// A write asks the next replica for its stamp before the handover, and gets too old a stamp if that answer counts later.
+#[test]
+fn an_answer_counts_only_in_its_own_ring() {
+    find_documented("answer-of-old-ring", "linearizable");
 }
 
 /// Two nodes acknowledge writes that the third misses, and then the third is the only one left.

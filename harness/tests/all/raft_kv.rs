@@ -3,13 +3,32 @@
 
 mod pinned;
 
-use crate::defect_search::{ALL, Planted, find_all, run, serving};
+use crate::defect_search::{ALL, Planted, assert_claims_hold, find_all, run, serving};
 use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 const NAME: &str = "raft-kv";
+
+#[test]
+fn the_claims_of_every_mode_hold_in_short_runs() {
+    assert_claims_hold(NAME, &["kv", "append", "set"], 0..3);
+}
+
+#[test]
+fn a_planted_defect_is_found_and_the_run_without_it_passes() {
+    let planted = Planted {
+        defect: "ack-before-sync",
+        mode: "log",
+        workload: "kv",
+        faults: vec!["power-loss"],
+        nodes: None,
+        breaks: "writes-kept",
+        seeds: 0..20,
+    };
+    find_all(NAME, vec![planted]);
+}
 
 #[test]
 #[cfg_attr(not(long_tests), ignore = "long")]

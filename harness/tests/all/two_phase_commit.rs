@@ -9,12 +9,33 @@ use shakedown::plan::{ClientPlan, Fault, Step};
 use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
 
-use crate::defect_search::{Pinned, Planted, at, find_all, find_pinned, names, on, run, serving};
+use crate::defect_search::{
+    Pinned, Planted, assert_claims_hold, at, find_all, find_documented, find_pinned, names, on, run, serving,
+};
 
 const NAME: &str = "two-phase-commit";
 
 fn scenario(mode: &str) -> Scenario {
     Scenario { stop_ms: 2_500, ..Scenario::new(NAME, mode) }
+}
+
+#[test]
+fn the_claims_of_every_mode_hold_in_short_runs() {
+    assert_claims_hold(NAME, &["list-append"], 0..3);
+}
+
+#[test]
+fn a_planted_defect_is_found_and_the_run_without_it_passes() {
+    let planted = Planted {
+        defect: "prepared-not-durable",
+        mode: "presumed-abort",
+        workload: "list-append",
+        faults: vec!["kill", "crash"],
+        nodes: None,
+        breaks: "strict-serializable",
+        seeds: 0..12,
+    };
+    find_all(NAME, vec![planted]);
 }
 
 #[test]
@@ -210,6 +231,12 @@ fn results_from_before_a_restart_are_not_used() {
     };
     assert_eq!(verdict(Some("steps-outlive-restart")), VerdictWord::Invalid, "the defect is not found");
     assert_eq!(verdict(None), VerdictWord::Valid, "without the defect");
+}
+
+/// The coordinator restarts after its vote, and a ballot takes longer than its first time limit.
+#[test]
+fn ballots_end_their_duel() {
+    find_documented("duelling-ballots", "no-recovery");
 }
 
 #[test]
