@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use shakedown_engine::faults::{ClockDrift, ClockJump, EmptyCache, FaultKind};
-use shakedown_engine::plan::{Deployment, Fault, Moment, Plan, PlanError};
-use shakedown_engine::run::catalogue::{Pairing, Replanned};
-use shakedown_engine::search::{Scenario, rollouts};
+use shakedown_engine::plan::spec::{FaultSpec, RunSpec};
+use shakedown_engine::plan::{Moment, PlanError};
+use shakedown_engine::run::catalogue::{Adapter, Pairing};
+use shakedown_engine::search::{Profile, Scenario, rollouts};
 use shakedown_engine::simulation::chance::Seed;
-use shakedown_processes::Origin;
 use shakedown_system::{ComparedUnder, Design, Mechanism, ModeInfo};
 use shakedown_workloads::OpenLoad;
 
@@ -71,14 +71,16 @@ pub fn node_names(design: Design, count: usize) -> Vec<String> {
     (1..=count - named.len()).map(|node| format!("n{node}")).chain(named).collect()
 }
 
-impl Replanned for LoadTest<'_> {
+impl Adapter for LoadTest<'_> {
+    const NEEDS_WHOLE_TRACE: bool = true;
+
     fn base(&self) -> &dyn Pairing {
         self.pairing
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<RunSpec, PlanError> {
         let LoadTest { pairing, mode, design, setting, load, failure } = *self;
-        let usual = pairing.draw(&Scenario { clients: 1, operations: Some(1), ..without_faults(scenario) }, seed)?;
+        let usual = draw_calm(pairing, &Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, seed)?;
         let nodes = node_names(design, setting.nodes);
         let turn = (seed % nodes.len() as u64) as usize;
         let deployment = failure.deployment(setting, &nodes, turn);
@@ -90,12 +92,11 @@ impl Replanned for LoadTest<'_> {
         let timing = Timing { time: self.loaded(), watched_ms, step_ms: setting.step_ms() };
         let (parameters, clients) = writes.as_ref().unwrap_or(load).draw(seed, setting.clients(&load.record), timing);
         let failure = failure.to_string().replace(':', "-");
-        let origin = Origin::of(&usual);
-        let mut plan = Plan {
+
+        let mut plan = RunSpec {
             name: format!("{}-{}-{}-{seed}-lose-{failure}-compared", usual.system, usual.mode, usual.workload),
-            // The new parameters have no settings yet, so the plan must not look like a stored one.
-            hash: String::new(),
-            parameters,
+            workload_parameters: parameters,
+            deployment,
             latency_ms: setting.latency_ms(),
             sync_ms: setting.sync_ms,
             stop_ms: self.loaded().end,
@@ -107,9 +108,8 @@ impl Replanned for LoadTest<'_> {
             clients,
             ..usual
         };
-        origin.inspect(|origin| origin.record_in(&mut plan));
-        setting.terms(design).record_in(&mut plan);
-        plan.with_deployment(&deployment)
+        setting.terms(design).apply_to(&mut plan);
+        Ok(plan)
     }
 }
 
@@ -124,21 +124,22 @@ impl SamePlans<'_> {
     }
 }
 
-impl Replanned for SamePlans<'_> {
+impl Adapter for SamePlans<'_> {
+    const NEEDS_WHOLE_TRACE: bool = true;
+
     fn base(&self) -> &dyn Pairing {
         self.0
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let mut plan = self.0.draw(&without_faults(scenario), seed)?;
+    fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<RunSpec, PlanError> {
+        let mut plan = draw_calm(self.0, scenario, seed)?;
         let (mode, has_open_load, stop_ms) = (self.system().mode(&plan.mode), self.0.has_open_load(), plan.stop_ms);
         match scenario.rollout().zip(mode) {
             Some((rollout, mode)) => {
                 let nodes = &plan.nodes;
                 let setting =
                     rollouts::Setting { nodes, mode, stop_ms, has_open_load, has_damage: false, is_plain: true };
-                let faults = rollouts::faults(rollout, &setting, 0, Seed(seed));
-                plan = plan.with_faults(&faults);
+                plan.faults = rollouts::faults(rollout, &setting, 0, Seed(seed));
             }
             None => plan.faults = numbered(has_open_load.then(|| empty_caches(&plan.nodes, stop_ms)), seed),
         }
@@ -152,14 +153,14 @@ impl Replanned for SamePlans<'_> {
             let interval_ms = stop_ms / client.operations.len().max(1) as u64;
             client.operations.iter_mut().skip(1).for_each(|step| step.after_ms = interval_ms);
         }
-        let mut deployment = Deployment::default();
-        deployment.open_load = true;
-        plan.with_deployment(&deployment)
+        plan.deployment.open_load = true;
+        Ok(plan)
     }
 }
 
-fn without_faults(scenario: &Scenario) -> Scenario {
-    Scenario { faults: Some(Vec::new()), heal_all: true, ..scenario.clone() }
+fn draw_calm(pairing: &dyn Pairing, scenario: &Scenario, seed: u64) -> Result<RunSpec, PlanError> {
+    let calm = Scenario { faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
+    pairing.draw_for(&calm, seed, &Profile::default())
 }
 
 /// The fault of a service under its own load: all nodes but the first and the last, which have special roles, lose their
@@ -170,13 +171,13 @@ fn empty_caches(nodes: &[String], stop_ms: u64) -> Timed {
     (Moment::At { at_ms: begins }, ends - begins, FaultKind::EmptyCache(EmptyCache { nodes: inner.to_vec() }))
 }
 
-fn numbered(faults: impl IntoIterator<Item = Timed>, seed: u64) -> Vec<Fault> {
-    let fault = |((begins, lasts_ms, fault), id): (Timed, u32)| Fault {
+fn numbered(faults: impl IntoIterator<Item = Timed>, seed: u64) -> Vec<FaultSpec> {
+    let fault = |((begins, lasts_ms, fault), id): (Timed, u32)| FaultSpec {
         id,
         seed: Seed(seed).below("compare").0.wrapping_add(id.into()),
         begins,
         lasts_ms,
-        fault,
+        fault: fault.into(),
     };
     faults.into_iter().zip(0..).map(fault).collect()
 }

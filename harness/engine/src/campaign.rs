@@ -131,11 +131,8 @@ impl Campaign<'_> {
 
         // The caller has checked every scenario against its system.
         let plan = job.pairing.draw(job.scenario, job.seed).expect("a plan that is drawn makes sense");
-        let run = |plan: Plan| {
-            let is_whole = job.keep || traces.is_none();
-            let run = if is_whole { job.pairing.run_drawn(plan, traces) } else { job.pairing.run_unkept(plan, traces) };
-            run.expect("a drawn plan is valid")
-        };
+        let is_kept = job.keep || traces.is_none();
+        let run = |plan: Plan| job.pairing.run_drawn(plan, traces, is_kept).expect("a drawn plan is valid");
         let again = self.verify_determinism.then(|| run(plan.clone()));
         let mut judged = run(plan);
 

@@ -30,7 +30,7 @@ use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
 
 use crate::simulation::host::Host;
-use family::{FaultFamily, Refinement, between, probability};
+use family::{FaultFamily, ParameterError, Refinement, between, probability, within};
 use kind::Properties;
 
 pub use clients::{Burst, Churn};
@@ -58,6 +58,7 @@ pub use process::pause::{Pause, SlowNode};
 pub use process::rollout::{Flag, Rollback, Upgrade};
 pub use process::stop::{Crash, CrashLoop, Kill, PowerLoss, RollingRestart, Wipe};
 pub use process::twin::Twin;
+pub(crate) use released::RefinementError;
 
 #[doc(inline)]
 pub use crate::simulation::{
@@ -107,7 +108,7 @@ mod tests {
                 Some(refinement) => AnyFault::refine(&fault.stored(), &refinement),
                 None => Ok(fault.stored().into()),
             };
-            assert_eq!(read, Ok(fault));
+            assert_eq!(read.unwrap(), fault);
             assert_eq!(Kind::named(kind.name()), Some(kind));
         }
     }

@@ -5,16 +5,15 @@
 //! that a plan can be read without knowing its workload.
 
 mod deployment;
-mod ending;
-mod harsh;
+#[doc(hidden)]
+pub mod edits;
 mod regions;
 mod search;
 mod server_build;
-mod settings;
 mod simulation;
 #[doc(hidden)]
 pub mod spec;
-mod stretch;
+mod stored;
 #[doc(hidden)]
 mod terms;
 mod validation;
@@ -37,13 +36,12 @@ pub use crate::faults::suggestions::{FEW_NAMES, nearest_names};
 #[doc(inline)]
 pub use crate::simulation::host::MOST_NODES;
 pub use deployment::{Deployment, Region};
-pub(crate) use harsh::Harsh;
 pub use regions::{Regions, RegionsError};
 pub(crate) use search::{Hold, SearchSetting, Trigger};
 #[doc(hidden)]
 pub use server_build::ServerBuild;
-pub(crate) use settings::Setting;
 pub use simulation::{Network, Simulation};
+pub(crate) use stored::Setting;
 #[doc(hidden)]
 pub use terms::{EqualTerms, MOST_RETRIES, NextNode, Policy, Slowdown};
 pub(crate) use validation::invalid_at;
@@ -123,6 +121,17 @@ pub struct Branch {
 pub struct ClientPlan {
     /// The operations.
     pub operations: Vec<Step>,
+}
+
+impl ClientPlan {
+    pub(crate) const IDLE: ClientPlan = ClientPlan { operations: Vec::new() };
+
+    fn arrivals(&self) -> impl Iterator<Item = u64> {
+        self.operations.iter().scan(0_u64, |at, step| {
+            *at = at.saturating_add(step.after_ms);
+            Some(*at)
+        })
+    }
 }
 
 /// One operation of a client.
@@ -308,16 +317,8 @@ impl Plan {
     /// replaces the original.
     pub fn name_and_hash(&self) -> (String, String) {
         let hash = self.content_hash();
-        (self.name_with(&hash), hash)
-    }
-
-    /// The name of the run, given [`Plan::content_hash`].
-    pub(crate) fn name_with(&self, hash: &str) -> String {
-        let drawn = match self.name.as_str() {
-            "" => format!("{}-{}-{}-{}", self.system, self.mode, self.workload, self.seed),
-            name => name.to_owned(),
-        };
-        if hash == self.hash { drawn } else { format!("{drawn}-edited-{}", &hash[..8]) }
+        let name = given_name(&self.name, [&self.system, &self.mode, &self.workload], self.seed);
+        (name + &edit_suffix(&self.hash, &hash), hash)
     }
 
     /// True if a fault names one half of the clients, so that each half needs its own host.
@@ -336,23 +337,36 @@ impl Plan {
     /// # Errors
     /// At the first operation that the workload does not know.
     pub fn operations_of<O: serde::de::DeserializeOwned>(&self) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
-        let mut clients = Vec::with_capacity(self.clients.len());
-        for (c, client) in self.clients.iter().enumerate() {
-            let mut operations = Vec::with_capacity(client.operations.len());
-            for (n, step) in client.operations.iter().enumerate() {
-                let operation = O::deserialize(&*step.of_workload())
-                    .map_err(|error| invalid_at(format!("clients[{c}].operations[{n}].do"), error.to_string()))?;
-                operations.push((step.after_ms, operation));
-            }
-            clients.push(operations);
-        }
-        Ok(clients)
+        parse_operations(&self.clients)
     }
 
     /// The number of planned operations, over all clients.
     pub fn operations(&self) -> usize {
         self.clients.iter().map(|client| client.operations.len()).sum()
     }
+}
+
+/// Plans of schema 1 have no name.
+fn given_name(name: &str, subject: [&str; 3], seed: u64) -> String {
+    if name.is_empty() { format!("{}-{seed}", subject.join("-")) } else { name.to_owned() }
+}
+
+fn edit_suffix(sealed_hash: &str, content_hash: &str) -> String {
+    if sealed_hash == content_hash { String::new() } else { format!("-edited-{}", &content_hash[..8]) }
+}
+
+fn parse_operations<O: serde::de::DeserializeOwned>(planned: &[ClientPlan]) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
+    let mut clients = Vec::with_capacity(planned.len());
+    for (c, client) in planned.iter().enumerate() {
+        let mut operations = Vec::with_capacity(client.operations.len());
+        for (n, step) in client.operations.iter().enumerate() {
+            let operation = O::deserialize(&*step.of_workload())
+                .map_err(|error| invalid_at(format!("clients[{c}].operations[{n}].do"), error.to_string()))?;
+            operations.push((step.after_ms, operation));
+        }
+        clients.push(operations);
+    }
+    Ok(clients)
 }
 
 /// Adds the most similar known name to an error such as "unknown variant `x`, expected one of `a`, `b`".

@@ -1,38 +1,37 @@
 //! Draws a plan from a seed.
 
-mod details;
 mod episodes;
-pub(crate) mod harsh;
+mod generator;
+mod harsh;
 mod kinds;
 mod load;
+pub(crate) mod regions;
 #[doc(hidden)]
 pub mod rollouts;
 mod schedule;
-pub(crate) mod stand_ins;
+mod stand_ins;
 mod swarm;
 mod twins;
 
 use std::fmt::Display;
 
-use rand::RngExt;
-use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_results::Place;
-use shakedown_system::{ModeInfo, Recovery, SystemInfo};
-use shakedown_workloads::{OpenLoad, Workload};
-
-use crate::faults::{Group, Tag};
-use crate::plan::spec::FaultSpec;
-use crate::plan::{FaultKind, LASTING_MS, PLAN_SCHEMA, Plan, SearchSetting};
-use crate::simulation::chance::Seed;
-use load::DrawnLoad;
 use shakedown_history::internal::quoted;
-use swarm::Environment;
+use shakedown_results::Place;
+use shakedown_system::SystemInfo;
+use shakedown_workloads::Workload;
 
+use crate::faults::Group;
+use crate::plan::{FaultKind, Plan};
+use crate::simulation::chance::Seed;
+use generator::Generator;
+
+pub use generator::Profile;
 #[doc(hidden)]
 pub use kinds::is_damaging;
 pub use rollouts::Rollout;
 pub use schedule::FaultSchedule;
+pub(crate) use swarm::pick;
 
 /// The settings of a run, except for its seed.
 #[derive(Clone, Debug, PartialEq)]
@@ -157,116 +156,7 @@ impl Scenario {
 
     /// Draws the plan of a seed.
     pub fn plan<W: Workload>(&self, workload: &W, seed: u64, system: &SystemInfo) -> Plan {
-        if workload.open_load().is_some() && self.stop_ms < OpenLoad::MIN_MS {
-            let longer = Scenario { stop_ms: OpenLoad::MIN_MS, ..self.clone() };
-            let name = self.run_name(workload.name(), seed);
-            return Plan { name, ..longer.plan(workload, seed, system) }.sealed();
-        }
-
-        let mut drawn = PlanSeed { number: seed, seed: Seed(seed) };
-        if self.searches(workload.open_load().is_some()) {
-            drawn.seed = drawn.seed.below(&self.mode).below(workload.name());
-        }
-        self.plan_around(self.load(workload, drawn.seed), drawn, system)
-    }
-
-    /// True if each plan draws its own configuration. The others serve to measure and to compare.
-    fn searches(&self, has_open_load: bool) -> bool {
-        self.weather == FaultSchedule::Bursts && !has_open_load && self.kinds().is_none_or(|kinds| !kinds.is_empty())
-    }
-
-    /// Draws the cluster and its faults. It is not generic, so that it is compiled only once.
-    fn plan_around(&self, load: DrawnLoad, drawn: PlanSeed, system: &SystemInfo) -> Plan {
-        let PlanSeed { number, seed } = drawn;
-        // The caller reports an unknown mode when it checks the plan against the system.
-        let mode = system.mode(&self.mode).unwrap_or(&system.modes[0]);
-
-        let count = self.nodes.unwrap_or_else(|| usual_nodes(mode, self.searches(load.is_open), seed));
-        let own_nodes: Vec<String> = (1..=count).map(|n| format!("n{n}")).collect();
-        let nodes = [&own_nodes[..], &mode.stand_ins].concat();
-        let Disturbance { faults, mut search, healed } = self.disturb(&own_nodes, &nodes, mode, load.is_open, drawn);
-
-        let environment = if self.searches(load.is_open) {
-            Environment::draw(&kinds::possible(self, &own_nodes, mode, false), &mut seed.stream("environment"))
-        } else {
-            Environment::USUAL
-        };
-        search.limits_seed = environment.limits_seed;
-        if self.operations.is_some() {
-            search.holds.clear();
-        }
-        if !search.holds.is_empty() {
-            search.reads = load.reads();
-        }
-
-        let mut plan = Plan {
-            schema: PLAN_SCHEMA.to_owned(),
-            name: self.run_name(load.workload, number),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            hash: String::new(),
-            system: self.system.clone(),
-            mode: self.mode.clone(),
-            defect: self.defect.clone(),
-            workload: load.workload.to_owned(),
-            parameters: load.parameters,
-            seed: number,
-            latency_ms: environment.latency_ms,
-            branch: None,
-            sync_ms: environment.sync_ms,
-            stop_ms: self.stop_ms,
-            recovery_ms: 5_000,
-            quiet_ms: 800,
-            faults: Vec::new(),
-            healed,
-            nodes,
-            clients: load.clients,
-        };
-        plan.store_simulation(details::draw(&faults, mode, seed));
-        plan.change_search(|stored| *stored = search);
-        plan.with_faults(&faults).sealed()
-    }
-
-    /// `nodes` also contains the stand-ins.
-    fn disturb(
-        &self,
-        own_nodes: &[String],
-        nodes: &[String],
-        mode: &ModeInfo,
-        has_open_load: bool,
-        drawn: PlanSeed,
-    ) -> Disturbance {
-        let seed = drawn.seed;
-        let recovery = if self.heal_all || self.rollout().is_some() { Recovery::All } else { mode.recovery };
-        let mut healed = healed(own_nodes, recovery, &mut seed.stream("heal"));
-        let (mut faults, search) = schedule::faults(self, own_nodes, &healed, mode, has_open_load, drawn);
-        twins::add(self, own_nodes, mode, &mut faults, seed);
-
-        // Without a lasting fault, all nodes are healed. Clients cannot reach unhealed nodes, so an unhealed node
-        // without a fault could remain the leader forever.
-        if faults.iter().all(|fault| fault.lasts_ms != LASTING_MS) {
-            healed = own_nodes.to_vec();
-        }
-
-        healed.extend(mode.stand_ins.iter().cloned());
-        stand_ins::join_rings(mode, &mut faults);
-        faults.extend(stand_ins::faults(self, nodes, mode, next_id(&faults), has_open_load, Seed(drawn.number)));
-
-        if let Some(rollout) = self.rollout() {
-            if !rollout.allows_damage() {
-                faults.retain(|fault| !fault.kind().has(Tag::Damages));
-            }
-            let has_damage = faults.iter().any(|fault| fault.kind().has(Tag::Damages));
-            let setting = rollouts::Setting {
-                nodes: own_nodes,
-                mode,
-                stop_ms: self.stop_ms,
-                has_open_load,
-                has_damage,
-                is_plain: false,
-            };
-            faults.extend(rollouts::faults(rollout, &setting, next_id(&faults), seed));
-        }
-        Disturbance { faults, search, healed }
+        self.draw(workload, seed, system, &Profile::default()).sealed()
     }
 }
 
@@ -276,61 +166,8 @@ pub fn operations_stream(seed: Seed, client: u32) -> Xoshiro256PlusPlus {
     seed.stream(&format!("client/{client}"))
 }
 
-#[derive(Clone, Copy)]
-struct PlanSeed {
-    /// The seed that the user gave.
-    number: u64,
-    /// The source of all draws.
-    seed: Seed,
-}
-
-struct Disturbance {
-    faults: Vec<FaultSpec>,
-    search: SearchSetting,
-    /// The nodes that are healed before the final checks.
-    healed: Vec<String>,
-}
-
-fn usual_nodes(mode: &ModeInfo, is_search: bool, seed: Seed) -> u32 {
-    match mode.least_nodes {
-        // Some code runs only if a node lacks a copy of the key.
-        ..=3 if is_search && matches!(mode.copies, Some(2..=4)) => {
-            swarm::pick(&[3, 3, 4, 5, 5], &mut seed.stream("nodes"))
-        }
-        ..=3 => *NODES.choose(&mut seed.stream("nodes")).unwrap_or(&3),
-        least => least as u32,
-    }
-}
-
-pub(crate) fn next_id(faults: &[FaultSpec]) -> u32 {
-    faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0)
-}
-
 /// Number of operations that a client completes in a simulated second without faults.
 const OPERATIONS_PER_SECOND: u64 = 40;
-
-/// Chooses the nodes to heal. A third of the seeds heal only as many as the system needs to recover, because healing
-/// all nodes hides livelocks.
-fn healed(nodes: &[String], recovery: Recovery, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
-    let mut healed: Vec<usize> = (0..nodes.len()).collect();
-    // The largest number of nodes that may stay faulty.
-    let most = (0..nodes.len()).rev().find(|spared| recovery.admits(nodes.len(), &healed[*spared..])).unwrap_or(0);
-    if most > 0 && nodes.len() > 2 && chance.random_ratio(1, 3) {
-        for _ in 0..chance.random_range(1..=most) {
-            let without = |at: usize| -> Vec<usize> { healed.iter().copied().filter(|node| *node != at).collect() };
-            let spared = healed[chance.random_range(0..healed.len())];
-            let rest = without(spared);
-            if recovery.admits(nodes.len(), &rest) {
-                healed = rest;
-            }
-        }
-    }
-    healed.into_iter().map(|node| nodes[node].clone()).collect()
-}
-
-/// The distribution of cluster sizes. A system that needs more than three nodes gets exactly its minimum. Nearly all
-/// failures need no more than three nodes (Yuan et al., OSDI 2014).
-const NODES: [u32; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 4];
 
 /// Joins the names of fault kinds. A complete group is replaced by its name.
 fn fault_names(kinds: &[&str], between: &str) -> String {
@@ -359,6 +196,7 @@ mod tests {
     use shakedown_systems::RaftKv;
 
     use super::*;
+    use crate::plan::LASTING_MS;
 
     fn changes_members(kind: &str) -> bool {
         matches!(kind, "remove" | "reconfigure")

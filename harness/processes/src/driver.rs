@@ -73,7 +73,7 @@ pub trait Nodes {
 }
 
 pub struct Driver<'a> {
-    pub spec: &'a RunSpec<'a>,
+    pub spec: &'a RunSpec,
     pub recorder: &'a Recorder,
     pub nodes: &'a dyn Nodes,
     pub clients: &'a Arc<dyn Clients>,

@@ -32,7 +32,7 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use shakedown_engine::faults::{Kind, Runner};
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::plan::{PLAN_SCHEMA, Plan, PlanError};
+use shakedown_engine::plan::{Plan, PlanError};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::judge::judge_by;
 use shakedown_engine::run::reproduce::{Repetitions, Reproducer};
@@ -130,32 +130,18 @@ impl Maelstrom {
     /// Draws the plan of a seed.
     pub fn plan(&self, name: String, seed: u64) -> Plan {
         let options = &self.options;
-        let nodes = options.nodes();
-        let plan = Plan {
-            schema: PLAN_SCHEMA.to_owned(),
+        let plan = RunSpec {
             name,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            hash: String::new(),
             system: self.info.name.clone(),
             mode: ONLY_MODE.to_owned(),
-            defect: None,
             workload: self.workload().to_owned(),
-            parameters: json!({KEY: options}),
-            seed,
-            latency_ms: [0, 0],
-            branch: None,
-            sync_ms: [0, 0],
+            workload_parameters: json!({KEY: options}),
             stop_ms: options.time_limit * 1_000,
             recovery_ms: RECOVERY_MS,
-            quiet_ms: 0,
-            healed: nodes.clone(),
-            nodes,
-            faults: Vec::new(),
             clients: load::draw(options, seed),
+            ..RunSpec::new(seed, options.nodes())
         };
-
-        let faults = faults::draw(options, &plan);
-        plan.with_faults(&faults).sealed()
+        RunSpec { faults: faults::draw(options, &plan), ..plan }.sealed()
     }
 
     /// Runs a plan and judges it.
@@ -174,7 +160,7 @@ impl Maelstrom {
 
         // The requests that were open when a test was aborted would look like lost ones.
         let checks = if ran.facts.is_aborted { Vec::new() } else { workload.checks() };
-        let mut record = judge_by(&spec, mode, &checks, &ran.execution);
+        let mut record = judge_by(&spec, plan.content_hash(), mode, &checks, &ran.execution);
         record.set_first_client(plan.nodes.len());
         // No probe measures the time of the recovery.
         record.phases.recovered = None;
@@ -204,7 +190,7 @@ impl Maelstrom {
             first_messages.extend(messages.skip_while(|message| message.operation.is_none()).take(Diagram::MOST_ROWS));
         }
 
-        let mut run = conclude(plan, record, ran);
+        let mut run = conclude(plan, &spec, record, ran);
         run.add_facts(facts);
         warnings.extend(self.warnings(&run, &workload));
 

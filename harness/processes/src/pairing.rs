@@ -17,7 +17,7 @@ use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::ending::{FinalState, NO_RECOVERY};
 use shakedown_engine::run::judge::{judge_by, judged_claims};
 use shakedown_engine::run::reproduce::Reproducer;
-use shakedown_engine::search::Scenario;
+use shakedown_engine::search::{Profile, Scenario};
 use shakedown_history::internal::quoted;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_system::{Constant, Design, ModeInfo, Properties, SystemInfo};
@@ -112,7 +112,7 @@ impl Definition {
     fn terms(&self, spec: &RunSpec, mode: &ModeInfo, state: FinalState, has_faketime: bool) -> Terms {
         let recovery = if mode.claims.contains(&RECOVERS.into()) {
             Recovery::Claimed
-        } else if self.mode(spec.mode).is_some_and(|mode| mode.may_block) {
+        } else if self.mode(&spec.mode).is_some_and(|mode| mode.may_block) {
             Recovery::NotExpected
         } else {
             Recovery::Expected
@@ -220,29 +220,30 @@ impl<W: Served> Pairing for RealPair<W> {
         let stop_ms = plans::stop_ms(definition, scenario);
         let calm = Scenario { nodes, stop_ms, faults: Some(Vec::new()), heal_all: true, ..scenario.clone() };
         let workload = self.workload.in_mode(&scenario.mode);
-        let plan = Plan { name: self.run_name(scenario, &seed.to_string()), ..calm.plan(&workload, seed, &self.info) };
+        let drawn = calm.draw(&workload, seed, &self.info, &Profile::default());
+        let spec = RunSpec { name: self.run_name(scenario, &seed.to_string()), ..drawn };
 
-        let spec = RunSpec::of(&plan)?;
+        spec.validate()?;
         let mode = spec.mode_in(&self.info, self.workload())?;
         let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
         cluster::check(definition, &spec, &kinds).map_err(|problem| definition.invalid(problem))?;
 
-        let plan = plans::adapt(plan, definition, mode, &choices);
+        let plan = plans::adapt(spec, definition, mode, &choices);
         plan.validate()?;
-        Ok(plan)
+        Ok(plan.sealed())
     }
 
     /// Some programs break under libfaketime alone. So if a plan with faults of the clock fails, it runs without them,
     /// with the library and without.
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
-        let mut other_faults = RunSpec::of(&plan)?.faults;
-        other_faults.retain(|fault| fault.kind().group() != Group::Clock);
-        if other_faults.len() == plan.faults.len() {
+        let mut control = RunSpec::of(&plan)?;
+        control.faults.retain(|fault| fault.kind().group() != Group::Clock);
+        if control.faults.len() == plan.faults.len() {
             return self.run_once(plan, false);
         }
 
-        let control = plan.clone().with_faults(&other_faults);
+        let control = control.encode();
         let mut judged = self.run_once(plan, true)?;
         if broke_down(&judged)
             && broke_down(&self.run_once(control.clone(), true)?)
@@ -280,7 +281,7 @@ impl<W: Served> RealPair<W> {
         let mode = spec.mode_in(&self.info, self.workload())?;
         let workload = self
             .workload
-            .in_mode(spec.mode)
+            .in_mode(&spec.mode)
             .with_parameters(&spec.workload_parameters)
             .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
@@ -300,15 +301,17 @@ impl<W: Served> RealPair<W> {
             ran.execution.judged_inside.push(RECOVERS.into());
         }
         if let Some(further) = further {
-            plan = further.record_in(plan, &ran.execution.invoked_steps);
+            further.record_in(&mut spec, &ran.execution.invoked_steps);
+            let longer = Plan { clients: spec.clients.clone(), ..plan.clone() };
+            plan = if plan.is_edited() { longer } else { longer.sealed() };
         }
 
-        let record = judge(&RunSpec::decode(&plan)?, mode, &workload, &mut ran);
-        Ok(conclude(plan, record, ran))
+        let record = judge(&spec, plan.content_hash(), mode, &workload, &mut ran);
+        Ok(conclude(plan, &spec, record, ran))
     }
 }
 
-fn judge(spec: &RunSpec, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {
+fn judge(spec: &RunSpec, plan_hash: String, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran) -> RunRecord {
     let execution = &mut ran.execution;
     execution.figures.extend(workload.figures(&execution.history));
     if !ran.facts.is_aborted {
@@ -319,7 +322,7 @@ fn judge(spec: &RunSpec, mode: &ModeInfo, workload: &impl Served, ran: &mut Ran)
         execution.figures.extend([("acknowledged", acknowledged), ("lost", lost)]);
     }
 
-    let mut record = judge_by(spec, mode, &checks(workload), execution);
+    let mut record = judge_by(spec, plan_hash, mode, &checks(workload), execution);
     // The cycles that a lost commit causes are only its symptoms.
     record.anomalies.sort_by_key(|anomaly| (!anomaly.claimed, anomaly.name != LOST_COMMIT));
 

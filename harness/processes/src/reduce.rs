@@ -16,6 +16,7 @@ use std::collections::BTreeSet;
 
 use shakedown_checkers::parallel;
 use shakedown_engine::plan::Plan;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::reproduce::{Effort, Reduction, Repetitions, RunError};
 use shakedown_results::{RunRecord, ShrunkRecord};
@@ -43,7 +44,7 @@ pub fn reduce(
         runs: 0,
     };
 
-    let Some(whole) = search.repeat(original, 1)? else {
+    let Some(whole) = search.repeat(&RunSpec::decode(original)?, 1)? else {
         return Ok(Reduction::NotReproduced);
     };
     search.needed = whole.failures;
@@ -80,25 +81,26 @@ struct Measured {
 
 impl Search<'_> {
     /// Returns the accepted plans, each smaller than the one before.
-    fn cut(&mut self, whole: &JudgedRun, sampling: &Sampling) -> Result<Vec<Plan>, RunError> {
+    fn cut(&mut self, whole: &JudgedRun, sampling: &Sampling) -> Result<Vec<RunSpec>, RunError> {
         let mut best = whole.clone();
         let mut accepted = Vec::new();
         let mut tried = BTreeSet::new();
+        let hash = |plan: &RunSpec| plan.clone().encode().content_hash();
 
         for round in 0..sampling.rounds {
             // The test of each fault needs a plan too.
             let room = self.plans_left.saturating_sub(best.plan.faults.len());
             let cuts = Cuts::of(&best, sampling.shortens_faults);
             let mut seen = tried.clone();
-            let untried = cuts.smaller_plans(round == 0).filter(|plan| seen.insert(plan.content_hash()));
-            let plans: Vec<Plan> = untried.take(PLANS_PER_ROUND.min(room)).collect();
+            let untried = cuts.smaller_plans(round == 0).filter(|plan| seen.insert(hash(plan)));
+            let plans: Vec<RunSpec> = untried.take(PLANS_PER_ROUND.min(room)).collect();
 
             for batch in Vec::from_iter(&plans).chunks(self.width) {
                 self.plans_left -= batch.len();
-                tried.extend(batch.iter().map(|plan| plan.content_hash()));
+                tried.extend(batch.iter().copied().map(hash));
 
                 if let Some(smaller) = self.first_confirmed(batch)? {
-                    accepted.push(smaller.plan.clone());
+                    accepted.push(smaller.spec());
                     best = smaller;
                     break;
                 }
@@ -108,9 +110,9 @@ impl Search<'_> {
     }
 
     /// Runs each plan once, and repeats those that fail until one does so often enough.
-    fn first_confirmed(&mut self, plans: &[&Plan]) -> Result<Option<JudgedRun>, RunError> {
+    fn first_confirmed(&mut self, plans: &[&RunSpec]) -> Result<Option<JudgedRun>, RunError> {
         for run in self.failures(plans)? {
-            if self.repeat(&run.plan, self.needed)?.is_some() {
+            if self.repeat(&run.spec(), self.needed)?.is_some() {
                 return Ok(Some(run));
             }
         }
@@ -118,7 +120,7 @@ impl Search<'_> {
     }
 
     /// Among many plans, some are accepted by luck, so the result must prove itself in new runs.
-    fn smallest_reliable(&mut self, accepted: Vec<Plan>) -> Result<Option<Measured>, RunError> {
+    fn smallest_reliable(&mut self, accepted: Vec<RunSpec>) -> Result<Option<Measured>, RunError> {
         for plan in accepted.iter().rev() {
             if let Some(measured) = self.repeat(plan, self.needed)? {
                 return Ok(Some(measured));
@@ -134,7 +136,8 @@ impl Search<'_> {
 
         // Later faults go first, since they can't have caused an earlier violation.
         for fault in best.run.record.applied_faults.clone().iter().rev().take(self.plans_left) {
-            let plan = cuts::with_faults(&best.run.plan, &|id| id != fault.id);
+            let mut plan = best.run.spec();
+            plan.remove_fault(fault.id);
             let mut failures = self.repeat(&plan, 0)?.map_or(0, |without| without.failures);
             let mut all = times;
 
@@ -164,7 +167,7 @@ impl Search<'_> {
     }
 
     /// Returns `None` if no repetition fails, or as soon as fewer than `least` can.
-    fn repeat(&mut self, plan: &Plan, least: usize) -> Result<Option<Measured>, RunError> {
+    fn repeat(&mut self, plan: &RunSpec, least: usize) -> Result<Option<Measured>, RunError> {
         let mut measured = None;
         let mut possible = self.repetitions.times;
 
@@ -183,13 +186,13 @@ impl Search<'_> {
     }
 
     /// Runs these plans at the same time, and returns the runs that fail.
-    fn failures(&mut self, plans: &[&Plan]) -> Result<Vec<JudgedRun>, RunError> {
+    fn failures(&mut self, plans: &[&RunSpec]) -> Result<Vec<JudgedRun>, RunError> {
         self.runs += plans.len();
         let Search { pairing, name, .. } = &*self;
         let runs = parallel::map_until(
             plans.len(),
             plans,
-            |&plan| pairing.run(Plan { name: name.clone(), ..plan.clone() }.sealed()),
+            |&plan| pairing.run(RunSpec { name: name.clone(), ..plan.clone() }.sealed()),
             |_| false,
         );
 

@@ -3,6 +3,7 @@
 pub mod overload;
 
 use shakedown_engine::plan::Plan;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::JudgedRun;
 use shakedown_engine::run::runner::Execution;
 use shakedown_results::record::real::RealRun;
@@ -28,8 +29,8 @@ pub struct Ran {
 }
 
 /// A violation counts unless an overload explains it. A doubt rules out a pass.
-pub fn conclude(plan: Plan, mut record: RunRecord, ran: Ran) -> JudgedRun {
-    let doubt = overload::review(&plan, &mut record, &ran);
+pub fn conclude(plan: Plan, spec: &RunSpec, mut record: RunRecord, ran: Ran) -> JudgedRun {
+    let doubt = overload::review(spec, &mut record, &ran);
     let Ran { execution, facts, mut traffic, .. } = ran;
 
     if doubt.is_some() {

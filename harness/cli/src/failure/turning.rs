@@ -12,7 +12,8 @@
 use rand::RngExt;
 use shakedown_checkers::parallel;
 use shakedown_engine::failure::shrink::{Failure, Invoked, invocations};
-use shakedown_engine::plan::{Branch, Moment, Plan};
+use shakedown_engine::plan::spec::RunSpec;
+use shakedown_engine::plan::{Branch, Moment};
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::run::runner::MILLISECOND;
 use shakedown_engine::simulation::chance::Seed;
@@ -55,12 +56,13 @@ fn search(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize, effort: Ef
 
     let failure = Failure::of(failing)?;
     let to = failure.shown_by(failing)?.at? / MILLISECOND;
+    let plan = failing.spec();
     let times = invocations(failing);
     let seeds: Vec<u64> = (1..=effort.variants as u64).collect();
     let fork = |at_ms: u64| {
         let fails = |seed: &u64| {
-            let plan = variant(failing, &times, Branch { at_ms, seed: *seed });
-            pairing.run(plan).is_ok_and(|judged| failure.is_in(&judged))
+            let plan = variant(&plan, &times, Branch { at_ms, seed: *seed });
+            pairing.run(plan.encode()).is_ok_and(|judged| failure.is_in(&judged))
         };
         let failed = parallel::map_until(threads, &seeds, fails, |_| false).into_iter().filter(|fails| *fails).count();
         Fork { at: at_ms * MILLISECOND, failed }
@@ -80,8 +82,8 @@ fn search(pairing: &dyn Pairing, failing: &JudgedRun, threads: usize, effort: Ef
 }
 
 /// Changes the times of everything that happens after the branch.
-fn variant(run: &JudgedRun, times: &[Vec<Invoked>], branch: Branch) -> Plan {
-    let mut plan = Plan { branch: Some(branch), ..run.plan.clone() };
+fn variant(plan: &RunSpec, times: &[Vec<Invoked>], branch: Branch) -> RunSpec {
+    let mut plan = RunSpec { branch: Some(branch), ..plan.clone() };
     let (now, mut chance) = (branch.at_ms, Seed(branch.seed).stream("future"));
     for fault in &mut plan.faults {
         if let Moment::At { at_ms } = &mut fault.begins

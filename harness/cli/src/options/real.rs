@@ -8,6 +8,7 @@ use shakedown_built_in::pairings_with;
 use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::plan::Plan;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::search::Scenario;
 use shakedown_processes::{Definition, INCLUDED, Origin, Programs, REFUSALS, RESTARTS, missing_namespaces};
@@ -69,7 +70,7 @@ pub(crate) fn pairings_of_plan(
         return pairings(&[&plan.mode], &[]);
     }
 
-    let unused = shakedown_processes::unused_settings(plan);
+    let unused = shakedown_processes::unused_settings(&RunSpec::decode(plan)?);
     if !unused.is_empty() {
         warn(format_args!("note: real processes run without these settings of the plan: {}", unused.join(", ")));
     }

@@ -92,7 +92,7 @@ pub fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort) -> Vec
         let mut wanted = examples.open.clone();
         for plan in (0..effort.plans).filter_map(|seed| plans::draw(trial, faults, seed)) {
             wanted.retain(|name| examples.open.contains(name));
-            let Some(run) = (!wanted.is_empty()).then(|| trial.run(plan, &wanted)).flatten() else { continue };
+            let Some(run) = (!wanted.is_empty()).then(|| trial.run(plan.encode(), &wanted)).flatten() else { continue };
             for name in wanted.clone() {
                 let gains = examples.gains(trial, &run, &name);
                 let Some(reduced) = gains.then(|| reduce(trial, &run, &name, effort.reductions)).flatten() else {

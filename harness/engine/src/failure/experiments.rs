@@ -23,6 +23,7 @@ use crate::failure::capture;
 use crate::failure::shrink::{Failure, invocations, milder};
 use crate::failure::variants::retimed;
 use crate::plan::Plan;
+use crate::plan::spec::RunSpec;
 use crate::run::catalogue::{JudgedRun, Pairing, plan_text};
 use crate::run::runner::MILLISECOND;
 
@@ -65,10 +66,11 @@ pub fn run(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic, thread
         return Results::default();
     };
 
+    let plan = &failing.spec();
     let mut bench = Bench { pairing, failing, failure, threads, timings: vec![1] };
-    let timings = is_small(failing).then(|| bench.count_timings());
+    let timings = is_small(failing).then(|| bench.count_timings(plan));
 
-    let changes: Vec<Change> = faults.iter().flat_map(|fault| changes_of_fault(pairing, failing, fault.id)).collect();
+    let changes: Vec<Change> = faults.iter().flat_map(|fault| changes_of_fault(pairing, plan, fault.id)).collect();
     let tested = parallel::map_until(threads, &changes, |change| bench.test(change), |_| false);
     let experiments = tested.iter().map(|(experiment, _)| experiment.clone()).collect();
 
@@ -97,15 +99,14 @@ struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    fn fails(&self, plan: &Plan, timing: u64) -> bool {
-        self.pairing.run(retimed(plan, timing)).is_ok_and(|run| self.failure.is_in(&run))
+    fn fails(&self, plan: &RunSpec, timing: u64) -> bool {
+        self.pairing.run(retimed(plan, timing).encode()).is_ok_and(|run| self.failure.is_in(&run))
     }
 
     /// Also prefers the failing timings for the causes, since a pass says most under those.
-    fn count_timings(&mut self) -> Timings {
+    fn count_timings(&mut self, plan: &RunSpec) -> Timings {
         let all = Vec::from_iter(1..=COUNTED_TIMINGS);
-        let mut runs =
-            parallel::map_until(self.threads, &all, |nth| (*nth, self.fails(&self.failing.plan, *nth)), |_| false);
+        let mut runs = parallel::map_until(self.threads, &all, |nth| (*nth, self.fails(plan, *nth)), |_| false);
         runs.shared_sort_by_key(|(_, fails)| !fails);
 
         self.timings = runs.iter().take(TIMINGS_OF_A_CAUSE).map(|(nth, _)| *nth).collect();
@@ -117,9 +118,10 @@ impl Bench<'_> {
         let mut experiment = Experiment { change: change.clone(), result: Trial::Undecided, fails_retimed: false };
         let Some(run) = replay(self.pairing, self.failing, change) else { return (experiment, None) };
 
+        let plan = run.spec();
         experiment.result = result(&self.failure, &run);
         experiment.fails_retimed =
-            experiment.result != Trial::Failed && self.timings.iter().any(|nth| self.fails(&run.plan, *nth));
+            experiment.result != Trial::Failed && self.timings.iter().any(|nth| self.fails(&plan, *nth));
         let passes = experiment.result == Trial::Passed && !experiment.fails_retimed;
         (experiment, passes.then_some(run.plan))
     }
@@ -160,9 +162,9 @@ fn result(failure: &Failure, run: &JudgedRun) -> Trial {
     }
 }
 
-fn changes_of_fault(pairing: &dyn Pairing, failing: &JudgedRun, id: u32) -> impl Iterator<Item = Change> + use<> {
-    let planned = failing.spec().faults.into_iter().find(|fault| fault.id == id);
-    let milder = planned.and_then(|fault| milder(pairing, &failing.plan, &fault));
+fn changes_of_fault(pairing: &dyn Pairing, plan: &RunSpec, id: u32) -> impl Iterator<Item = Change> + use<> {
+    let planned = plan.faults.iter().find(|fault| fault.id == id);
+    let milder = planned.and_then(|fault| milder(pairing, plan, fault));
     let milder = milder.map(|milder| Change::Milder { fault: id, kind: milder.kind().name().to_owned() });
     [Change::Without { fault: id }].into_iter().chain(milder)
 }

@@ -45,7 +45,7 @@ pub fn investigate(pairing: &dyn Pairing, failing: &mut JudgedRun, threads: usiz
     explanation.name_transactions(trace);
     failing.set_explanation(explanation);
 
-    if failing.plan.harsh().is_some() {
+    if failing.spec().harsh().is_some() {
         failing.add_facts(choices::facts(pairing, failing));
     }
 }

@@ -21,6 +21,7 @@ mod simpler;
 mod steady;
 
 use std::collections::HashSet;
+use std::ops::Range;
 
 use shakedown_checkers::parallel;
 use shakedown_results::explain::explanation::{Change, Original};
@@ -28,12 +29,13 @@ use shakedown_results::record::reduced_name;
 use shakedown_results::{FaultRecord, Phases, ShrunkRecord};
 
 use crate::failure::experiments;
-use crate::plan::{Branch, Plan};
+use crate::plan::Plan;
+use crate::plan::spec::RunSpec;
 use crate::run::catalogue::{JudgedRun, Pairing};
 pub use crate::run::reproduce::Effort;
 use crate::run::runner::MILLISECOND;
 
-pub(crate) use cuts::{lasting_until, until, without_operation};
+pub(crate) use cuts::{until, without_operation};
 pub use failure::Failure;
 pub(crate) use failure::Symptom;
 pub(crate) use simpler::milder;
@@ -52,25 +54,23 @@ pub fn shrink_and_report(
     report: &dyn Fn(usize),
 ) -> Option<JudgedRun> {
     let name = failing.record.run.clone();
-    let size = Size::of(&failing.plan);
+    let whole = failing.spec();
     let faults = failing.record.applied_faults.clone();
     let original = Original::of(&failing.record);
-    let recovery_ms = failing.plan.recovery_ms;
 
     let attempt = |start: JudgedRun| {
         let search = Search::run(pairing, start, effort, report)?;
 
-        // Storing the faults again drops the refinements of removed ones.
-        let plan = Plan { name: reduced_name(&name), recovery_ms, ..search.best.plan.clone() };
-        let shrunk = pairing.run(plan.with_faults(&search.best.spec().faults).sealed()).ok()?;
+        let plan = RunSpec { name: reduced_name(&name), recovery_ms: whole.recovery_ms, ..search.plan.clone() };
+        let shrunk = pairing.run(plan.sealed()).ok()?;
         // It may pass with more time to recover, or because the system is not deterministic.
         search.failure.is_in(&shrunk).then_some((search, shrunk))
     };
-    let (search, mut shrunk) = with_short_recovery(pairing, &failing).and_then(attempt).or_else(|| attempt(failing))?;
+    let (search, mut shrunk) =
+        with_short_recovery(pairing, &failing, &whole).and_then(attempt).or_else(|| attempt(failing))?;
 
     let is_finished = !search.is_spent();
-    let Search { spent, failure, .. } = search;
-    let left = Size::of(&shrunk.plan);
+    let Search { spent, failure, plan: left, .. } = search;
     let is_left = |fault: &FaultRecord| shrunk.plan.faults.iter().any(|left| left.id == fault.id);
     let left_out = faults.into_iter().filter(|fault| !is_left(fault)).collect();
 
@@ -80,14 +80,14 @@ pub fn shrink_and_report(
         is_finished && (reported.includes(&failure) || needs_every_part(pairing, &shrunk, &reported, effort.threads));
     shrunk.record.shrunk = Some(ShrunkRecord {
         from: name,
-        operations: [size.operations, left.operations],
-        faults: [size.faults, left.faults],
-        nodes: [size.nodes, left.nodes],
+        operations: [whole.operations(), left.operations()],
+        faults: [whole.faults.len(), left.faults.len()],
+        nodes: [whole.nodes.len(), left.nodes.len()],
         runs: spent,
         is_minimal,
         left_out,
     });
-    shrunk.record.set_probes(shrunk.plan.probes().len());
+    shrunk.record.set_probes(left.probes().len());
 
     match effort.is_interrupted() {
         true => shrunk.explain(),
@@ -99,16 +99,16 @@ pub fn shrink_and_report(
 
 /// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of
 /// its smaller plans.
-fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun) -> Option<JudgedRun> {
+fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun, plan: &RunSpec) -> Option<JudgedRun> {
     const RECOVERY_MS: u64 = 2_500;
 
     let Phases { healed, ended, .. } = failing.record.phases;
-    let has_waited = (ended - healed) / MILLISECOND >= failing.plan.recovery_ms;
-    if failing.plan.harsh().is_none() || !has_waited || failing.plan.recovery_ms <= RECOVERY_MS {
+    let has_waited = (ended - healed) / MILLISECOND >= plan.recovery_ms;
+    if plan.harsh().is_none() || !has_waited || plan.recovery_ms <= RECOVERY_MS {
         return None;
     }
 
-    let run = pairing.run(Plan { recovery_ms: RECOVERY_MS, ..failing.plan.clone() }).ok()?;
+    let run = pairing.run(RunSpec { recovery_ms: RECOVERY_MS, ..plan.clone() }.encode()).ok()?;
     (Failure::with_harm(&run) == Failure::with_harm(failing)).then_some(run)
 }
 
@@ -124,22 +124,6 @@ fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, t
             .is_some_and(|smaller| failure.is_kept_by(&smaller, run))
     };
     !parallel::map_until(threads, &changes, fails, |fails| *fails).contains(&true)
-}
-
-struct Size {
-    operations: usize,
-    faults: usize,
-    nodes: usize,
-}
-
-impl Size {
-    fn of(plan: &Plan) -> Size {
-        Size { operations: plan.operations(), faults: plan.faults.len(), nodes: plan.nodes.len() }
-    }
-
-    fn is_large(&self) -> bool {
-        self.faults > FEW_FAULTS || self.operations > FEW_OPERATIONS
-    }
 }
 
 /// The limits of one attempt.
@@ -170,6 +154,8 @@ struct Search<'a> {
     budget: Budget,
     /// The hashes of plans that did not fail in the same way.
     tried: HashSet<String>,
+    /// The smallest failing plan so far, and its run.
+    plan: RunSpec,
     best: JudgedRun,
 }
 
@@ -183,18 +169,19 @@ impl<'a> Search<'a> {
     ) -> Option<Search<'a>> {
         let failure = Failure::with_harm(&failing)?;
         let inside = failure.without_harm();
-        let quiet_ms = failing.plan.quiet_ms;
+        let plan = failing.spec();
+        let quiet_ms = plan.quiet_ms;
 
         // The attempt to keep the harm gets a third of the budget, since a history with violations is slow to check.
         let first_attempt = Budget { may_rise: false, ..Budget::of(effort.runs.div_ceil(3)) };
         let budget = if inside.is_some() { first_attempt } else { Budget::of(effort.runs) };
         let tried = HashSet::new();
         let mut search =
-            Search { pairing, effort, report, failure, timings: 1, spent: 0, budget, tried, best: failing };
+            Search { pairing, effort, report, failure, timings: 1, spent: 0, budget, tried, plan, best: failing };
         search.reduce(quiet_ms);
 
         if let Some(inside) = inside {
-            let is_large = Size::of(&search.best.plan).is_large();
+            let is_large = search.is_large();
             // A small plan that only breaks the invariant explains more than a large one in which clients notice it.
             if is_large {
                 search.failure = inside;
@@ -236,11 +223,11 @@ impl<'a> Search<'a> {
 
     /// Some parts of the plan may affect only the final reads. These also delay the probes, which a failure may need.
     fn restore_final_reads(&mut self, quiet_ms: u64) {
-        if self.best.plan.quiet_ms != quiet_ms
-            && let Ok(run) = self.pairing.run(Plan { quiet_ms, ..self.best.plan.clone() })
+        if self.plan.quiet_ms != quiet_ms
+            && let Ok(run) = self.pairing.run(RunSpec { quiet_ms, ..self.plan.clone() }.encode())
             && self.failure.is_in(&run)
         {
-            self.best = run;
+            self.accept(run);
         }
     }
 
@@ -273,12 +260,27 @@ impl<'a> Search<'a> {
         }
     }
 
+    fn is_large(&self) -> bool {
+        self.plan.faults.len() > FEW_FAULTS || self.plan.operations() > FEW_OPERATIONS
+    }
+
+    fn accept(&mut self, run: JudgedRun) {
+        self.plan = run.spec();
+        self.best = run;
+    }
+
+    /// Accepts an edit if the plan still fails in the same way.
+    fn try_edit(&mut self, edit: impl FnOnce(&mut RunSpec)) -> bool {
+        self.take_first(vec![self.plan.edited(edit)]).is_some()
+    }
+
     fn is_spent(&self) -> bool {
         self.spent >= self.budget.runs || self.budget.simulated_ms == 0 || self.effort.is_interrupted()
     }
 
     /// Runs the candidates and accepts the first one in order that fails in the same way. Returns its position.
-    fn take_first(&mut self, candidates: Vec<Plan>) -> Option<usize> {
+    fn take_first(&mut self, candidates: Vec<RunSpec>) -> Option<usize> {
+        let candidates: Vec<Plan> = candidates.into_iter().map(RunSpec::encode).collect();
         self.tried.insert(self.best.plan.content_hash());
         let hashes: Vec<String> = candidates.iter().map(Plan::content_hash).collect();
         let mut seen = HashSet::new();
@@ -288,10 +290,11 @@ impl<'a> Search<'a> {
         if self.is_spent() {
             return None;
         }
+
         let run = |at: &usize| {
             let judged = self.pairing.run(candidates[*at].clone()).ok();
             // Slowed clocks and idle time lengthen a run, but add no work.
-            let factor = u64::from(candidates[*at].deployment().timeout_factor);
+            let factor = u64::from(self.plan.deployment.timeout_factor);
             let took_ms = judged
                 .as_ref()
                 .map_or(0, |judged| (judged.record.phases.ended / MILLISECOND - judged.execution.skipped_ms) / factor);
@@ -301,59 +304,43 @@ impl<'a> Search<'a> {
         self.spent += results.len();
         let took_ms = results.iter().map(|(took_ms, _)| took_ms).sum();
         self.budget.simulated_ms = self.budget.simulated_ms.saturating_sub(took_ms);
+
         let taken = results.pop_if(|(_, failing)| failing.is_some());
         let passed = results.len();
         self.tried.extend(fresh[..passed].iter().map(|at| hashes[*at].clone()));
         let is_taken = taken.is_some();
         if let Some((_, Some(smaller))) = taken {
-            self.best = smaller;
+            self.accept(smaller);
         }
-        (self.report)(self.best.plan.operations());
+        (self.report)(self.plan.operations());
         is_taken.then(|| fresh[passed])
     }
 
-    /// Accepts the first of these plans that fails in the same way, if necessary with other message latencies. Returns
-    /// its number.
-    fn take_smaller(&mut self, smaller: impl Iterator<Item = (usize, Plan)>) -> Option<usize> {
-        let (mut numbers, mut candidates) = (Vec::new(), Vec::new());
-        for (number, plan) in smaller.filter(|(_, plan)| *plan != self.best.plan) {
-            candidates.extend(timings(&plan, self.timings));
-            numbers.resize(candidates.len(), number);
+    /// Like [`Search::take_first`], but also tries each plan with other message latencies.
+    fn take_smaller(&mut self, smaller: Vec<RunSpec>) -> Option<usize> {
+        let mut positions = Vec::new();
+        let mut candidates = Vec::new();
+        for (position, plan) in smaller.into_iter().enumerate().filter(|(_, plan)| *plan != self.plan) {
+            candidates.extend(timings(plan, self.timings));
+            positions.resize(candidates.len(), position);
         }
-        self.take_first(candidates).map(|place| numbers[place])
+        self.take_first(candidates).map(|place| positions[place])
     }
 
     /// Removes parts in chunks: first halves, then quarters, finally single parts, the last ones first.
-    fn cut(&mut self, count: impl Fn(&Plan) -> usize, without: impl Fn(&JudgedRun, &[bool]) -> Plan) {
-        let mut size = count(&self.best.plan).div_ceil(2).max(1);
+    fn cut(&mut self, count: fn(&RunSpec) -> usize, remove: Removal) {
+        let mut size = count(&self.plan).div_ceil(2).max(1);
         loop {
-            let mut end = count(&self.best.plan);
-            while end > 0 {
-                let all = count(&self.best.plan);
-                let chunks: Vec<(usize, usize)> = (0..end.div_ceil(size))
-                    .map(|nth| (end.saturating_sub((nth + 1) * size), end - nth * size))
-                    .collect();
-                let mut taken = None;
-                // Limits memory, since each candidate is a complete plan.
-                for (nth, some) in chunks.chunks(AT_ONCE).enumerate() {
-                    let smaller: Vec<(usize, Plan)> = (nth * AT_ONCE..)
-                        .zip(some)
-                        .map(|(nth, (from, to))| {
-                            let kept: Vec<bool> = (0..all).map(|at| !(*from..*to).contains(&at)).collect();
-                            (nth, without(&self.best, &kept))
-                        })
-                        .collect();
-                    taken = self.take_smaller(smaller.into_iter());
-                    if taken.is_some() || self.is_spent() {
-                        break;
-                    }
-                }
-                match taken {
-                    // The later chunks were already tried, and are needed.
-                    Some(nth) => end = chunks[nth].0,
-                    None => break,
-                }
+            let mut end = count(&self.plan);
+            while end > 0 && !self.is_spent() {
+                let ends = (1..=end).rev().step_by(size).take(AT_ONCE);
+                let chunks: Vec<Range<usize>> = ends.map(|end| end.saturating_sub(size)..end).collect();
+                let without = |chunk: &Range<usize>| self.plan.edited(|plan| remove(plan, chunk.clone(), &self.best));
+
+                let last_tried = self.take_smaller(chunks.iter().map(without).collect()).unwrap_or(chunks.len() - 1);
+                end = chunks[last_tried].start;
             }
+
             if size == 1 || self.is_spent() {
                 return;
             }
@@ -362,16 +349,14 @@ impl<'a> Search<'a> {
     }
 }
 
-fn retain<T>(parts: &mut Vec<T>, kept: &[bool]) {
-    let mut kept = kept.iter();
-    parts.retain(|_| kept.next() != Some(&false));
-}
+/// Removes a range of parts from the plan of a run.
+type Removal = fn(&mut RunSpec, Range<usize>, &JudgedRun);
 
 /// A reader can follow a plan with at most this many faults and operations.
 const FEW_FAULTS: usize = 5;
 const FEW_OPERATIONS: usize = 30;
 
-/// Number of candidates to create at a time.
+/// Number of candidates to create at a time. It limits memory, since each is a complete plan.
 const AT_ONCE: usize = 8;
 
 /// Number of message latencies for each smaller plan in the last rounds. Earlier rounds try only one, which is faster.
@@ -382,11 +367,10 @@ const USUAL_MS: u64 = 400;
 
 /// The plan itself, followed by copies with other message latencies. Many parts of a plan matter only for the timing of
 /// the others.
-fn timings(plan: &Plan, count: usize) -> impl Iterator<Item = Plan> + use<> {
-    let count = if choices::has_timings(plan) { count } else { 1 };
-    let (plan, seed) = (plan.clone(), plan.branch.map_or(0, |branch| branch.seed));
-    let branch = move |nth: u64| Some(Branch { at_ms: 0, seed: seed.wrapping_add(nth) });
-    (0..count as u64).map(move |nth| Plan { branch: if nth == 0 { plan.branch } else { branch(nth) }, ..plan.clone() })
+fn timings(plan: RunSpec, count: usize) -> impl Iterator<Item = RunSpec> {
+    let count = if choices::has_timings(&plan) { count as u64 } else { 1 };
+    let others: Vec<RunSpec> = (1..count).map(|nth| plan.edited(|plan| plan.reseed(nth))).collect();
+    [plan].into_iter().chain(others)
 }
 
 /// The times of an operation, in milliseconds.

@@ -2,13 +2,12 @@
 //! the same effect, so one run of a plan says little about its failure.
 
 use rand::RngExt;
-use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use crate::failure::shrink::lasting_until;
 use crate::faults::{Group, Need};
-use crate::plan::spec::FaultSpec;
-use crate::plan::{Branch, Harsh, LASTING_MS, Moment, Plan};
+use crate::plan::spec::{FaultSpec, Harsh, RunSpec};
+use crate::plan::{LASTING_MS, Moment};
+use crate::search::pick;
 use crate::simulation::chance::Seed;
 use crate::simulation::scheduling::choices::{Chance, Choice};
 
@@ -18,24 +17,19 @@ const REACH_MS: [i64; 8] = [1, 2, 2, 4, 4, 10, 25, 60];
 const MOVED_OPERATIONS: f64 = 4.0;
 
 /// The plan with other latencies and other drawn choices. `nth` counts from 1.
-pub fn retimed(plan: &Plan, nth: u64) -> Plan {
+pub fn retimed(plan: &RunSpec, nth: u64) -> RunSpec {
     let latency_ms = match plan.latency_ms {
         [least, most] if least == most => [least.saturating_sub(1).max(1), most.saturating_add(1)],
         range => range,
     };
-    Plan { latency_ms, ..reseeded(plan, nth) }
-}
-
-fn reseeded(plan: &Plan, nth: u64) -> Plan {
-    let seed = plan.branch.map_or(0, |branch| branch.seed).wrapping_add(nth);
-    Plan { branch: Some(Branch { at_ms: 0, seed }), ..plan.clone() }
+    RunSpec { latency_ms, ..plan.edited(|plan| plan.reseed(nth)) }
 }
 
 /// The same faults and operations, some of them a little sooner or later.
-pub fn shifted(plan: &Plan, nth: u64) -> Plan {
-    let mut plan = reseeded(plan, nth);
+pub fn shifted(plan: &RunSpec, nth: u64) -> RunSpec {
+    let mut plan = plan.edited(|plan| plan.reseed(nth));
     let mut chance = Seed(nth).stream("shifts");
-    let reach_ms = pick(&REACH_MS, &mut chance) * i64::from(plan.deployment().timeout_factor);
+    let reach_ms = pick(&REACH_MS, &mut chance) * i64::from(plan.deployment.timeout_factor);
     let mut shifts = Shifts { reach_ms, chance };
 
     // Slower code makes everything late, from some moment on.
@@ -44,18 +38,15 @@ pub fn shifted(plan: &Plan, nth: u64) -> Plan {
     extend(&mut plan, 2 * reach_ms.unsigned_abs());
 
     // The steps of a rollout have an order.
-    if let Ok(mut faults) = plan.fault_specs()
-        && faults.iter().all(|fault| fault.kind().group() != Group::Rollout)
-    {
-        faults.iter_mut().for_each(|fault| shifts.move_fault(fault, from_ms, late_ms));
-        plan = plan.with_faults(&faults);
+    if plan.faults.iter().all(|fault| fault.kind().group() != Group::Rollout) {
+        plan.faults.iter_mut().for_each(|fault| shifts.move_fault(fault, from_ms, late_ms));
     }
     shifts.move_operations(&mut plan, from_ms, late_ms);
     plan
 }
 
 /// Varies all that a change of the code can affect: latencies, times, the places of yields, and what a fault hits.
-pub fn nearby(plan: &Plan, nth: u64) -> Plan {
+pub fn nearby(plan: &RunSpec, nth: u64) -> RunSpec {
     let chance = &mut Seed(nth).stream("nearby");
     let mut plan = if chance.random_bool(0.8) { shifted(plan, nth) } else { retimed(plan, nth) };
 
@@ -67,12 +58,14 @@ pub fn nearby(plan: &Plan, nth: u64) -> Plan {
         plan.faults.iter_mut().for_each(|fault| fault.seed = chance.random());
     }
     if chance.random_bool(0.75) {
-        plan.change_harsh(|harsh| draw_choices_again(harsh, chance));
+        plan.edit_harsh(|harsh| draw_choices_again(harsh, chance));
     }
 
     // Clients that finish sooner would end the faults.
-    let waiting = chance.random_bool(0.5).then(|| lasting_until(plan.clone(), plan.stop_ms));
-    waiting.flatten().unwrap_or(plan)
+    if chance.random_bool(0.5) {
+        plan.wait_until(plan.stop_ms);
+    }
+    plan
 }
 
 /// A listed choice counts tasks and polls, so one more await in the service moves it to another place.
@@ -87,7 +80,7 @@ fn draw_choices_again(harsh: &mut Harsh, chance: &mut Xoshiro256PlusPlus) {
 }
 
 /// Gives the clients more time. An operation that only keeps its client waiting must still not be invoked.
-fn extend(plan: &mut Plan, by_ms: u64) {
+fn extend(plan: &mut RunSpec, by_ms: u64) {
     let stop_ms = plan.stop_ms.saturating_add(by_ms).min(LASTING_MS);
     let steps = plan.clients.iter_mut().flat_map(|client| &mut client.operations);
     steps.filter(|step| step.after_ms >= plan.stop_ms).for_each(|step| step.after_ms = stop_ms);
@@ -119,7 +112,7 @@ impl Shifts {
         }
     }
 
-    fn move_operations(&mut self, plan: &mut Plan, from_ms: u64, late_ms: i64) {
+    fn move_operations(&mut self, plan: &mut RunSpec, from_ms: u64, late_ms: i64) {
         let probability = (MOVED_OPERATIONS / plan.operations() as f64).min(0.3);
         for client in &mut plan.clients {
             let mut due_ms = 0;
@@ -130,8 +123,4 @@ impl Shifts {
             }
         }
     }
-}
-
-fn pick<T: Copy>(choices: &[T], chance: &mut Xoshiro256PlusPlus) -> T {
-    *choices.choose(chance).expect("there is a choice")
 }

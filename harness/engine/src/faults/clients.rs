@@ -60,7 +60,7 @@ impl FaultFamily for Burst {
         Vec::new()
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("times", self.times.into(), 2, 10)
     }
 

@@ -37,7 +37,7 @@ impl FaultFamily for ClockJump {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("by_ms", self.by_ms.unsigned_abs(), 0, 3_600_000)
     }
 
@@ -82,12 +82,8 @@ impl FaultFamily for ClockDrift {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        if (0.001..=1_000.0).contains(&self.rate) {
-            Ok(())
-        } else {
-            Err(format!("found rate {}, expected 0.001 to 1000", self.rate))
-        }
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
+        within("rate", self.rate, 0.001, 1_000.0)
     }
 
     fn begin(&self, cluster: &Cluster) -> Impact {
@@ -127,7 +123,7 @@ impl FaultFamily for ClockStrobe {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("each_ms", self.each_ms, 1, 60_000)
             .and_then(|()| between("by_ms", self.by_ms.unsigned_abs(), 0, 3_600_000))
     }

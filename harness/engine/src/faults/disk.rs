@@ -28,7 +28,7 @@ impl FaultFamily for SlowSync {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("by_ms", self.by_ms, 1, 60_000)
     }
 
@@ -71,7 +71,7 @@ impl FaultFamily for FailingSync {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         probability(self.probability)
     }
 
@@ -168,7 +168,7 @@ impl FaultFamily for Misread {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         probability(self.probability)
     }
 
@@ -207,7 +207,7 @@ impl FaultFamily for Rot {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("bits", u64::from(self.bits), 1, 1_000)
     }
 

@@ -30,7 +30,7 @@ pub(super) trait FaultFamily {
     fn begin(&self, cluster: &Cluster) -> Impact;
 
     /// Checks the parameters, except for unknown node names.
-    fn check(&self, _nodes: &[String]) -> Result<(), String> {
+    fn check(&self, _nodes: &[String]) -> Result<(), ParameterError> {
         Ok(())
     }
 
@@ -64,23 +64,35 @@ pub(super) trait Refinement: FaultFamily + Serialize + DeserializeOwned {
     fn stored(&self) -> FaultKind;
 }
 
-/// Checks an integer parameter of a plan.
-pub(super) fn between(name: &str, found: u64, least: u64, most: u64) -> Result<(), String> {
-    match (least..=most).contains(&found) {
-        true => Ok(()),
-        false => Err(format!("found {name} {found}, expected {least} to {most}")),
-    }
+/// An invalid parameter of a fault in a plan.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(crate) enum ParameterError {
+    #[error("found {name} {found}, expected {least} to {most}")]
+    OutOfRange { name: &'static str, found: f64, least: f64, most: f64 },
+    #[error("{0} is listed twice")]
+    Repeated(String),
+    #[error("{0} is on two sides")]
+    OnTwoSides(String),
+    #[error("expected {0}")]
+    Expected(&'static str),
 }
 
-/// Checks a probability in a plan.
-pub(super) fn probability(found: f64) -> Result<(), String> {
-    if (0.0..=1.0).contains(&found) { Ok(()) } else { Err(format!("found probability {found}, expected 0 to 1")) }
+pub(super) fn between(name: &'static str, found: u64, least: u64, most: u64) -> Result<(), ParameterError> {
+    within(name, found as f64, least as f64, most as f64)
+}
+
+pub(super) fn probability(found: f64) -> Result<(), ParameterError> {
+    within("probability", found, 0.0, 1.0)
+}
+
+pub(super) fn within(name: &'static str, found: f64, least: f64, most: f64) -> Result<(), ParameterError> {
+    if (least..=most).contains(&found) { Ok(()) } else { Err(ParameterError::OutOfRange { name, found, least, most }) }
 }
 
 /// Checks that no name occurs twice.
-pub(super) fn distinct(names: &[String]) -> Result<(), String> {
+pub(super) fn distinct(names: &[String]) -> Result<(), ParameterError> {
     match (1..names.len()).find(|at| names[..*at].contains(&names[*at])) {
-        Some(at) => Err(format!("{} is listed twice", names[at])),
+        Some(at) => Err(ParameterError::Repeated(names[at].clone())),
         None => Ok(()),
     }
 }

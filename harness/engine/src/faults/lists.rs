@@ -109,7 +109,7 @@ macro_rules! all_families {
                 match self { $(AnyFault::$family(_) => Kind::$family,)* }
             }
 
-            pub(crate) fn check(&self, nodes: &[String]) -> Result<(), String> {
+            pub(crate) fn check(&self, nodes: &[String]) -> Result<(), ParameterError> {
                 self.groups().into_iter().try_for_each(family::distinct)?;
                 match self { $(AnyFault::$family(fault) => fault.check(nodes),)* }
             }

@@ -104,8 +104,8 @@ impl FaultFamily for Reconfigure {
         vec![&self.members]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        if self.members.is_empty() { Err("expected at least one member".to_owned()) } else { Ok(()) }
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
+        if self.members.is_empty() { Err(ParameterError::Expected("at least one member")) } else { Ok(()) }
     }
 
     fn begin(&self, cluster: &Cluster) -> Impact {

@@ -3,11 +3,25 @@
 use serde_json::{Map, Value as Json, json};
 
 use super::suggestions::offered;
-use super::{AnyFault, Cluster, Draw, Effect, FaultKind, Group, Kind, Tag};
+use super::{AnyFault, Cluster, Draw, Effect, FaultKind, Group, Kind, THERE, Tag};
 use crate::simulation::host::Host;
 
 /// The field that names the kind, in a stored fault and in its refinement.
 const KIND: &str = "kind";
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RefinementError {
+    #[error("expected the id of a fault as the key")]
+    NoId,
+    #[error("expected an object with a field `kind`")]
+    NoKind,
+    #[error("unknown kind {0:?}; {known}", known = offered(.0, &Kind::names(Kind::REFINED)))]
+    UnknownKind(String),
+    #[error("this {stored} is no {kind}: {source}")]
+    Parameters { stored: &'static str, kind: Kind, source: serde_json::Error },
+    #[error("a {kind} is stored as {}, but the fault is {}", json!(.expected), json!(.found))]
+    Mismatch { kind: Kind, expected: Box<FaultKind>, found: Box<FaultKind> },
+}
 
 impl AnyFault {
     /// The name and the parameters that [`AnyFault::stored`] leaves out. `None` for a released kind.
@@ -22,7 +36,7 @@ impl AnyFault {
     }
 
     /// Joins a stored fault with its refinement.
-    pub(crate) fn refine(stored: &FaultKind, refinement: &Map<String, Json>) -> Result<AnyFault, String> {
+    pub(crate) fn refine(stored: &FaultKind, refinement: &Map<String, Json>) -> Result<AnyFault, RefinementError> {
         let kind = Kind::of_refinement(refinement)?;
 
         let Json::Object(mut parameters) = json!(stored) else { unreachable!("a fault is an object") };
@@ -30,20 +44,39 @@ impl AnyFault {
         parameters.shift_remove(KIND);
 
         let fault = AnyFault::read_refined(kind, &Json::Object(parameters))
-            .map_err(|error| format!("this {} is no {kind}: {error}", stored.name()))?;
+            .map_err(|source| RefinementError::Parameters { stored: stored.name(), kind, source })?;
         let expected = fault.stored();
         if expected != *stored {
-            return Err(format!("a {kind} is stored as {}, but the fault is {}", json!(expected), json!(stored)));
+            return Err(RefinementError::Mismatch { kind, expected: expected.into(), found: stored.clone().into() });
         }
         Ok(fault)
+    }
+
+    /// The same fault with a node in place of [`THERE`].
+    pub(crate) fn aimed_at(&self, node: &str) -> AnyFault {
+        let mut parameters = json!(self.stored());
+        replace_there(&mut parameters, node);
+
+        let stored: FaultKind = serde_json::from_value(parameters).expect("only names have changed");
+        let Some(refinement) = self.refinement() else { return stored.into() };
+        AnyFault::refine(&stored, &refinement).expect("only names have changed")
+    }
+}
+
+fn replace_there(parameters: &mut Json, node: &str) {
+    match parameters {
+        Json::String(name) if name == THERE => node.clone_into(name),
+        Json::Array(items) => items.iter_mut().for_each(|item| replace_there(item, node)),
+        Json::Object(fields) => fields.values_mut().for_each(|field| replace_there(field, node)),
+        _ => {}
     }
 }
 
 impl Kind {
-    pub(crate) fn of_refinement(refinement: &Map<String, Json>) -> Result<Kind, String> {
-        let name = refinement.get(KIND).and_then(Json::as_str).ok_or("expected a field `kind` with a name")?;
+    pub(crate) fn of_refinement(refinement: &Map<String, Json>) -> Result<Kind, RefinementError> {
+        let name = refinement.get(KIND).and_then(Json::as_str).ok_or(RefinementError::NoKind)?;
         let known = Kind::named(name).filter(|kind| Kind::REFINED.contains(kind));
-        known.ok_or_else(|| format!("unknown kind {name:?}; {}", offered(name, &Kind::names(Kind::REFINED))))
+        known.ok_or_else(|| RefinementError::UnknownKind(name.to_owned()))
     }
 
     fn released(name: &str) -> Option<Kind> {
@@ -87,7 +120,7 @@ impl FaultKind {
     /// # Errors
     /// The first invalid parameter.
     pub fn check(&self, nodes: &[String]) -> Result<(), String> {
-        AnyFault::from(self.clone()).check(nodes)
+        AnyFault::from(self.clone()).check(nodes).map_err(|error| error.to_string())
     }
 
     /// The affected nodes.

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Plan, PlanError, RegionsError, Setting, invalid_at, offered};
+use super::{PlanError, RegionsError, Setting, invalid_at, offered};
 use crate::faults::CLIENTS;
 use crate::simulation::host::MOST_REGIONS;
 
@@ -129,19 +129,26 @@ impl Deployment {
                 return Err(RegionsError::Regions(format!("{name} is listed twice; list it once, with all its nodes")));
             }
         }
-        self.check_round_trips(&names).map_err(RegionsError::RoundTrips)
+        self.check_round_trips(&names)
     }
 
-    fn check_round_trips(&self, names: &[&str]) -> Result<(), String> {
+    fn check_round_trips(&self, names: &[&str]) -> Result<(), RegionsError> {
         for (at, (one, other, rtt)) in self.rtt_ms.iter().enumerate() {
             if let Some(unknown) = [one, other].into_iter().find(|name| !names.contains(&name.as_str())) {
-                return Err(format!("there is no region {unknown:?}; {}", offered(unknown, names)));
+                return Err(RegionsError::RoundTrips(format!(
+                    "there is no region {unknown:?}; {}",
+                    offered(unknown, names)
+                )));
             }
             if !(2..=MOST_RTT_MS).contains(rtt) {
-                return Err(format!("{one}-{other}: found {rtt}ms, expected 2ms to {MOST_RTT_MS}ms"));
+                return Err(RegionsError::RoundTrips(format!(
+                    "{one}-{other}: found {rtt}ms, expected 2ms to {MOST_RTT_MS}ms"
+                )));
             }
             if self.rtt_ms[..at].iter().any(|(a, b, _)| (a, b) == (one, other) || (a, b) == (other, one)) {
-                return Err(format!("{one}-{other} is listed twice; a round trip covers both directions"));
+                return Err(RegionsError::RoundTrips(format!(
+                    "{one}-{other} is listed twice; a round trip covers both directions"
+                )));
             }
         }
         let pairs = (0..names.len()).flat_map(|one| (one + 1..names.len()).map(move |other| (one, other)));
@@ -150,25 +157,10 @@ impl Deployment {
             missing.map(|(one, other)| format!("{}-{}=80ms", names[one], names[other])).collect();
         match missing.is_empty() {
             true => Ok(()),
-            false => {
-                Err(format!("each pair of regions needs a round-trip time; add {} with your times", missing.join(",")))
-            }
+            false => Err(RegionsError::RoundTrips(format!(
+                "each pair of regions needs a round-trip time; add {} with your times",
+                missing.join(",")
+            ))),
         }
-    }
-}
-
-impl Plan {
-    /// The deployment. An invalid one counts as the default; [`Plan::validate`] reports it.
-    pub fn deployment(&self) -> Deployment {
-        self.setting(Setting::Deployment).ok().flatten().unwrap_or_default()
-    }
-
-    /// Replaces the deployment.
-    ///
-    /// # Errors
-    /// None at present.
-    pub fn with_deployment(mut self, deployment: &Deployment) -> Result<Plan, PlanError> {
-        self.store(Setting::Deployment, serde_json::json!(deployment));
-        Ok(self)
     }
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use shakedown_system::tuning::Switch;
 
-use super::{LASTING_MS, Moment, Plan, PlanError, Setting};
+use super::{LASTING_MS, Moment, PlanError, Setting};
 use crate::simulation::network::boundaries::Boundary;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct SearchSetting {
+pub struct SearchSetting {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub triggers: Vec<Trigger>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -33,7 +33,7 @@ pub(crate) struct SearchSetting {
 /// An event for [`Moment::On`] that occurs once: at the first boundary of one kind after a time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Trigger {
+pub struct Trigger {
     pub name: String,
     pub after_ms: u64,
     pub boundary: Boundary,
@@ -44,7 +44,7 @@ pub(crate) struct Trigger {
 /// A phase in which no client writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Hold {
+pub struct Hold {
     /// The trigger from which `after_ms` counts; the start of the run if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<String>,
@@ -77,20 +77,5 @@ impl SearchSetting {
             Some((name, _)) => Err(Setting::Search.invalid("limits", format!("{name:?} is 0, expected at least 1"))),
             None => Ok(()),
         }
-    }
-}
-
-impl Plan {
-    pub(crate) fn drop_holds(&mut self) {
-        self.change_search(|search| {
-            search.holds.clear();
-            search.reads.clear();
-        });
-    }
-
-    pub(crate) fn change_search(&mut self, change: impl FnOnce(&mut SearchSetting)) {
-        let mut search = self.setting(Setting::Search).ok().flatten().unwrap_or_default();
-        change(&mut search);
-        self.store(Setting::Search, json!(search));
     }
 }

@@ -3,8 +3,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Plan, PlanError, Setting};
-
 /// The optional details of the simulation. By default, all are off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -47,36 +45,4 @@ impl Network {
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
-}
-
-impl Simulation {
-    /// The same simulation with one of its additional faults switched off, for each that is on.
-    pub(crate) fn milder(self) -> impl Iterator<Item = Simulation> {
-        let without = [
-            Simulation { splits_broadcasts: false, ..self },
-            Simulation { keeps_unsynced_names: false, ..self },
-            Simulation { twins_lie: false, ..self },
-        ];
-        without.into_iter().filter(move |milder| *milder != self)
-    }
-}
-
-impl Plan {
-    /// The details of the simulation. Invalid ones count as the default; [`Plan::validate`] reports them.
-    pub fn simulation(&self) -> Simulation {
-        self.setting(Setting::Simulation).ok().flatten().unwrap_or_default()
-    }
-
-    /// Replaces the details of the simulation.
-    ///
-    /// # Errors
-    /// None at present.
-    pub fn set_simulation(&mut self, simulation: Simulation) -> Result<(), PlanError> {
-        self.store_simulation(simulation);
-        Ok(())
-    }
-
-    pub(crate) fn store_simulation(&mut self, simulation: Simulation) {
-        self.store(Setting::Simulation, serde_json::json!(simulation));
-    }
 }

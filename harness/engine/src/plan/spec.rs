@@ -1,43 +1,43 @@
-//! The typed form of a plan, which runners and the judge work with.
+//! The typed form of a plan. The search draws it, edits change it, and runners and the judge read it.
 //!
-//! [`Plan`] is released and cannot gain a field, so later settings hide in its `parameters`. A run decodes them once,
-//! here, and a key that is unknown or malformed is an error.
+//! It becomes a [`Plan`](super::Plan) only for a file or a released function; `stored.rs` converts between the two.
 
+mod engine;
 mod fault;
 mod origin;
 mod support;
 mod waits;
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use super::{Branch, ClientPlan, Deployment, EqualTerms, PlanError, SearchSetting, ServerBuild, Slowdown, Step};
 use crate::faults::{HALVES, Need};
-use crate::plan::{
-    Branch, ClientPlan, Deployment, EqualTerms, Harsh, Plan, PlanError, SearchSetting, ServerBuild, Setting,
-    Simulation, Slowdown,
-};
 
+pub use engine::{Details, EngineSpec, Harsh};
 pub use fault::FaultSpec;
 pub use origin::Origin;
 pub use waits::Waits;
 
-/// Everything that a run depends on. [`Plan`] describes the fields of the same names.
-#[non_exhaustive]
-pub struct RunSpec<'p> {
-    pub name: &'p str,
-    pub system: &'p str,
-    pub mode: &'p str,
-    pub defect: Option<&'p str>,
-    pub workload: &'p str,
-    pub workload_parameters: Cow<'p, Json>,
+/// Everything that a run depends on. [`Plan`](super::Plan) describes the fields of the same names.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RunSpec {
+    pub name: String,
+    pub version: String,
+    pub hash: String,
+    pub system: String,
+    pub mode: String,
+    pub defect: Option<String>,
+    pub workload: String,
+    pub workload_parameters: Json,
     pub seed: u64,
 
-    pub nodes: &'p [String],
-    pub healed: &'p [String],
-    pub clients: &'p [ClientPlan],
+    pub nodes: Vec<String>,
+    pub healed: Vec<String>,
+    pub clients: Vec<ClientPlan>,
     pub faults: Vec<FaultSpec>,
 
     pub latency_ms: [u64; 2],
@@ -46,107 +46,81 @@ pub struct RunSpec<'p> {
     pub stop_ms: u64,
     pub recovery_ms: u64,
     pub quiet_ms: u64,
-    /// False for stored plans whose simulated runs begin their ending with the probes.
-    pub reads_first: bool,
-    /// The clients that probe the recovery of a simulated run.
-    pub(crate) probes: Vec<u32>,
+    pub ending: EndingSpec,
 
+    pub engine: EngineSpec,
+    pub details: Details,
     pub deployment: Deployment,
     /// Present in a comparison.
     pub terms: Option<EqualTerms>,
-    pub simulation: Simulation,
-    /// `None` in the mild simulation.
-    pub(crate) harsh: Option<Harsh>,
-    pub(crate) search: SearchSetting,
+    pub search: SearchSetting,
     /// The builds of the real servers inside the simulation, by node.
     pub servers: BTreeMap<String, ServerBuild>,
     /// The system file, if the nodes are real processes.
     pub origin: Option<Origin>,
     /// `None` if the timetable is fixed.
     pub waits: Option<Waits>,
-
-    stored: &'p Plan,
 }
 
-impl<'p> RunSpec<'p> {
-    /// Decodes a plan, and checks the values that do not depend on the system.
-    ///
-    /// # Errors
-    /// The first invalid value, with its position.
-    pub fn of(plan: &'p Plan) -> Result<RunSpec<'p>, PlanError> {
-        plan.validate_fields()?;
-        let spec = RunSpec::decode(plan)?;
+/// The ending of a simulated run.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EndingSpec {
+    /// False for the plans of early releases, whose endings begin with the probes.
+    pub reads_first: bool,
+    /// The clients that probe the recovery; all if absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probes: Option<Vec<u32>>,
+}
 
-        spec.deployment.validate(spec.nodes)?;
-        plan.validate_faults(&spec.faults)?;
-        spec.search.validate()?;
-        spec.terms.iter().try_for_each(EqualTerms::validate)?;
-        if let Some(harsh) = &spec.harsh {
-            harsh.validate(spec.nodes)?;
-        }
-        if spec.waits.is_some() && spec.origin.is_none() {
-            return Err(Setting::Waits.invalid("failover_ms", "only the runs of a system file can wait".to_owned()));
-        }
-        Ok(spec)
+impl RunSpec {
+    /// A plan of this release, without operations or faults.
+    pub fn new(seed: u64, nodes: Vec<String>) -> RunSpec {
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        let ending = EndingSpec { reads_first: true, probes: None };
+        RunSpec { version, seed, healed: nodes.clone(), nodes, ending, ..RunSpec::default() }
     }
 
-    /// Like [`RunSpec::of`], but accepts values outside their limits.
-    pub fn decode(plan: &'p Plan) -> Result<RunSpec<'p>, PlanError> {
-        plan.check_keys()?;
+    pub(crate) fn harsh(&self) -> Option<&Harsh> {
+        if let EngineSpec::Harsh(harsh) = &self.engine { Some(harsh) } else { None }
+    }
 
-        Ok(RunSpec {
-            name: &plan.name,
-            system: &plan.system,
-            mode: &plan.mode,
-            defect: plan.defect.as_deref(),
-            workload: &plan.workload,
-            workload_parameters: plan.workload_parameters(),
-            seed: plan.seed,
-            nodes: &plan.nodes,
-            healed: &plan.healed,
-            clients: &plan.clients,
-            faults: plan.fault_specs()?,
-            latency_ms: plan.latency_ms,
-            branch: plan.branch,
-            sync_ms: plan.sync_ms,
-            stop_ms: plan.stop_ms,
-            recovery_ms: plan.recovery_ms,
-            quiet_ms: plan.quiet_ms,
-            reads_first: plan.reads_first()?,
-            probes: plan.probes(),
-            deployment: plan.setting(Setting::Deployment)?.unwrap_or_default(),
-            terms: plan.setting(Setting::Terms)?,
-            simulation: plan.setting(Setting::Simulation)?.unwrap_or_default(),
-            harsh: plan.setting(Setting::Harsh)?,
-            search: plan.setting(Setting::Search)?.unwrap_or_default(),
-            servers: plan.setting(Setting::Servers)?.unwrap_or_default(),
-            origin: plan.setting(Setting::Processes)?,
-            waits: plan.setting(Setting::Waits)?,
-            stored: plan,
-        })
+    /// The clients that probe the recovery.
+    pub(crate) fn probes(&self) -> Vec<u32> {
+        let listed = self.ending.probes.as_ref();
+        (0..self.clients.len() as u32).filter(|client| listed.is_none_or(|all| all.contains(client))).collect()
+    }
+
+    pub(crate) fn steps(&self) -> impl Iterator<Item = &Step> {
+        self.clients.iter().flat_map(|client| &client.operations)
+    }
+
+    pub fn operations(&self) -> usize {
+        self.steps().count()
+    }
+
+    /// The times at which the operations are due, client by client.
+    pub fn arrivals(&self) -> impl Iterator<Item = u64> {
+        self.clients.iter().flat_map(ClientPlan::arrivals)
     }
 
     pub(crate) fn slowdown(&self) -> Slowdown {
         self.terms.map_or(Slowdown::by(self.deployment.timeout_factor), |terms| terms.slowdown())
     }
 
-    /// See [`Plan::content_hash`].
-    pub fn content_hash(&self) -> String {
-        self.stored.content_hash()
-    }
-
     /// The name of the run, given the hash of the plan's content.
     pub(crate) fn run_name(&self, hash: &str) -> String {
-        self.stored.name_with(hash)
+        let name = super::given_name(&self.name, [&self.system, &self.mode, &self.workload], self.seed);
+        name + &super::edit_suffix(&self.hash, hash)
     }
 
-    /// See [`Plan::operations_of`].
+    /// The parsed operations of each client, with the pauses before them.
     pub fn operations_of<O: DeserializeOwned>(&self) -> Result<Vec<Vec<(u64, O)>>, PlanError> {
-        self.stored.operations_of()
+        super::parse_operations(&self.clients)
     }
 
     /// The nodes of the system itself, which are listed before its stand-ins.
-    pub(crate) fn own_nodes(&self, stand_ins: &[String]) -> &'p [String] {
+    pub(crate) fn own_nodes(&self, stand_ins: &[String]) -> &[String] {
         self.nodes.split(|node| stand_ins.contains(node)).next().unwrap_or_default()
     }
 
@@ -159,6 +133,3 @@ impl<'p> RunSpec<'p> {
         self.faults.iter().any(|fault| fault.kind().needs(need))
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{LASTING_MS, Plan, PlanError, Setting};
+use super::spec::RunSpec;
+use super::{LASTING_MS, PlanError, Setting};
 
 /// The largest number of retries.
 pub const MOST_RETRIES: u32 = 200;
@@ -60,9 +61,9 @@ impl EqualTerms {
     }
 
     /// Adds the terms to a plan. Snapshots and compactions are turned off, since each system has its own thresholds.
-    pub fn record_in(&self, plan: &mut Plan) {
-        plan.store(Setting::Terms, serde_json::json!(self));
-        plan.change_search(|search| search.limits.extend(["segment", "snapshot"].map(|name| (name.into(), UNREACHED))));
+    pub fn apply_to(self, plan: &mut RunSpec) {
+        plan.terms = Some(self);
+        plan.search.limits.extend(["segment", "snapshot"].map(|name| (name.into(), UNREACHED)));
     }
 
     pub(crate) fn validate(&self) -> Result<(), PlanError> {

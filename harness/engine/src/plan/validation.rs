@@ -5,26 +5,30 @@ use std::collections::BTreeSet;
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
-use super::{Moment, PLAN_SCHEMA, Plan, PlanError};
+use super::{EqualTerms, Moment, PlanError, Setting};
 use crate::faults::{Kind, THERE, is_of_clients};
 use crate::plan::spec::{FaultSpec, RunSpec};
 use crate::simulation::host::MOST_NODES;
 
-impl Plan {
-    /// Checks the values that do not depend on the system.
-    ///
-    /// # Errors
-    /// The first invalid value, with its position.
+impl RunSpec {
+    /// Checks the values that do not depend on the system, and returns the first invalid one.
     pub fn validate(&self) -> Result<(), PlanError> {
-        RunSpec::of(self).map(drop)
+        self.validate_fields()?;
+        self.deployment.validate(&self.nodes)?;
+        self.validate_faults()?;
+        self.search.validate()?;
+        self.terms.iter().try_for_each(EqualTerms::validate)?;
+
+        if let Some(harsh) = self.harsh() {
+            harsh.validate(&self.nodes)?;
+        }
+        if self.waits.is_some() && self.origin.is_none() {
+            return Err(Setting::Waits.invalid("failover_ms", "only the runs of a system file can wait".to_owned()));
+        }
+        Ok(())
     }
 
-    /// Checks everything but the faults and the parameters.
-    pub(crate) fn validate_fields(&self) -> Result<(), PlanError> {
-        if self.schema != PLAN_SCHEMA {
-            return Err(invalid_at("schema", format!("found {:?}, expected {PLAN_SCHEMA:?}", self.schema)));
-        }
-
+    fn validate_fields(&self) -> Result<(), PlanError> {
         self.validate_nodes()?;
         if self.clients.is_empty() {
             return Err(invalid_at("clients", "expected at least one client".to_owned()));
@@ -45,9 +49,9 @@ impl Plan {
         Ok(())
     }
 
-    pub(crate) fn validate_faults(&self, faults: &[FaultSpec]) -> Result<(), PlanError> {
+    fn validate_faults(&self) -> Result<(), PlanError> {
         let mut ids = BTreeSet::new();
-        for (at, fault) in faults.iter().enumerate() {
+        for (at, fault) in self.faults.iter().enumerate() {
             self.validate_fault(&format!("faults[{at}]"), fault)?;
             if !ids.insert(fault.id) {
                 return Err(invalid_at(
@@ -104,20 +108,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks that the system can run the plan, and returns the plan's mode.
-    ///
-    /// # Errors
-    /// The first thing that the system does not support, with the alternatives.
-    pub fn check_system<'s>(&self, system: &'s SystemInfo) -> Result<&'s ModeInfo, PlanError> {
-        RunSpec::decode(self)?.check_system(system)
-    }
-
-    /// Checks a plan with an open load. All faults must end while the load continues, because only then can the run
-    /// show whether the system recovers.
-    ///
-    /// # Errors
-    /// The first fault that lasts too long.
-    pub fn check_trigger(&self) -> Result<(), PlanError> {
+    pub(crate) fn check_trigger(&self) -> Result<(), PlanError> {
         for (at, fault) in self.faults.iter().enumerate() {
             let begins = if let Moment::At { at_ms } = fault.begins { at_ms } else { 0 };
             if begins.saturating_add(fault.lasts_ms) >= self.stop_ms {
@@ -131,14 +122,10 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks that a simulation can carry the load of a plan.
-    ///
-    /// # Errors
-    /// The first second in which too many requests arrive.
-    pub fn check_arrivals(&self) -> Result<(), PlanError> {
+    pub(crate) fn check_arrivals(&self) -> Result<(), PlanError> {
         // Arrivals are random, so a second may have more of them than the rate says.
         let most = OpenLoad::MAX_RATE as usize * 5 / 4;
-        let mut arrivals: Vec<u64> = self.arrivals().flatten().collect();
+        let mut arrivals: Vec<u64> = self.arrivals().collect();
         arrivals.sort_unstable();
         let crowded = arrivals.iter().zip(arrivals.iter().skip(most)).find(|(first, last)| *last - *first < 1_000);
         match crowded {
@@ -152,16 +139,6 @@ impl Plan {
                 Err(invalid_at("clients", problem))
             }
         }
-    }
-
-    /// The times at which the operations of each client are due, in milliseconds.
-    pub fn arrivals(&self) -> impl Iterator<Item = impl Iterator<Item = u64>> {
-        self.clients.iter().map(|client| {
-            client.operations.iter().scan(0_u64, |at, step| {
-                *at = at.saturating_add(step.after_ms);
-                Some(*at)
-            })
-        })
     }
 
     fn validate_fault(&self, place: &str, fault: &FaultSpec) -> Result<(), PlanError> {
@@ -186,7 +163,7 @@ impl Plan {
             }
         }
         let place = format!("{place}.fault");
-        fault.fault.check(&self.nodes).map_err(|problem| invalid_at(place, problem))
+        fault.fault.check(&self.nodes).map_err(|error| invalid_at(place, error.to_string()))
     }
 
     fn names(&self, place: &str, names: &[String]) -> Result<(), PlanError> {
@@ -216,7 +193,7 @@ pub(crate) fn invalid_at(place: impl Into<String>, problem: String) -> PlanError
 mod tests {
     use super::super::tests::{info, plan};
     use super::*;
-    use crate::plan::{Fault, FaultKind};
+    use crate::plan::{Fault, FaultKind, Plan};
 
     fn refused(change: impl FnOnce(&mut Plan)) -> String {
         let mut plan = plan();

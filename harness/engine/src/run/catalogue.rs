@@ -18,26 +18,26 @@ use crate::run::ending::FinalState;
 use crate::run::judge;
 use crate::run::reproduce::Reproducer;
 use crate::run::runner::{self, Execution, Options, Supervisor};
-use crate::search::Scenario;
+use crate::search::{Profile, Scenario, regions};
 use crate::simulation::host::machine::{self, Schedules};
 use crate::simulation::scheduling::admission;
 use crate::simulation::trace::tap;
-use fit::{check_load, check_scenario, planted_bug, without_signals};
+use fit::{check_load, check_scenario, checked, planted_bug, without_signals};
 
+mod adapter;
 mod deployed;
 mod fit;
 mod lines;
 mod plan_text;
-mod replanned;
 
+#[doc(hidden)]
+pub use adapter::Adapter;
 #[doc(hidden)]
 pub use deployed::Deployed;
 #[doc(hidden)]
 pub use fit::mode_of;
 pub(crate) use plan_text::break_lines;
 pub use plan_text::plan_text;
-#[doc(hidden)]
-pub use replanned::Replanned;
 
 /// A system together with a workload that it supports.
 pub trait Pairing: Send + Sync {
@@ -91,22 +91,28 @@ pub trait Pairing: Send + Sync {
     /// # Errors
     /// If the scenario is invalid for this system.
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError>;
+    /// Like [`Pairing::draw`], in the typed form. A pairing that draws its own plans follows only the profile's regions.
+    #[doc(hidden)]
+    fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+        let mut plan = RunSpec::decode(&self.draw(scenario, seed)?)?;
+        if let Some(regions) = &profile.regions {
+            plan.deployment = regions.place(&plan.nodes);
+            regions::cut_off(&mut plan, regions.nodes());
+        }
+        Ok(plan)
+    }
     /// Runs a plan and judges the result.
     ///
     /// # Errors
     /// If the plan is invalid for this system and workload.
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError>;
     /// Like [`Pairing::run`], for a plan that [`Pairing::draw`] has just returned. With `traces`, the beginning of a long
-    /// trace moves to a file in that directory, and only [`JudgedRun::trace`] has all of it.
+    /// trace moves to a file in that directory, and only [`JudgedRun::trace`] has all of it. Unless the run `is_kept`, it may
+    /// lack its spans if it passes.
     #[doc(hidden)]
-    fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
-        _ = traces;
+    fn run_drawn(&self, plan: Plan, traces: Option<&Path>, is_kept: bool) -> Result<JudgedRun, PlanError> {
+        _ = (traces, is_kept);
         self.run(plan)
-    }
-    /// Like [`Pairing::run_drawn`], for a run that gets no page unless it fails. A passing one may lack its spans.
-    #[doc(hidden)]
-    fn run_unkept(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
-        self.run_drawn(plan, traces)
     }
     /// Judges a recorded execution as if this plan had produced it. This allows changing the mode or what the clients
     /// observed.
@@ -133,7 +139,7 @@ pub struct JudgedRun {
 impl JudgedRun {
     /// The typed form of the plan.
     #[doc(hidden)]
-    pub fn spec(&self) -> RunSpec<'_> {
+    pub fn spec(&self) -> RunSpec {
         RunSpec::decode(&self.plan).expect("the plan has been run")
     }
 
@@ -383,10 +389,12 @@ where
     }
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
+        self.draw_for(scenario, seed, &Profile::default()).map(RunSpec::sealed)
+    }
+
+    fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
         check_scenario(scenario, self)?;
-        let plan = scenario.plan(&self.workload, seed, &self.info);
-        RunSpec::of(&plan)?.check_system(&self.info)?;
-        Ok(plan)
+        checked(scenario.draw(&self.workload, seed, &self.info, profile), &self.info)
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
@@ -394,20 +402,16 @@ where
         self.run_with(plan, Options { plan_hash, traces: None, depth: tap::requested(), has_spans: true })
     }
 
-    fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
+    fn run_drawn(&self, plan: Plan, traces: Option<&Path>, is_kept: bool) -> Result<JudgedRun, PlanError> {
         debug_assert!(!plan.is_edited());
         let plan_hash = &plan.hash.clone();
-        self.run_with(plan, Options { plan_hash, traces, depth: tap::requested(), has_spans: true })
-    }
-
-    fn run_unkept(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
-        if !self.conditions.ignores_spans {
-            return self.run_drawn(plan, traces);
+        let whole = Options { plan_hash, traces, depth: tap::requested(), has_spans: true };
+        if is_kept || !self.conditions.ignores_spans {
+            return self.run_with(plan, whole);
         }
 
-        let plan_hash = &plan.hash.clone();
-        let run = self.run_with(plan, Options { plan_hash, traces, depth: None, has_spans: false })?;
-        if run.record.verdict == VerdictWord::Valid { Ok(run) } else { self.run_drawn(run.plan, traces) }
+        let run = self.run_with(plan, Options { depth: None, has_spans: false, ..whole })?;
+        if run.record.verdict == VerdictWord::Valid { Ok(run) } else { self.run_with(run.plan, whole) }
     }
 
     fn judge(&self, plan: Plan, mut execution: Execution) -> Result<JudgedRun, PlanError> {
@@ -415,7 +419,7 @@ where
         let subject = self.subject_of(&spec)?;
         // These verdicts belong to the history and the mode that the run had.
         execution.before_probes.clear();
-        execution.observe(&spec, self.source.build(spec.mode, spec.defect).invariants());
+        execution.observe(&spec, self.source.build(&spec.mode, spec.defect.as_deref()).invariants());
 
         let record = self.record(&spec, &plan.content_hash(), &subject, &mut execution);
         Ok(JudgedRun { plan, record, execution })
@@ -430,25 +434,29 @@ struct Subject<W> {
 }
 
 impl<O: Source, W: Workload + Sync> Pair<O, W> {
-    fn run_with(&self, plan: Plan, options: Options<'_>) -> Result<JudgedRun, PlanError>
+    fn run_with(&self, mut plan: Plan, options: Options<'_>) -> Result<JudgedRun, PlanError>
     where
         <O::System as System>::Client: Invoke<W>,
     {
-        let spec = RunSpec::of(&plan)?;
+        // The operations are most of a plan, so they move to the typed form and back.
+        let clients = std::mem::take(&mut plan.clients);
+        let spec = RunSpec { clients, ..RunSpec::decode(&plan)? };
+        spec.validate()?;
         let subject = self.subject_of(&spec)?;
 
         let mut execution = self.conditions.isolate(&spec, &|| {
-            let system = self.source.build(spec.mode, spec.defect);
+            let system = self.source.build(&spec.mode, spec.defect.as_deref());
             let state = FinalState::of(&subject.mode, &subject.workload);
             runner::run_with(&spec, &subject.workload, state, system, &self.conditions.supervisor, options)
         })?;
 
         let record = self.record(&spec, options.plan_hash, &subject, &mut execution);
+        plan.clients = spec.clients;
         Ok(JudgedRun { plan, record, execution })
     }
 
     fn record(&self, spec: &RunSpec, plan_hash: &str, subject: &Subject<W>, execution: &mut Execution) -> RunRecord {
-        execution.glossary = self.source.build(spec.mode, None).glossary();
+        execution.glossary = self.source.build(&spec.mode, None).glossary();
 
         let mut record = judge::judge_hashed(spec, plan_hash.to_owned(), &subject.mode, &subject.workload, execution);
         record.planted_bug = planted_bug(spec, &self.info);

@@ -129,8 +129,8 @@ impl Shared {
 
     pub(crate) fn of_simulation(spec: &RunSpec, holds: Holds) -> Shared {
         let shared = Shared::new(spec.clients.len() as u32, spec.stop_ms).with_open_load(spec.deployment.open_load);
-        let shared = Shared { holds, probes: spec.probes.clone(), ..shared };
-        match &spec.harsh {
+        let shared = Shared { holds, probes: spec.probes(), ..shared };
+        match spec.harsh() {
             Some(harsh) => Shared { not_before_ms: harsh.not_before_ms.clone(), skips_idle_time: true, ..shared },
             None => shared,
         }
@@ -234,7 +234,7 @@ pub struct Step {
 
 /// The steps of each client of a plan.
 pub fn steps_of<W: Workload>(spec: &RunSpec) -> Result<Vec<Vec<Step>>, PlanError> {
-    let clients = spec.operations_of::<W::Planned>()?.into_iter().zip(spec.clients).map(|(operations, client)| {
+    let clients = spec.operations_of::<W::Planned>()?.into_iter().zip(&spec.clients).map(|(operations, client)| {
         let steps = operations.into_iter().zip(&client.operations).map(|((after_ms, operation), step)| Step {
             after_ms,
             at: step.node().map(str::to_owned),

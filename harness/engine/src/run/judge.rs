@@ -48,8 +48,14 @@ pub fn judge<W: Workload>(plan: &Plan, mode: &ModeInfo, workload: &W, execution:
 }
 
 /// Like [`judge`], for checks that belong to no [`Workload`].
-pub fn judge_by(spec: &RunSpec, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
-    record(spec, spec.content_hash(), mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
+pub fn judge_by(
+    spec: &RunSpec,
+    plan_hash: String,
+    mode: &ModeInfo,
+    checks: &[Check],
+    execution: &Execution,
+) -> RunRecord {
+    record(spec, plan_hash, mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
 }
 
 /// Like [`judge`], for a caller that has decoded the plan and knows [`Plan::content_hash`].
@@ -94,11 +100,11 @@ fn record(
         schema: RUN_SCHEMA.to_owned(),
         replay: ReplayCommand::new(run.as_ref()).to_string(),
         run,
-        system: spec.system.to_owned(),
-        mode: spec.mode.to_owned(),
-        workload: spec.workload.to_owned(),
+        system: spec.system.clone(),
+        mode: spec.mode.clone(),
+        workload: spec.workload.clone(),
         seed: spec.seed,
-        defect: spec.defect.map(str::to_owned),
+        defect: spec.defect.clone(),
         planted_bug: None,
         verdict,
         claims,
@@ -116,7 +122,7 @@ fn record(
         events_hash: format!("{:016x}", execution.hash),
         directory: None,
         undecided,
-        nodes: spec.nodes.to_vec(),
+        nodes: spec.nodes.clone(),
         roles: mode.roles.iter().map(|role| (*role).to_owned()).collect(),
         applied_faults: with_operations(&execution.faults, history),
         phases: execution.phases,
@@ -248,7 +254,7 @@ impl Judgement {
     /// Spends little on the levels that a passing run does not claim, because their search can cost as much as forty
     /// runs. Real runs, comparisons and the plans of earlier releases, get the whole budget.
     fn of_claims(spec: &RunSpec, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
-        if spec.reads_first && spec.origin.is_none() && !spec.deployment.open_load && !mode.claims.is_empty() {
+        if spec.ending.reads_first && spec.origin.is_none() && !spec.deployment.open_load && !mode.claims.is_empty() {
             let quick = Judgement::of(checks, execution, &QUICK_BUDGET);
             if mode.claims.iter().all(|claim| quick.verdict(*claim, execution) == Verdict::Valid) {
                 return quick;

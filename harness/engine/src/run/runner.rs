@@ -30,8 +30,8 @@ use shakedown_system::System;
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::faults::{CLIENTS, Need, Runner};
-use crate::plan::spec::RunSpec;
-use crate::plan::{Network, Plan, PlanError, Simulation, invalid_at};
+use crate::plan::spec::{Details, EngineSpec, RunSpec};
+use crate::plan::{Plan, PlanError, invalid_at};
 use crate::run::clients::{Holds, Phase, Shared, Step, steps_of};
 use crate::run::ending::{Ended, FinalState};
 use crate::run::nemesis::Nemesis;
@@ -167,13 +167,13 @@ fn execute(
 
 /// Refuses what the simulation cannot do.
 fn check_simulated(spec: &RunSpec, cluster: &dyn Cluster) -> Result<(), PlanError> {
-    if spec.simulation.network == Network::Turmoil && !cluster.shares_runtime() {
+    if spec.engine == EngineSpec::Udp && !cluster.shares_runtime() {
         let problem = "the network `turmoil` is for systems that set `Properties::shares_runtime`; this one has a \
                        turmoil host for each node already";
         return Err(invalid_at("parameters", problem.to_owned()));
     }
 
-    if spec.harsh.is_some() && (cluster.shares_runtime() || !shakedown_machine::is_simulating()) {
+    if spec.harsh().is_some() && (cluster.shares_runtime() || !shakedown_machine::is_simulating()) {
         let problem = "the harsh simulation needs 64-bit Linux with glibc, and a test of a system that does not set \
                        `Properties::shares_runtime`";
         return Err(invalid_at("parameters", problem.to_owned()));
@@ -220,7 +220,7 @@ struct Run {
     observers: Observers,
     nodes: Vec<String>,
     seed: u64,
-    simulation: Simulation,
+    details: Details,
     closes_at_power_loss: bool,
     clients: usize,
     /// True if the system may stop answering and still be correct.
@@ -295,10 +295,10 @@ impl Run {
             triggers: Triggers::watch(spec, own_nodes),
             size_limits,
             observers: Observers::new(cluster.invariants(), spec),
-            nodes: spec.nodes.to_vec(),
+            nodes: spec.nodes.clone(),
             seed: spec.seed,
-            simulation: spec.simulation,
-            closes_at_power_loss: spec.harsh.as_ref().is_some_and(|harsh| harsh.closes_at_power_loss),
+            details: spec.details,
+            closes_at_power_loss: spec.harsh().is_some_and(|harsh| harsh.closes_at_power_loss),
             clients: spec.clients.len(),
             may_block: cluster.may_block(),
             step: 0,
@@ -306,7 +306,7 @@ impl Run {
             has_stepped: false,
             trace: Vec::new(),
             trace_file: None,
-            traces: options.traces.map(|directory| (directory.to_owned(), spec.name.to_owned())),
+            traces: options.traces.map(|directory| (directory.to_owned(), spec.name.clone())),
             findings: Vec::new(),
             exits: Vec::new(),
             reach: FxHashMap::default(),

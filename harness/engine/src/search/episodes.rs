@@ -32,14 +32,14 @@ const INTERRUPTIONS: [Kind; 7] =
 /// Changes of the members are slow, and the operator completes every one.
 const MEMBERSHIP_PERIOD_MS: u64 = 500;
 
-/// Draws the faults of a run, with their triggers and holds.
-pub(super) fn draw(bounds: &Bounds, has_rollout: bool, seed: Seed) -> (Vec<FaultSpec>, SearchSetting) {
+/// Draws the faults of a run, and adds their triggers and holds to `search`.
+pub(super) fn draw(bounds: &Bounds, has_rollout: bool, seed: Seed, search: &mut SearchSetting) -> Vec<FaultSpec> {
     let mut swarm = Swarm::draw(bounds.kinds, bounds.mode, &mut seed.stream("swarm"));
     if seed.stream("calm").random_bool(if has_rollout { 0.7 } else { 0.08 }) {
         swarm = swarm.calmed();
     }
 
-    let mut episodes = Episodes::new(bounds, seed);
+    let mut episodes = Episodes::new(bounds, seed, search);
     for kind in &swarm.background {
         episodes.add_background(*kind);
     }
@@ -58,7 +58,7 @@ pub(super) fn draw(bounds: &Bounds, has_rollout: bool, seed: Seed) -> (Vec<Fault
 
         at_ms += busy_ms + episodes.chance.random_range(swarm.period_ms / 2..=swarm.period_ms * 3 / 2);
         if at_ms >= bounds.stop * 19 / 20 {
-            return (episodes.faults, episodes.search);
+            return episodes.faults;
         }
         if !swarm.is_focused {
             subject = episodes.any_subject();
@@ -67,8 +67,8 @@ pub(super) fn draw(bounds: &Bounds, has_rollout: bool, seed: Seed) -> (Vec<Fault
 }
 
 /// Draws one fault of every kind, one after the other.
-pub(super) fn tour(bounds: &Bounds, seed: Seed) -> Vec<FaultSpec> {
-    let mut episodes = Episodes::new(bounds, seed);
+pub(super) fn tour(bounds: &Bounds, seed: Seed, search: &mut SearchSetting) -> Vec<FaultSpec> {
+    let mut episodes = Episodes::new(bounds, seed, search);
     let mut kinds = bounds.kinds.to_vec();
     kinds.shuffle(&mut episodes.chance);
 
@@ -87,20 +87,13 @@ struct Episodes<'a> {
     /// The time or event from which the times of the current episode count.
     origin: Moment,
     faults: Vec<FaultSpec>,
-    search: SearchSetting,
+    search: &'a mut SearchSetting,
 }
 
 impl<'a> Episodes<'a> {
-    fn new(bounds: &'a Bounds<'a>, seed: Seed) -> Episodes<'a> {
+    fn new(bounds: &'a Bounds<'a>, seed: Seed, search: &'a mut SearchSetting) -> Episodes<'a> {
         let chance = seed.stream("episodes");
-        Episodes {
-            bounds,
-            seed,
-            chance,
-            origin: Moment::At { at_ms: 0 },
-            faults: Vec::new(),
-            search: SearchSetting::default(),
-        }
+        Episodes { bounds, seed, chance, origin: Moment::At { at_ms: 0 }, faults: Vec::new(), search }
     }
 
     /// Returns the time that the next episode has to wait in addition. With the subject [`THERE`], the episode waits for

@@ -1,4 +1,4 @@
-//! Turns a drawn plan into one of the harsh simulation. The seeds take turns, so that every range of them has each style.
+//! The steps of the generator for the harsh simulation. The seeds take turns, so that every range of them has each style.
 //!
 //! | seed modulo 4 | style |
 //! | --- | --- |
@@ -15,116 +15,94 @@ use std::time::Duration;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use shakedown_system::{ModeInfo, Recovery};
+use shakedown_system::Recovery;
 
-use super::{OPERATIONS_PER_SECOND, Scenario, details, kinds};
-use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Need, Partition};
-use crate::plan::spec::FaultSpec;
-use crate::plan::{Harsh, LASTING_MS, Plan, PlanError};
+use super::{Generator, OPERATIONS_PER_SECOND, Scenario};
+use crate::faults::{AnyFault, CLIENTS, Draw, Focus, Kind, Partition};
+use crate::plan::LASTING_MS;
+use crate::plan::spec::{EngineSpec, Harsh, RunSpec};
 use crate::simulation::chance::Seed;
 use crate::simulation::network::kernel::LONGEST_TIMEOUT_MS;
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
 use crate::simulation::scheduling::schedules::Schedules;
 use crate::simulation::trace::usage::Usage;
+use relevant::is_exposed_to;
 
 /// The default time that a service gets for its own timeouts and backoff.
 const RECOVERY: Duration = Duration::from_secs(120);
 
-/// What a test knows about its service.
-#[derive(Clone)]
-pub struct ServiceProfile<'a> {
-    pub scenario: &'a Scenario,
-    pub mode: &'a ModeInfo,
-    /// The stand-ins that are real servers.
-    pub servers: Vec<&'a String>,
-    pub has_open_load: bool,
-    pub has_invariants: bool,
-    pub usage: Usage,
-    pub schedules: Schedules,
-    pub recovery: Option<Duration>,
-}
-
 #[derive(Clone, Copy, PartialEq)]
-enum Style {
+pub(super) enum Style {
     Waves,
     Lockstep { at_one_node: bool },
     Outages,
 }
 
-impl ServiceProfile<'_> {
-    pub fn harsh_plan(&self, mut plan: Plan) -> Result<Plan, PlanError> {
-        let seed = Seed(plan.seed).below("harsh");
-        let style = self.style(plan.seed);
-        let mut faults = plan.fault_specs()?;
-        if self.scenario.kinds().is_none() {
-            relevant::adapt(self, &plan, &mut faults);
-        }
-        if self.may_replace(&faults) {
-            if plan.seed % 16 == 9 {
-                // Only without faults, a request that hangs has no excuse.
-                faults.clear();
-                plan.healed = plan.nodes.clone();
-            } else if plan.seed.is_multiple_of(4) && self.usage.disk {
-                crashes::replace(self, &mut plan, &mut faults);
-            }
+/// The faults of a plan.
+pub(super) enum Disturbance {
+    Usual,
+    DiskCrashes(Vec<Kind>),
+    /// Only without faults, a request that hangs has no excuse.
+    None,
+}
+
+impl Generator<'_> {
+    /// `None` in the mild simulation.
+    pub fn style(&self) -> Option<Style> {
+        self.profile.usage.map(|_| match self.number % 8 {
+            _ if self.has_open_load => Style::Waves,
+            1 => Style::Lockstep { at_one_node: true },
+            5 => Style::Lockstep { at_one_node: false },
+            3 | 7 if self.scenario.rollout().is_none() => Style::Outages,
+            _ => Style::Waves,
+        })
+    }
+
+    pub fn disturbance(&self) -> Disturbance {
+        let asks_for_faults =
+            self.scenario.kinds().is_some() || self.scenario.rollout().is_some() || self.profile.grace.is_some();
+        if self.profile.usage.is_none() || asks_for_faults || self.has_open_load {
+            return Disturbance::Usual;
         }
 
-        let mut harsh = Harsh { chances: self.chances(&plan, style, &mut seed.stream("chances")), ..Harsh::default() };
+        let crashes = self.felt(&crashes::KINDS);
+        match self.number % 16 {
+            9 => Disturbance::None,
+            0 | 4 | 8 | 12 if self.usage().disk && !crashes.is_empty() => Disturbance::DiskCrashes(crashes),
+            _ => Disturbance::Usual,
+        }
+    }
+
+    /// Selects the harsh engine, with its choices and the pace of the clients.
+    pub fn add_harshness(&self, plan: &mut RunSpec, style: Style) {
+        let seed = Seed(plan.seed).below("harsh");
+        let mut harsh = Harsh { chances: self.chances(style, &mut seed.stream("chances")), ..Harsh::default() };
         if !self.has_open_load {
-            harsh.not_before_ms = waves(&plan, self.scenario, style, &mut seed.stream("waves"));
+            harsh.not_before_ms = waves(plan, &self.scenario, style, &mut seed.stream("waves"));
         }
 
         match style {
             Style::Waves => {}
             Style::Lockstep { at_one_node } => {
                 plan.latency_ms[1] = plan.latency_ms[0];
-                plan.clients.iter_mut().flat_map(|client| &mut client.operations).for_each(|step| step.after_ms = 0);
-                if at_one_node && plan.deployment().regions.is_empty() {
-                    harsh.home = self.own_nodes(&plan.healed).choose(&mut seed.stream("home")).cloned();
+                plan.steps_mut().for_each(|step| step.after_ms = 0);
+                if at_one_node && plan.deployment.regions.is_empty() {
+                    let own_healed = &plan.healed[..plan.healed.len() - self.mode.stand_ins.len()];
+                    harsh.home = own_healed.choose(&mut seed.stream("home")).cloned();
                 }
             }
-            Style::Outages => outages::insert(self, &mut plan, &mut faults, &mut harsh.not_before_ms),
+            Style::Outages => outages::insert(self, plan, &mut harsh.not_before_ms),
         }
 
-        plan.recovery_ms = self.recovery_ms(&plan);
-        plan.store_harsh(&harsh);
-        plan.store_simulation(details::draw(&faults, self.mode, Seed(plan.seed)));
-        Ok(plan.with_faults(&faults))
-    }
-
-    /// Lockstep and outages need all clients, each with its usual number of operations.
-    pub fn scenario_of(&self, seed: u64) -> Scenario {
-        let mut scenario = self.scenario.clone();
-        if self.style(seed) != Style::Waves {
-            scenario.operations = Some(scenario.operations_per_client());
-        }
-        scenario
-    }
-
-    fn style(&self, seed: u64) -> Style {
-        if self.has_open_load {
-            return Style::Waves;
-        }
-
-        match seed % 8 {
-            1 => Style::Lockstep { at_one_node: true },
-            5 => Style::Lockstep { at_one_node: false },
-            3 | 7 if self.scenario.rollout().is_none() => Style::Outages,
-            _ => Style::Waves,
-        }
-    }
-
-    /// True if the test has asked for none of these faults.
-    fn may_replace(&self, faults: &[FaultSpec]) -> bool {
-        let has_signal = faults.iter().any(|fault| fault.kind().needs(Need::Signals));
-        self.scenario.kinds().is_none() && self.scenario.rollout().is_none() && !self.has_open_load && !has_signal
+        plan.recovery_ms = self.recovery_ms(plan);
+        plan.engine = EngineSpec::Harsh(harsh);
     }
 
     /// Some plans lack each kind, because choices can also hide a bug.
-    fn chances(&self, plan: &Plan, style: Style, random: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
-        let always_races = matches!(style, Style::Lockstep { .. }) || self.schedules == Schedules::Random;
+    fn chances(&self, style: Style, random: &mut Xoshiro256PlusPlus) -> Vec<Chance> {
+        let always_races = matches!(style, Style::Lockstep { .. }) || self.profile.schedules == Schedules::Random;
         // A wait is a short pause of one thread. It would also lower the capacity that an open load measures.
-        let may_wait = self.possible(plan).contains(&Kind::Pause) && !self.has_open_load;
+        let may_wait = !self.felt(&[Kind::Pause]).is_empty() && !self.has_open_load;
 
         let mut chances = Vec::new();
         for kind in ChoiceKind::ALL {
@@ -140,8 +118,8 @@ impl ServiceProfile<'_> {
     }
 
     /// After an outage, TCP may wait for as long again before it retransmits. The service's own time begins then.
-    fn recovery_ms(&self, plan: &Plan) -> u64 {
-        let own = match self.recovery {
+    fn recovery_ms(&self, plan: &RunSpec) -> u64 {
+        let own = match self.profile.recovery {
             Some(own) => own,
             // Such a system may use up the whole time in every run, so it gets more only after long outages.
             None if self.mode.recovery == Recovery::Never && plan.stop_ms == self.scenario.stop_ms => {
@@ -150,23 +128,24 @@ impl ServiceProfile<'_> {
             None => self.mode.timeouts.iter().map(|timeout| timeout.saturating_mul(4)).fold(RECOVERY, Duration::max),
         };
 
-        let backoff_ms = if self.usage.streams { plan.stop_ms.min(LONGEST_TIMEOUT_MS) } else { 0 };
+        let backoff_ms = if self.usage().streams { plan.stop_ms.min(LONGEST_TIMEOUT_MS) } else { 0 };
         (own.as_millis() + u128::from(backoff_ms)).min(LASTING_MS.into()) as u64
     }
 
-    fn own_nodes<'n>(&self, nodes: &'n [String]) -> &'n [String] {
-        &nodes[..nodes.len() - self.mode.stand_ins.len()]
+    fn usage(&self) -> Usage {
+        self.profile.usage.unwrap_or_default()
     }
 
-    /// The kinds of faults that the test allows. The clients count as a node, since a partition can cut them off.
-    fn possible(&self, plan: &Plan) -> Vec<Kind> {
-        let hosts = [&plan.nodes[..], &[CLIENTS.to_owned()]].concat();
-        kinds::possible(self.scenario, &hosts, self.mode, self.has_open_load)
+    /// The kinds among these that the test allows, and that the service is exposed to.
+    fn felt(&self, kinds: &[Kind]) -> Vec<Kind> {
+        // The clients count as a host, since a partition can cut them off.
+        let possible = self.possible(self.nodes.len() + self.mode.stand_ins.len() + 1);
+        kinds.iter().copied().filter(|kind| possible.contains(kind) && is_exposed_to(self.usage(), *kind)).collect()
     }
 
     /// Draws a fault of one node. A partition separates it from hosts with which it talks.
     fn fault_of(&self, node: &String, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> AnyFault {
-        let has_partners = self.usage.peers || !self.mode.stand_ins.is_empty();
+        let has_partners = self.usage().peers || !self.mode.stand_ins.is_empty();
         let has_clients = !self.mode.stand_ins.contains(node);
         if kind == Kind::Partition && has_clients && (!has_partners || chance.random_ratio(1, 5)) {
             return AnyFault::Partition(Partition { sides: vec![vec![node.clone()], vec![CLIENTS.to_owned()]] });
@@ -179,7 +158,7 @@ impl ServiceProfile<'_> {
 }
 
 /// The earliest times of the operations. Within a wave they follow each other closely, so that they overlap.
-fn waves(plan: &Plan, scenario: &Scenario, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
+fn waves(plan: &RunSpec, scenario: &Scenario, style: Style, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
     let operations = plan.clients.iter().map(|client| client.operations.len() as u64).max().unwrap_or(0);
     let all_ms = plan.stop_ms.min(scenario.operations_per_client() as u64 * 1_000 / OPERATIONS_PER_SECOND);
     let size = if matches!(style, Style::Lockstep { .. }) { 1 } else { chance.random_range(2..=8) };

@@ -4,7 +4,7 @@ use rand::seq::{IndexedRandom, IteratorRandom};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::ModeInfo;
 
-use super::Scenario;
+use super::{Generator, Scenario};
 use crate::faults::{Group, Kind, Need, Runner, Tag};
 
 /// The additional weight of clock faults in modes that rely on clocks.
@@ -29,18 +29,20 @@ impl Scenario {
     }
 }
 
-/// The requested kinds of faults that the mode supports.
-pub(super) fn possible(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, has_open_load: bool) -> Vec<Kind> {
-    let mut kinds = scenario.fault_kinds().unwrap_or_else(|| tolerated(mode));
+impl Generator<'_> {
+    /// The requested kinds of faults that the mode supports, and that affect this many hosts.
+    pub fn possible(&self, hosts: usize) -> Vec<Kind> {
+        let Generator { mode, has_open_load, .. } = *self;
+        let mut kinds = self.scenario.fault_kinds().unwrap_or_else(|| tolerated(mode));
 
-    // Asking only for excluded faults shows what the mode gives up.
-    if !kinds.iter().all(|kind| is_excluded(*kind, mode)) {
-        kinds.retain(|kind| !is_excluded(*kind, mode));
+        // Asking only for excluded faults shows what the mode gives up.
+        if !kinds.iter().all(|kind| is_excluded(*kind, mode)) {
+            kinds.retain(|kind| !is_excluded(*kind, mode));
+        }
+
+        kinds.retain(|kind| kind.is_felt_by(hosts) && can_meet(*kind, mode) && suits_load(*kind, mode, has_open_load));
+        kinds
     }
-
-    kinds
-        .retain(|kind| kind.is_felt_by(nodes.len()) && can_meet(*kind, mode) && suits_load(*kind, mode, has_open_load));
-    kinds
 }
 
 /// The default kinds, except for `twin`, which `twins.rs` adds.

@@ -6,9 +6,9 @@ use serde_json::Value as Json;
 use shakedown_workloads::{OpenLoad, Workload};
 
 use super::swarm::Intensity;
-use super::{Scenario, operations_stream};
+use super::{Generator, operations_stream};
+use crate::plan::spec::RunSpec;
 use crate::plan::{ClientPlan, Step};
-use crate::simulation::chance::Seed;
 
 /// A hold is too short for more distinct reads.
 const MOST_READS: usize = 64;
@@ -17,32 +17,31 @@ const MOST_READS: usize = 64;
 pub(super) struct DrawnLoad {
     pub workload: &'static str,
     pub parameters: Json,
-    pub is_open: bool,
     pub clients: Vec<ClientPlan>,
-    final_reads: Vec<Json>,
+    pub final_reads: Vec<Json>,
 }
 
-impl DrawnLoad {
-    /// The final reads that the workload also plans amid faults. Any other one may rely on a healed cluster.
-    pub fn reads(&self) -> Vec<Json> {
-        let mut reads = Vec::new();
-        for read in &self.final_reads {
-            let mut planned = self.clients.iter().flat_map(|client| &client.operations);
-            if !reads.contains(read) && planned.any(|step| step.operation == *read) {
-                reads.push(read.clone());
+impl Generator<'_> {
+    /// During a hold, clients invoke the final reads that the workload also plans amid faults. Any other one may rely on
+    /// a healed cluster.
+    pub fn fill_holds(&self, plan: &mut RunSpec, final_reads: Vec<Json>) {
+        if self.scenario.operations.is_some() || plan.search.holds.is_empty() {
+            return plan.remove_holds();
+        }
+
+        for read in final_reads {
+            if !plan.search.reads.contains(&read) && plan.steps().any(|step| step.operation == read) {
+                plan.search.reads.push(read);
             }
         }
-        reads
     }
-}
 
-impl Scenario {
-    pub(super) fn load<W: Workload>(&self, workload: &W, seed: Seed) -> DrawnLoad {
+    pub fn load<W: Workload>(&self, workload: &W) -> DrawnLoad {
+        let Generator { scenario, seed, .. } = self;
         let workload = &workload.varied(&mut seed.stream("workload"));
-        let is_open = workload.open_load().is_some();
-        let is_free = self.searches(is_open) && self.operations.is_none();
+        let is_free = self.searches() && scenario.operations.is_none();
         let intensity =
-            if is_free { Intensity::draw(self.clients, &mut seed.stream("pace")) } else { Intensity::USUAL };
+            if is_free { Intensity::draw(scenario.clients, &mut seed.stream("pace")) } else { Intensity::USUAL };
 
         // A final read that can't be serialized can't be planned either.
         let final_reads = workload.last_look(0, 1, &["n1".to_owned()]);
@@ -51,31 +50,31 @@ impl Scenario {
         DrawnLoad {
             workload: workload.name(),
             parameters: workload.parameters(),
-            is_open,
-            clients: (0..self.clients).map(|client| self.client(workload, intensity, seed, client)).collect(),
+            clients: (0..scenario.clients).map(|client| self.client(workload, intensity, client)).collect(),
             final_reads: final_reads.take(MOST_READS).collect(),
         }
     }
 
-    fn client<W: Workload>(&self, workload: &W, intensity: Intensity, seed: Seed, client: u32) -> ClientPlan {
+    fn client<W: Workload>(&self, workload: &W, intensity: Intensity, client: u32) -> ClientPlan {
+        let Generator { scenario, seed, .. } = self;
         if client >= intensity.active {
-            return ClientPlan { operations: Vec::new() };
+            return ClientPlan::IDLE;
         }
 
-        let mut chance = operations_stream(seed, client);
+        let mut chance = operations_stream(*seed, client);
         let mut rests = seed.stream(&format!("rest/{client}"));
-        let mut arrivals = workload.open_load().map(|load| Arrivals::new(load, self.clients));
+        let mut arrivals = workload.open_load().map(|load| Arrivals::new(load, scenario.clients));
 
         let count = match &arrivals {
             // No client sends a request after `stop_ms`, so none is planned after it.
             Some(arrivals) => {
-                let arriving = (self.stop_ms as f64 / arrivals.mean_ms).ceil() as usize;
-                self.operations.map_or(arriving, |most| most.min(arriving))
+                let arriving = (scenario.stop_ms as f64 / arrivals.mean_ms).ceil() as usize;
+                scenario.operations.map_or(arriving, |most| most.min(arriving))
             }
-            None => intensity.operations(self.operations_per_client()),
+            None => intensity.operations(scenario.operations_per_client()),
         };
 
-        let planned = workload.plan(client, self.clients.min(intensity.active), count, &mut chance);
+        let planned = workload.plan(client, scenario.clients.min(intensity.active), count, &mut chance);
         let steps = planned.iter().map(|operation| Step {
             after_ms: match &mut arrivals {
                 Some(arrivals) => arrivals.next_pause(&mut rests),
@@ -111,6 +110,7 @@ impl Arrivals {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::simulation::chance::Seed;
 
     #[test]
     fn arrivals_keep_to_the_planned_rate() {

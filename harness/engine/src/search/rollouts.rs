@@ -18,10 +18,11 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
-use super::Scenario;
-use crate::faults::{AnyFault, Flag, Reconfigure, Release, Remove, Rollback, Upgrade};
+use super::{Generator, Scenario};
+use crate::faults::{AnyFault, Flag, Reconfigure, Release, Remove, Rollback, Tag, Upgrade};
 use crate::plan::Moment;
 use crate::plan::spec::FaultSpec;
+use crate::plan::spec::RunSpec;
 use crate::simulation::chance::Seed;
 
 /// The downtimes of a node that gets another version, in milliseconds.
@@ -148,6 +149,20 @@ impl Scenario {
         let rollout = self.rollout().map(Rollout::entry);
         let kinds = self.faults.iter().flatten().copied().filter(|entry| Some(*entry) != rollout).collect();
         self.faults.as_ref().filter(|faults| !faults.contains(&ALL_KINDS)).map(|_| kinds)
+    }
+}
+
+impl Generator<'_> {
+    pub fn add_rollout(&self, plan: &mut RunSpec) {
+        let Some(rollout) = self.scenario.rollout() else { return };
+        if !rollout.allows_damage() {
+            plan.faults.retain(|fault| !fault.kind().has(Tag::Damages));
+        }
+
+        let Generator { ref nodes, mode, has_open_load, .. } = *self;
+        let has_damage = plan.faults.iter().any(|fault| fault.kind().has(Tag::Damages));
+        let setting = Setting { nodes, mode, stop_ms: plan.stop_ms, has_open_load, has_damage, is_plain: false };
+        plan.faults.extend(faults(rollout, &setting, plan.next_fault_id(), self.seed));
     }
 }
 

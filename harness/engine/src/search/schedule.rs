@@ -9,11 +9,12 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::{ModeInfo, Recovery};
 use shakedown_workloads::OpenLoad;
 
-use super::kinds::{choose_mostly_first, possible};
-use super::{PlanSeed, Scenario, episodes};
+use super::kinds::choose_mostly_first;
+use super::{Generator, Scenario, episodes};
 use crate::faults::{AnyFault, Draw, Focus, Kill, Kind, OneWay, Partition, Tag, largest_minority, one_of};
 use crate::plan::spec::FaultSpec;
-use crate::plan::{LASTING_MS, Moment, SearchSetting};
+use crate::plan::spec::RunSpec;
+use crate::plan::{LASTING_MS, Moment};
 use crate::simulation::chance::Seed;
 
 /// The most frequent triggers of metastable failures (Huang et al., OSDI 2022).
@@ -62,50 +63,102 @@ impl UnaimedFault {
     }
 }
 
-/// Draws the faults of a plan. If only some nodes are healed, one fault lasts for the others. Under an open load, all
-/// faults end long before the load does.
-pub(super) fn faults(
-    scenario: &Scenario,
-    nodes: &[String],
-    healed: &[String],
-    mode: &ModeInfo,
-    has_open_load: bool,
-    PlanSeed { number, seed }: PlanSeed,
-) -> (Vec<FaultSpec>, SearchSetting) {
-    let possible = possible(scenario, nodes, mode, has_open_load);
-    let frail = frail(nodes, mode.recovery, &mut seed.stream("frail"));
-    let first = (scenario.stop_ms / 4).min(300);
-    let stop = scenario.stop_ms;
+impl Generator<'_> {
+    /// Draws the faults of the nodes. If only some nodes are healed, one fault lasts for the others. Under an open load, all
+    /// faults end long before the load does.
+    pub fn add_schedule(&self, plan: &mut RunSpec) {
+        let Generator { ref scenario, ref nodes, mode, has_open_load, number, seed, .. } = *self;
+        let possible = self.possible(nodes.len());
+        let frail = frail(nodes, mode.recovery, &mut seed.stream("frail"));
+        let first = (scenario.stop_ms / 4).min(300);
+        let stop = scenario.stop_ms;
 
-    // A damaged disk and a membership change at the same time could leave too few healthy nodes. Each plan has at most
-    // one of the two.
-    let mut chance = seed.stream("faults");
-    let is_tour =
-        scenario.searches(has_open_load) && scenario.kinds().is_none() && matches!(number % TOUR_PERIOD, 2 | 3);
-    let changes_members = if is_tour { number.is_multiple_of(2) } else { chance.random_bool(0.5) };
-    let left_out = if changes_members { Tag::Damages } else { Tag::ChangesMembers };
-    let mut kinds: Vec<Kind> = possible.iter().copied().filter(|kind| !kind.has(left_out)).collect();
-    if has_open_load && scenario.weather == FaultSchedule::Bursts {
-        // A few late messages can't overload a system.
-        kinds.retain(|kind| *kind != Kind::LateMessage);
+        // A damaged disk and a membership change at the same time could leave too few healthy nodes. Each plan has at most
+        // one of the two.
+        let mut chance = seed.stream("faults");
+        let is_tour = self.searches() && scenario.kinds().is_none() && matches!(number % TOUR_PERIOD, 2 | 3);
+        let changes_members = if is_tour { number.is_multiple_of(2) } else { chance.random_bool(0.5) };
+        let left_out = if changes_members { Tag::Damages } else { Tag::ChangesMembers };
+        let mut kinds: Vec<Kind> = possible.iter().copied().filter(|kind| !kind.has(left_out)).collect();
+        if has_open_load && scenario.weather == FaultSchedule::Bursts {
+            // A few late messages can't overload a system.
+            kinds.retain(|kind| *kind != Kind::LateMessage);
+        }
+
+        let kinds = if kinds.is_empty() { &possible } else { &kinds };
+        let bounds = Bounds { kinds, nodes, frail: &frail, mode, first, stop };
+        let aimed = |planned| aim(planned, nodes, &frail, mode, seed);
+        plan.faults = match scenario.weather {
+            _ if kinds.is_empty() => return,
+            _ if has_open_load => aimed(bounds.trigger(&mut chance)),
+            FaultSchedule::Bursts if is_tour => episodes::tour(&bounds, seed, &mut plan.search),
+            FaultSchedule::Bursts => episodes::draw(&bounds, scenario.rollout().is_some(), seed, &mut plan.search),
+            FaultSchedule::Uniform => aimed(bounds.uniform(&mut chance)),
+            FaultSchedule::OnAndOff => aimed(bounds.on_and_off(&mut chance)),
+        };
+
+        if !has_open_load {
+            self.add_lasting(plan, &possible);
+        }
     }
 
-    let kinds = if kinds.is_empty() { &possible } else { &kinds };
-    let bounds = Bounds { kinds, nodes, frail: &frail, mode, first, stop };
-    let aimed = |planned| (aim(planned, nodes, &frail, mode, seed), SearchSetting::default());
-    let (mut faults, search) = match scenario.weather {
-        _ if kinds.is_empty() => return Default::default(),
-        _ if has_open_load => aimed(bounds.trigger(&mut chance)),
-        FaultSchedule::Bursts if is_tour => (episodes::tour(&bounds, seed), SearchSetting::default()),
-        FaultSchedule::Bursts => episodes::draw(&bounds, scenario.rollout().is_some(), seed),
-        FaultSchedule::Uniform => aimed(bounds.uniform(&mut chance)),
-        FaultSchedule::OnAndOff => aimed(bounds.on_and_off(&mut chance)),
-    };
+    /// A fault for the nodes that are not healed, which lasts until the end of the run. Half of these faults follow an
+    /// event, because a system may recover from the same loss a moment earlier or later.
+    fn add_lasting(&self, plan: &mut RunSpec, possible: &[Kind]) {
+        let Generator { nodes, mode, seed, .. } = self;
+        let Scenario { stop_ms, heal_all, .. } = self.scenario;
+        let recovery = if heal_all || self.scenario.rollout().is_some() { Recovery::All } else { mode.recovery };
+        let healed = healed(nodes, recovery, &mut seed.stream("heal"));
 
-    if !has_open_load {
-        faults.extend(lasting(&faults, nodes, healed, &possible, mode, stop, seed));
+        let others: Vec<String> = nodes.iter().filter(|node| !healed.contains(node)).cloned().collect();
+        // Nodes that are faulty already, or outside the cluster, may be needed for the remaining majority.
+        let mut kinds = plan.faults.iter().map(FaultSpec::kind);
+        let must_heal_all =
+            kinds.any(|kind| kind.has(Tag::Damages) || kind.has(Tag::ChangesMembers) || kind == Kind::Twin);
+        if others.is_empty() || must_heal_all {
+            return;
+        }
+
+        let own = seed.below("fault/lasting");
+        let mut chance = own.stream("what");
+        let begins = if mode.moments.is_empty() || chance.random_bool(0.5) {
+            Moment::At { at_ms: chance.random_range(stop_ms / 2..=stop_ms * 3 / 4) }
+        } else {
+            let (on, nth) = (one_of(mode.moments, &mut chance), chance.random_range(2..=5));
+            Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
+        };
+
+        let fault = match chance.random_range(0..4) {
+            0 => AnyFault::Partition(Partition { sides: vec![others, healed.clone()] }),
+            1 => AnyFault::OneWay(OneWay { from: others, to: healed.clone() }),
+            2 => AnyFault::OneWay(OneWay { from: healed.clone(), to: others }),
+            _ => AnyFault::Kill(Kill { nodes: others }),
+        };
+        // Clients cannot reach unhealed nodes, so an unhealed node without a fault could remain the leader forever.
+        if possible.contains(&fault.kind()) {
+            plan.add_faults([FaultSpec::new(0, own.0, begins, LASTING_MS, fault)]);
+            plan.healed = [healed, mode.stand_ins.clone()].concat();
+        }
     }
-    (faults, search)
+}
+
+/// Chooses the nodes to heal. A third of the seeds heal only as many as the system needs to recover, because healing
+/// all nodes hides livelocks.
+fn healed(nodes: &[String], recovery: Recovery, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
+    let mut healed: Vec<usize> = (0..nodes.len()).collect();
+    // The largest number of nodes that may stay faulty.
+    let most = (0..nodes.len()).rev().find(|spared| recovery.admits(nodes.len(), &healed[*spared..])).unwrap_or(0);
+    if most > 0 && nodes.len() > 2 && chance.random_ratio(1, 3) {
+        for _ in 0..chance.random_range(1..=most) {
+            let without = |at: usize| -> Vec<usize> { healed.iter().copied().filter(|node| *node != at).collect() };
+            let spared = healed[chance.random_range(0..healed.len())];
+            let rest = without(spared);
+            if recovery.admits(nodes.len(), &rest) {
+                healed = rest;
+            }
+        }
+    }
+    healed.into_iter().map(|node| nodes[node].clone()).collect()
 }
 
 /// Draws the targets and sizes of the faults.
@@ -137,44 +190,6 @@ pub(super) fn least_ms(kind: Kind, mode: &ModeInfo) -> u64 {
         return 0;
     }
     mode.timeouts.iter().max().map_or(0, |longest| 2 * longest.as_millis() as u64)
-}
-
-/// A fault for the nodes that are not healed, which lasts until the end of the run. Half of these faults follow an
-/// event, because a system may recover from the same loss a moment earlier or later.
-fn lasting(
-    faults: &[FaultSpec],
-    nodes: &[String],
-    healed: &[String],
-    possible: &[Kind],
-    mode: &ModeInfo,
-    stop_ms: u64,
-    seed: Seed,
-) -> Option<FaultSpec> {
-    let others: Vec<String> = nodes.iter().filter(|node| !healed.contains(node)).cloned().collect();
-    // Nodes that are faulty already, or outside the cluster, may be needed for the remaining majority.
-    let mut kinds = faults.iter().map(FaultSpec::kind);
-    let must_heal_all = kinds.any(|kind| kind.has(Tag::Damages) || kind.has(Tag::ChangesMembers) || kind == Kind::Twin);
-    if others.is_empty() || must_heal_all {
-        return None;
-    }
-
-    let own = seed.below("fault/lasting");
-    let mut chance = own.stream("what");
-    let begins = if mode.moments.is_empty() || chance.random_bool(0.5) {
-        Moment::At { at_ms: chance.random_range(stop_ms / 2..=stop_ms * 3 / 4) }
-    } else {
-        let (on, nth) = (one_of(mode.moments, &mut chance), chance.random_range(2..=5));
-        Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
-    };
-
-    let id = super::next_id(faults);
-    let fault = match chance.random_range(0..4) {
-        0 => AnyFault::Partition(Partition { sides: vec![others, healed.to_vec()] }),
-        1 => AnyFault::OneWay(OneWay { from: others, to: healed.to_vec() }),
-        2 => AnyFault::OneWay(OneWay { from: healed.to_vec(), to: others }),
-        _ => AnyFault::Kill(Kill { nodes: others }),
-    };
-    possible.contains(&fault.kind()).then_some(FaultSpec { id, seed: own.0, begins, lasts_ms: LASTING_MS, fault })
 }
 
 /// The possible faults and their times.

@@ -4,10 +4,9 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_results::record::traffic::COMMITTED;
-use shakedown_system::ModeInfo;
 use shakedown_workloads::OpenLoad;
 
-use super::{Scenario, kinds, next_id};
+use super::{Generator, kinds};
 use crate::faults::{AnyFault, Draw, Focus, Kind, Runner};
 use crate::plan::Moment;
 use crate::plan::spec::{FaultSpec, RunSpec};
@@ -20,81 +19,56 @@ const AFTER_COMMITS: [Kind; 3] = [Kind::Reset, Kind::Crash, Kind::Kill];
 /// The largest number of faults of one stand-in.
 const MOST: u32 = 4;
 
-/// Draws up to [`MOST`] faults for each stand-in. Under an open load, each stand-in gets one fault, which ends together
-/// with the system's faults.
-pub(super) fn faults(
-    scenario: &Scenario,
-    nodes: &[String],
-    mode: &ModeInfo,
-    first_id: u32,
-    has_open_load: bool,
-    seed: Seed,
-) -> Vec<FaultSpec> {
-    let mut kinds = KINDS.to_vec();
-    kinds.retain(|kind| !kind.is_in(&mode.excludes) && !kind.is_in(&mode.never_meets));
-    if let Some(wanted) = scenario.fault_kinds() {
-        kinds.retain(|kind| wanted.contains(kind));
-    }
+type DrawKind<'a> = dyn Fn(&mut Xoshiro256PlusPlus) -> Option<Kind> + 'a;
 
-    let mut faults = Vec::new();
-    for name in &mode.stand_ins {
-        let target = Target { name, nodes, mode, stop_ms: scenario.stop_ms, has_open_load, seed };
-        faults.extend(target.outages("stand-in", |chance| kinds.choose(chance).copied()));
-    }
-    (first_id..).zip(faults).map(|(id, fault)| FaultSpec { id, ..fault }).collect()
-}
+impl Generator<'_> {
+    /// Draws up to [`MOST`] faults for each stand-in. Under an open load, each stand-in gets one fault, which ends
+    /// together with the system's faults.
+    pub fn add_faults_of_stand_ins(&self, plan: &mut RunSpec) {
+        let Generator { mode, profile, .. } = self;
+        for planned in &mut plan.faults {
+            // A ring has all nodes.
+            if let AnyFault::Ring(ring) = &mut planned.fault {
+                ring.order.extend_from_slice(&mode.stand_ins);
+            }
+        }
 
-/// Adds the stand-ins to the rings of the system's own nodes, because a ring has all nodes.
-pub(super) fn join_rings(mode: &ModeInfo, faults: &mut [FaultSpec]) {
-    for planned in faults {
-        if let AnyFault::Ring(ring) = &mut planned.fault {
-            ring.order.extend_from_slice(&mode.stand_ins);
+        let mut kinds = KINDS.to_vec();
+        kinds.retain(|kind| !kind.is_in(&mode.excludes) && !kind.is_in(&mode.never_meets));
+        if let Some(wanted) = self.scenario.fault_kinds() {
+            kinds.retain(|kind| wanted.contains(kind));
+        }
+
+        for name in &mode.stand_ins {
+            if profile.servers.contains_key(name) {
+                self.add_faults_of_server(plan, name);
+            } else {
+                plan.add_faults(self.outages_of(plan, name, "stand-in", &|chance| kinds.choose(chance).copied()));
+            }
         }
     }
-}
 
-/// Replaces the faults that a node has got as a stand-in with those of a real server.
-pub fn redraw_for_server(spec: &mut RunSpec, name: &String, scenario: &Scenario, mode: &ModeInfo, has_open_load: bool) {
-    let seed = Seed(spec.seed);
-    let target = Target { name, nodes: spec.nodes, mode, stop_ms: spec.stop_ms, has_open_load, seed };
-    spec.faults.retain(|fault| (0..MOST).all(|nth| fault.seed != target.seed_of("stand-in", nth).0));
+    fn add_faults_of_server(&self, plan: &mut RunSpec, name: &String) {
+        let mut kinds = self.possible(plan.nodes.len());
+        kinds.retain(|kind| kind.runs_in(Runner::ServerInStep));
+        plan.add_faults(self.outages_of(plan, name, "server", &|chance| kinds::any(&kinds, self.mode, chance)));
 
-    let mut kinds = kinds::possible(scenario, spec.nodes, mode, has_open_load);
-    kinds.retain(|kind| kind.runs_in(Runner::ServerInStep));
-    let mut faults = target.outages("server", |chance| kinds::any(&kinds, mode, chance));
-
-    // Under an open load, all faults must end at the same time.
-    if let Some(kind) = AFTER_COMMITS.into_iter().find(|kind| kinds.contains(kind) && !has_open_load) {
-        let mut chance = seed.stream(&format!("commits/{name}"));
-        for fault in target.outages("after-commit", |_| Some(kind)) {
-            // Services commit at very different rates. The bound assumes one commit in 10 ms.
-            let nth = chance.random_range(0.0..(spec.stop_ms.max(20) as f64 / 10.0).ln()).exp() as u32;
-            let begins = Moment::On { on: COMMITTED.to_owned(), node: Some(name.clone()), nth, plus_ms: 0 };
-            faults.push(FaultSpec { begins, lasts_ms: fault.lasts_ms.min(50), ..fault });
+        // Under an open load, all faults must end at the same time.
+        if let Some(kind) = AFTER_COMMITS.into_iter().find(|kind| kinds.contains(kind) && !self.has_open_load) {
+            let mut chance = Seed(plan.seed).stream(&format!("commits/{name}"));
+            for fault in self.outages_of(plan, name, "after-commit", &|_| Some(kind)) {
+                // Services commit at very different rates. The bound assumes one commit in 10 ms.
+                let nth = chance.random_range(0.0..(plan.stop_ms.max(20) as f64 / 10.0).ln()).exp() as u32;
+                let begins = Moment::On { on: COMMITTED.to_owned(), node: Some(name.clone()), nth, plus_ms: 0 };
+                plan.add_faults([FaultSpec { begins, lasts_ms: fault.lasts_ms.min(50), ..fault }]);
+            }
         }
     }
-    spec.faults.extend((next_id(&spec.faults)..).zip(faults).map(|(id, fault)| FaultSpec { id, ..fault }));
-}
 
-/// A node whose faults are drawn.
-struct Target<'a> {
-    name: &'a String,
-    nodes: &'a [String],
-    mode: &'a ModeInfo,
-    stop_ms: u64,
-    has_open_load: bool,
-    seed: Seed,
-}
-
-impl Target<'_> {
-    fn seed_of(&self, stream: &str, nth: u32) -> Seed {
-        self.seed.below(&format!("{stream}/{}/{nth}", self.name))
-    }
-
-    /// Draws faults at fixed times, without their numbers.
-    fn outages(&self, stream: &str, kind: impl Fn(&mut Xoshiro256PlusPlus) -> Option<Kind>) -> Vec<FaultSpec> {
-        let Target { name, stop_ms, .. } = *self;
-        let mut chance = self.seed.stream(&format!("{stream}/{name}"));
+    /// Draws faults of one node at fixed times, without their numbers.
+    fn outages_of(&self, plan: &RunSpec, name: &String, stream: &str, kind: &DrawKind) -> Vec<FaultSpec> {
+        let stop_ms = plan.stop_ms;
+        let mut chance = Seed(plan.seed).stream(&format!("{stream}/{name}"));
         let count = if self.has_open_load { 1 } else { chance.random_range(0..=MOST) };
         let mut faults = Vec::new();
         for nth in 0..count {
@@ -108,8 +82,9 @@ impl Target<'_> {
             };
 
             // These two kinds choose among the nodes without regard to the focus.
-            let nodes = if matches!(kind, Kind::Stall | Kind::Reset) { std::slice::from_ref(name) } else { self.nodes };
-            let fault_seed = self.seed_of(stream, nth);
+            let nodes =
+                if matches!(kind, Kind::Stall | Kind::Reset) { std::slice::from_ref(name) } else { &plan.nodes };
+            let fault_seed = Seed(plan.seed).below(&format!("{stream}/{name}/{nth}"));
             let focus = Focus::Alone(name.clone());
             let chance = &mut fault_seed.stream("what");
             let draw = Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.drift_bound, focus, chance };

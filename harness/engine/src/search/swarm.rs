@@ -8,8 +8,9 @@ use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::ModeInfo;
 
-use super::kinds;
+use super::{Generator, kinds};
 use crate::faults::{Kind, Tag};
+use crate::plan::spec::RunSpec;
 use crate::simulation::network::boundaries::Boundary;
 
 /// The faults that most failures need: a process loses its memory, or a node falls behind.
@@ -147,34 +148,30 @@ impl Intensity {
     }
 }
 
-/// The speeds and size limits of a run.
-#[derive(Debug)]
-pub(super) struct Environment {
-    pub latency_ms: [u64; 2],
-    pub sync_ms: [u64; 2],
-    pub limits_seed: Option<u64>,
-}
+impl Generator<'_> {
+    /// Sets the speeds and size limits. A network or a disk is slower than usual only if a fault may slow it too.
+    pub fn draw_environment(&self, plan: &mut RunSpec) {
+        plan.latency_ms = [1, 3];
+        plan.sync_ms = [0, 1];
+        if !self.searches() {
+            return;
+        }
 
-impl Environment {
-    pub const USUAL: Environment = Environment { latency_ms: [1, 3], sync_ms: [0, 1], limits_seed: None };
-
-    /// A network or a disk is slower than usual only if a fault may slow it too.
-    pub fn draw(possible: &[Kind], chance: &mut Xoshiro256PlusPlus) -> Environment {
-        let mut drawn = Environment::USUAL;
+        let possible = self.possible(self.nodes.len());
+        let chance = &mut self.seed.stream("environment");
         if possible.contains(&Kind::Delay) {
-            drawn.latency_ms[1] = pick(&[3, 3, 7], chance);
+            plan.latency_ms[1] = pick(&[3, 3, 7], chance);
         }
         if possible.contains(&Kind::SlowSync) {
-            drawn.sync_ms[1] = pick(&[1, 4, 8], chance);
+            plan.sync_ms[1] = pick(&[1, 4, 8], chance);
         }
         if chance.random_bool(0.6) {
-            drawn.limits_seed = Some(chance.random::<u32>().into());
+            plan.search.limits_seed = Some(chance.random::<u32>().into());
         }
-        drawn
     }
 }
 
-pub(super) fn pick<T: Clone>(choices: &[T], chance: &mut Xoshiro256PlusPlus) -> T {
+pub(crate) fn pick<T: Clone>(choices: &[T], chance: &mut Xoshiro256PlusPlus) -> T {
     choices.choose(chance).expect("there is a choice").clone()
 }
 

@@ -2,11 +2,12 @@
 
 use rand::RngExt;
 use rand::seq::IteratorRandom;
-use shakedown_system::{ModeInfo, Recovery};
+use shakedown_system::Recovery;
 
-use super::{Scenario, schedule};
+use super::{Generator, schedule};
 use crate::faults::{AnyFault, Draw, Focus, Kind, LateMessage, Twin};
 use crate::plan::spec::FaultSpec;
+use crate::plan::spec::RunSpec;
 use crate::plan::{LASTING_MS, Moment};
 use crate::simulation::chance::Seed;
 
@@ -18,16 +19,16 @@ const UNEVEN: f64 = 0.4;
 /// The number of message kinds that can be late. The `message_kinds` of a mode begin with those that carry decisions.
 const DECIDING: usize = 3;
 
-/// Adds the fault to a plan, or replaces the faults of the plan.
-pub(super) fn add(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, faults: &mut Vec<FaultSpec>, seed: Seed) {
-    match fault(scenario, nodes, mode, faults, seed) {
-        Some(twin) if seed.stream("twin/uneven").random_bool(UNEVEN) => {
-            *faults = uneven(scenario, nodes, mode, &twin, seed);
+impl Generator<'_> {
+    /// Adds the fault to a plan, or replaces the faults of the plan.
+    pub fn add_twins(&self, plan: &mut RunSpec) {
+        match fault(self, &plan.faults) {
+            Some(twin) if self.seed.stream("twin/uneven").random_bool(UNEVEN) => plan.faults = uneven(self, &twin),
+            twin => plan.add_faults(twin),
         }
-        twin => faults.extend(twin),
-    }
-    if Kind::Twin.is_in(&mode.endures) {
-        add_accomplices(nodes, faults, seed);
+        if Kind::Twin.is_in(&self.mode.endures) {
+            add_accomplices(&self.nodes, &mut plan.faults, self.seed);
+        }
     }
 }
 
@@ -52,7 +53,8 @@ fn add_accomplices(nodes: &[String], faults: &mut [FaultSpec], seed: Seed) {
 /// One node reaches only the first process of the twinned node; the other nodes reach both processes. Messages to those
 /// other nodes are late, one kind at a time. The first process therefore answers clients in step with the single node,
 /// and the second process in step with the other nodes.
-fn uneven(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, twin: &FaultSpec, seed: Seed) -> Vec<FaultSpec> {
+fn uneven(generator: &Generator, twin: &FaultSpec) -> Vec<FaultSpec> {
+    let Generator { scenario, nodes, mode, seed, .. } = generator;
     let twinned = match &twin.fault {
         AnyFault::Twin(Twin { nodes: twinned, .. }) if twinned.len() < nodes.len() => twinned,
         _ => return vec![twin.clone()],
@@ -82,13 +84,8 @@ fn uneven(scenario: &Scenario, nodes: &[String], mode: &ModeInfo, twin: &FaultSp
 
 /// Draws the fault. It lasts for a large part of the run, because the two processes need time to disagree. It targets
 /// the node whose disk may be damaged, so that no second node counts as faulty.
-fn fault(
-    scenario: &Scenario,
-    nodes: &[String],
-    mode: &ModeInfo,
-    faults: &[FaultSpec],
-    seed: Seed,
-) -> Option<FaultSpec> {
+fn fault(generator: &Generator, faults: &[FaultSpec]) -> Option<FaultSpec> {
+    let Generator { scenario, nodes, mode, seed, .. } = generator;
     let mut chance = seed.stream("twin");
     let is_drawn = scenario.kinds().is_none() && Kind::Twin.is_in(&mode.endures) && chance.random_bool(SHARE);
     // A node that never returns is faulty already.
@@ -101,6 +98,5 @@ fn fault(
     let draw = Draw { nodes, frail: &frail, roles, drift_bound: None, focus, chance: own_chance };
     let begins = Moment::At { at_ms: chance.random_range(0..=scenario.stop_ms / 2) };
     let lasts_ms = chance.random_range(scenario.stop_ms / 4..=scenario.stop_ms);
-    let id = super::next_id(faults);
-    Some(FaultSpec { id, seed: own.0, begins, lasts_ms, fault: Kind::Twin.draw(draw) })
+    Some(FaultSpec { id: 0, seed: own.0, begins, lasts_ms, fault: Kind::Twin.draw(draw) })
 }

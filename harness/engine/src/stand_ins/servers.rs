@@ -8,7 +8,7 @@ use shakedown_results::record::traffic::{COMMITTED, LOCK_WAIT};
 use super::StandIn;
 use crate::faults::{Kind, Need, THERE};
 use crate::plan::spec::{FaultSpec, RunSpec};
-use crate::plan::{Moment, Plan, PlanError, ServerBuild, Setting, invalid_at};
+use crate::plan::{Moment, PlanError, ServerBuild, invalid_at};
 
 /// The event of [`ServerEvent::Stuck`].
 pub const STUCK: &str = "server-stuck";
@@ -68,8 +68,8 @@ impl Servers {
         self.0.keys()
     }
 
-    pub fn record_in(&self, plan: &mut Plan) {
-        plan.store(Setting::Servers, serde_json::json!(self.0));
+    pub fn builds(&self) -> BTreeMap<String, ServerBuild> {
+        self.0.clone()
     }
 
     /// A sentence for each server that differs from the one with which the plan was drawn.

@@ -14,10 +14,11 @@ use shakedown_checkers::measure::time_figure;
 use super::execution::ErasedTest;
 use super::{Summary, TestFailure};
 use crate::faults::Group;
-use crate::plan::{Fault, FaultKind, LASTING_MS, Moment, Plan, PlanError};
-use crate::run::catalogue::{Pairing, Replanned};
+use crate::plan::spec::{FaultSpec, RunSpec};
+use crate::plan::{LASTING_MS, Moment, PlanError};
+use crate::run::catalogue::{Adapter, Pairing};
 use crate::run::runner::MILLISECOND;
-use crate::search::Scenario;
+use crate::search::{Profile, Scenario};
 
 /// One further run for this many seeds.
 const SEEDS_PER_AIM: usize = 2;
@@ -50,7 +51,8 @@ pub fn run_aimed(
     for runs in reached {
         let is_new = |(seed, at_ms): &(u64, u64)| {
             let has_fault = |mut plan| next_fault(&mut plan, *at_ms).is_some();
-            !aimed.moments.contains_key(seed) && test.pairing.draw(&test.scenario, *seed).is_ok_and(has_fault)
+            !aimed.moments.contains_key(seed)
+                && test.pairing.draw_for(&test.scenario, *seed, &Profile::default()).is_ok_and(has_fault)
         };
         let chosen: Vec<_> = runs.into_iter().filter(is_new).take(share).collect();
         aimed.moments.extend(chosen);
@@ -76,24 +78,25 @@ struct Aimed<'a> {
     moments: BTreeMap<u64, u64>,
 }
 
-impl Replanned for Aimed<'_> {
+impl Adapter for Aimed<'_> {
     fn base(&self) -> &dyn Pairing {
         self.base
     }
 
-    fn plan(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let (mut plan, at_ms) = (self.base.draw(scenario, seed)?, self.moments[&seed]);
+    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+        let mut plan = self.base.draw_for(scenario, seed, profile)?;
+        let at_ms = self.moments[&seed];
         if let Some(fault) = next_fault(&mut plan, at_ms) {
             fault.begins = Moment::At { at_ms: at_ms + 1 };
         }
-        Ok(Plan { name: format!("{}-aimed", plan.name), ..plan })
+        Ok(RunSpec { name: format!("{}-aimed", plan.name), ..plan })
     }
 }
 
 /// The first fault after a time that can begin earlier. The steps of a rollout and changes of members have an order.
-fn next_fault(plan: &mut Plan, after_ms: u64) -> Option<&mut Fault> {
-    let begins = |fault: &Fault| match (&fault.begins, FaultKind::group(fault.fault.name())) {
-        (Moment::On { .. }, _) | (_, Some(Group::Rollout | Group::Cluster)) => None,
+fn next_fault(plan: &mut RunSpec, after_ms: u64) -> Option<&mut FaultSpec> {
+    let begins = |fault: &FaultSpec| match (&fault.begins, fault.kind().group()) {
+        (Moment::On { .. }, _) | (_, Group::Rollout | Group::Cluster) => None,
         (Moment::At { at_ms }, _) => Some(*at_ms).filter(|at_ms| *at_ms > after_ms + 1 && fault.lasts_ms < LASTING_MS),
     };
     plan.faults.iter_mut().filter(|fault| begins(fault).is_some()).min_by_key(|fault| begins(fault))

@@ -74,7 +74,7 @@ impl ClientPool {
         let in_turn = |client: usize| serving.iter().cycle().skip(client).take(serving.len()).copied().collect();
         let policy = spec.terms.map(|terms| terms.policy);
         let route = |client| {
-            let mut route: Vec<usize> = deployment.route(spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
+            let mut route: Vec<usize> = deployment.route(&spec.nodes, client as u32).unwrap_or_else(|| in_turn(client));
             route.retain(|node| serving.contains(node));
             if policy.is_some_and(|policy| policy.next_node == NextNode::Random) {
                 route[1..].sort_by_cached_key(|node| Seed(spec.seed).below(&format!("route/{client}/{node}")).0);

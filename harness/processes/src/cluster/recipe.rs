@@ -72,7 +72,7 @@ pub fn check(definition: &Definition, spec: &RunSpec, kinds: &[Kind]) -> Result<
             return Err(format!("the system file has no command {:?} with stops = {}", planned.name, planned.stops));
         }
     }
-    Recipe::of_all(definition, spec.mode, &nowhere(spec.nodes), &Circumstances::default()).map(drop)
+    Recipe::of_all(definition, &spec.mode, &nowhere(&spec.nodes), &Circumstances::default()).map(drop)
 }
 
 /// A command with the client's environment, for a program that runs without a cluster.

@@ -58,7 +58,7 @@ pub fn execute(
         }
     }
 
-    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, spec.workload));
+    ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, &spec.workload));
     ran
 }
 

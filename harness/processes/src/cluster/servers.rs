@@ -34,7 +34,7 @@ pub type Misled = Vec<(usize, u64)>;
 
 pub struct Servers<'a> {
     definition: &'a Definition,
-    spec: &'a RunSpec<'a>,
+    spec: &'a RunSpec,
     recorder: &'a Rc<Recorder>,
     evidence: &'a Evidence,
     pub misled: RefCell<Misled>,
@@ -51,7 +51,7 @@ pub struct Servers<'a> {
 impl<'a> Servers<'a> {
     pub fn new(
         definition: &'a Definition,
-        spec: &'a RunSpec<'a>,
+        spec: &'a RunSpec,
         recorder: &'a Rc<Recorder>,
         hosts: &mut Hosts,
         evidence: &'a Evidence,
@@ -61,7 +61,7 @@ impl<'a> Servers<'a> {
         let compared = spec.terms.map(|terms| definition.detecting_after(terms.policy.detect_ms));
         let mut recipes = Recipe::of_all(
             compared.as_ref().unwrap_or(definition),
-            spec.mode,
+            &spec.mode,
             &hosts.addresses[..count],
             &hosts.circumstances,
         )?;
@@ -263,7 +263,7 @@ impl Nodes for Servers<'_> {
 
     /// Each process of the client program belongs to one node. Under an open load, clients change their node.
     fn beyond_session_of(&self, client: u32) -> Vec<String> {
-        let mut nodes = self.spec.nodes.to_vec();
+        let mut nodes = self.spec.nodes.clone();
         if !self.spec.deployment.open_load {
             nodes.remove(self.pool.home(client));
         }

@@ -65,7 +65,7 @@ impl Recorder {
     pub fn new(spec: &RunSpec, clients: Shared) -> Recorder {
         let launched = Instant::now();
         Recorder {
-            nodes: spec.nodes.to_vec(),
+            nodes: spec.nodes.clone(),
             clients: Rc::new(clients.recording_steps()),
             nemesis: RefCell::new(Nemesis::of(spec)),
             began: OnceCell::new(),

@@ -3,14 +3,14 @@
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt};
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Kind, Partition, Ring};
-use shakedown_engine::plan::spec::FaultSpec;
-use shakedown_engine::plan::{Moment, Plan};
+use shakedown_engine::plan::Moment;
+use shakedown_engine::plan::spec::{FaultSpec, RunSpec};
 use shakedown_engine::simulation::chance::Seed;
 
 use super::Options;
 
 /// The kinds take turns. The seed decides which one begins.
-pub fn draw(options: &Options, plan: &Plan) -> Vec<FaultSpec> {
+pub fn draw(options: &Options, plan: &RunSpec) -> Vec<FaultSpec> {
     let kinds = options.possible_faults();
     let interval_ms = (options.nemesis_interval() * 1e3) as u64;
     let turns = kinds.iter().cycle().skip(plan.seed as usize % kinds.len().max(1));

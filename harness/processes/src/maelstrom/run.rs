@@ -145,7 +145,7 @@ fn create_node(network: &Rc<Network>, position: usize, launch: Launch, scratch: 
 
 struct MaelstromNodes<'a> {
     network: &'a Network,
-    spec: &'a RunSpec<'a>,
+    spec: &'a RunSpec,
     workload: &'a MaelstromWorkload,
     nodes: &'a [Rc<Node>],
     transport: Rc<MessageTransport>,

@@ -1,8 +1,8 @@
 //! Names the settings that a real run can't follow as they were given.
 
 use shakedown_engine::faults::Kind;
-use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::plan::{Deployment, Plan, Simulation};
+use shakedown_engine::plan::Deployment;
+use shakedown_engine::plan::spec::{Details, EngineSpec, RunSpec};
 use shakedown_engine::search::Scenario;
 use shakedown_results::plural;
 
@@ -42,18 +42,15 @@ pub fn on_scenario(definition: &Definition, scenario: &Scenario) -> Vec<String> 
 }
 
 /// The settings of a plan of real processes that its run does not use.
-pub fn unused_settings(plan: &Plan) -> Vec<&'static str> {
-    let Ok(spec) = RunSpec::decode(plan) else { return Vec::new() };
+pub fn unused_settings(spec: &RunSpec) -> Vec<&'static str> {
     let is_maelstrom = spec.origin.is_none();
-    let mut simulation = spec.simulation;
-    simulation.sigterm = None;
 
     let settings = [
         ("sync_ms", spec.sync_ms != [0, 0]),
         ("branch", spec.branch.is_some()),
         ("healed", spec.nodes.iter().any(|node| !spec.healed.contains(node))),
         ("timeout_factor", spec.deployment.timeout_factor != 1 && spec.terms.is_none()),
-        ("shakedown:simulation", simulation != Simulation::default()),
+        ("shakedown:simulation", spec.details != Details::default() || spec.engine == EngineSpec::Udp),
         ("shakedown:servers", !spec.servers.is_empty()),
         ("latency_ms", is_maelstrom && spec.latency_ms != [0, 0]),
         ("shakedown:deployment", is_maelstrom && spec.deployment != Deployment::default()),

@@ -5,8 +5,8 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_engine::faults::{AnyFault, Draw, Focus, Group, Kind, Need, largest_minority};
-use shakedown_engine::plan::spec::{FaultSpec, Waits};
-use shakedown_engine::plan::{ClientPlan, Moment, Plan, Simulation};
+use shakedown_engine::plan::spec::{FaultSpec, RunSpec, Waits};
+use shakedown_engine::plan::{ClientPlan, Moment};
 use shakedown_engine::search::Scenario;
 use shakedown_engine::simulation::chance::Seed;
 use shakedown_system::ModeInfo;
@@ -82,15 +82,14 @@ pub fn choices<'a>(definition: &'a Definition, scenario: &Scenario) -> Result<Ve
 }
 
 /// Sets the times, the faults and the origin of a plan that was drawn without faults.
-pub fn adapt(mut plan: Plan, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) -> Plan {
+pub fn adapt(mut plan: RunSpec, definition: &Definition, mode: &ModeInfo, choices: &[Choice<'_>]) -> RunSpec {
     plan.nodes = definition.node_names(plan.nodes.len());
-    plan.healed = plan.nodes.clone();
+    plan.heal_all();
     plan.latency_ms = [0, 0];
     plan.sync_ms = [0, 0];
     plan.recovery_ms = definition.ready_ms;
     plan.quiet_ms = definition.quiet_ms;
-    plan.set_simulation(Simulation::default()).expect("the default is valid");
-    definition.origin.record_in(&mut plan);
+    plan.origin = Some(definition.origin.clone());
 
     for client in &mut plan.clients {
         spread(client, plan.stop_ms);
@@ -108,9 +107,9 @@ pub fn adapt(mut plan: Plan, definition: &Definition, mode: &ModeInfo, choices: 
     if !faults.is_empty() {
         // A system that serves at once does so for longer than this in every calm time, and never waits.
         let serve_ms = usual_ms / 5;
-        Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms }.record_in(&mut plan);
+        plan.waits = Some(Waits { failover_ms: definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS), serve_ms });
     }
-    plan.with_faults(&faults).sealed()
+    RunSpec { faults, ..plan }
 }
 
 /// Real answers take far less time than simulated ones, so the pauses alone must add up to the whole load.
@@ -129,7 +128,7 @@ fn spread(client: &mut ClientPlan, stop_ms: u64) {
 /// Draws a series of faults with calm times between them, numbered from 0. `kind_at` gets consecutive numbers, which
 /// begin with the seed.
 pub fn faults<'a, C: Into<Choice<'a>>>(
-    plan: &Plan,
+    plan: &RunSpec,
     roles: &[&str],
     usual_ms: u64,
     kind_at: impl Fn(usize, &mut dyn Rng) -> Option<C>,
@@ -185,7 +184,7 @@ fn draw(choice: Choice<'_>, all: &[String], mut roles: &[&str], chance: &mut Xos
 }
 
 /// Gives each fault a companion of another kind, if there is one. Either of them begins while the other lasts.
-fn add_overlapping(faults: &mut Vec<FaultSpec>, plan: &Plan, roles: &[&str], choices: &[Choice<'_>]) {
+fn add_overlapping(faults: &mut Vec<FaultSpec>, plan: &RunSpec, roles: &[&str], choices: &[Choice<'_>]) {
     for at in 0..faults.len() {
         let FaultSpec { begins: Moment::At { at_ms }, lasts_ms, seed, .. } = faults[at] else { continue };
         let seed = Seed(seed).below("companion");

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shakedown_engine::plan::spec::{RunSpec, Waits};
-use shakedown_engine::plan::{ClientPlan, Moment, Plan, Step};
+use shakedown_engine::plan::Moment;
+use shakedown_engine::plan::edits::KeptStep;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::catalogue::JudgedRun;
 use shakedown_engine::run::clients::InvokedStep;
 use shakedown_engine::run::runner::MILLISECOND;
@@ -13,7 +14,7 @@ const GAP_MS: u64 = 1_000;
 
 pub struct Cuts<'a> {
     /// With the times of the failing run.
-    plan: Plan,
+    plan: RunSpec,
     /// In the order of the history.
     steps: &'a [InvokedStep],
     /// The indexes of the operations that prove the failure.
@@ -28,25 +29,25 @@ impl<'a> Cuts<'a> {
     }
 
     /// The most promising plans come first.
-    pub fn smaller_plans(&self, is_bold: bool) -> impl Iterator<Item = Plan> {
+    pub fn smaller_plans(&self, is_bold: bool) -> impl Iterator<Item = RunSpec> {
         let plan = &self.plan;
         let bold = if is_bold { self.bold() } else { Vec::new() };
-        let one_fault = plan.faults.iter().map(|fault| with_faults(plan, &|id| id == fault.id));
-        let fewer_faults = plan.faults.iter().map(|fault| with_faults(plan, &|id| id != fault.id));
+        let one_fault = plan.faults.iter().map(|fault| RunSpec { faults: vec![fault.clone()], ..plan.clone() });
+        let fewer_faults = plan.faults.iter().map(|fault| plan.edited(|plan| plan.remove_fault(fault.id)));
         let parts = self.parts().into_iter().map(|steps| self.shortened(plan, &steps));
 
         bold.into_iter().chain(one_fault).chain(parts).chain(fewer_faults).filter(|smaller| self.is_smaller(smaller))
     }
 
     /// The times of real runs vary, so a plan that is only a little shorter does not count.
-    fn is_smaller(&self, other: &Plan) -> bool {
+    fn is_smaller(&self, other: &RunSpec) -> bool {
         other.faults.len() < self.plan.faults.len()
             || other.operations() < self.plan.operations()
             || other.stop_ms + GAP_MS / 10 < self.plan.stop_ms
     }
 
-    fn bold(&self) -> Vec<Plan> {
-        let calm = with_faults(&self.plan, &|_| false);
+    fn bold(&self) -> Vec<RunSpec> {
+        let calm = self.plan.edited(RunSpec::remove_all_faults);
         let proof = self.steps_where(&|_, step| self.proves(step));
         let end = self.steps.iter().rposition(|step| self.proves(step)).map_or(self.steps.len(), |last| last + 1);
 
@@ -79,7 +80,7 @@ impl<'a> Cuts<'a> {
     }
 
     /// Keeps these steps, and shortens the times in which nothing happens.
-    fn shortened(&self, plan: &Plan, steps: &[InvokedStep]) -> Plan {
+    fn shortened(&self, plan: &RunSpec, steps: &[InvokedStep]) -> RunSpec {
         let mut moments = BTreeSet::from([plan.stop_ms]);
         moments.extend(steps.iter().flat_map(|step| [step.due_ms, step.resumed_ms]));
 
@@ -99,11 +100,11 @@ impl<'a> Cuts<'a> {
 }
 
 /// The plan of a run, with the times that its waits gave the faults. It waits for no write, since cuts remove writes.
-fn as_run(run: &JudgedRun) -> Plan {
-    let mut plan = run.plan.clone();
-    let Some(waits) = run.spec().waits else { return plan };
+fn as_run(run: &JudgedRun) -> RunSpec {
+    let mut plan = run.spec();
+    let Some(waits) = &mut plan.waits else { return plan };
 
-    Waits { serve_ms: 0, ..waits }.record_in(&mut plan);
+    waits.serve_ms = 0;
     plan.stop_ms += run.record.waited().total_ms;
     for (fault, applied) in plan.faults.iter_mut().zip(&run.execution.faults) {
         if let (Moment::At { at_ms }, Some(began), Some(ended)) = (&mut fault.begins, applied.began, applied.ended) {
@@ -112,12 +113,6 @@ fn as_run(run: &JudgedRun) -> Plan {
         }
     }
     plan
-}
-
-pub fn with_faults(plan: &Plan, keeps: &dyn Fn(u32) -> bool) -> Plan {
-    let mut faults = RunSpec::decode(plan).expect("the plan has been run").faults;
-    faults.retain(|fault| keeps(fault.id));
-    plan.clone().with_faults(&faults)
 }
 
 /// The new time of each moment, if no gap may exceed `gap_ms`.
@@ -134,34 +129,25 @@ fn close_gaps(moments: BTreeSet<u64>, gap_ms: u64) -> BTreeMap<u64, u64> {
 }
 
 /// Keeps only these steps, and moves each moment of the plan. `moved` must keep the order of moments.
-fn retimed(plan: &Plan, steps: &[InvokedStep], moved: &dyn Fn(u64) -> u64) -> Plan {
-    let clients = clients_with(&plan.clients, steps, moved);
-    let mut smaller = Plan { stop_ms: moved(plan.stop_ms), clients, ..plan.clone() };
+fn retimed(plan: &RunSpec, steps: &[InvokedStep], moved: &dyn Fn(u64) -> u64) -> RunSpec {
+    let kept = steps.iter().map(|step| KeptStep {
+        client: step.client,
+        position: step.position,
+        new_client: step.invoked_by,
+        busy_ms: Some(moved(step.due_ms)..moved(step.resumed_ms)),
+    });
 
-    for fault in &mut smaller.faults {
-        if let Moment::At { at_ms } = &mut fault.begins {
-            fault.lasts_ms = moved(*at_ms + fault.lasts_ms) - moved(*at_ms);
-            *at_ms = moved(*at_ms);
-        }
-    }
-    smaller
-}
-
-fn clients_with(planned: &[ClientPlan], steps: &[InvokedStep], moved: &dyn Fn(u64) -> u64) -> Vec<ClientPlan> {
-    let mut clients = vec![ClientPlan { operations: Vec::new() }; planned.len()];
-    let mut resumed_ms = vec![0; planned.len()];
-
-    for step in steps {
-        let after_ms = moved(step.due_ms).saturating_sub(resumed_ms[step.invoked_by]);
-        let operation = planned[step.client].operations[step.position].operation.clone();
-        clients[step.invoked_by].operations.push(Step { after_ms, operation });
-        resumed_ms[step.invoked_by] = moved(step.resumed_ms);
-    }
-    clients
+    plan.edited(|plan| {
+        plan.keep_operations(0, kept.collect());
+        plan.move_faults(moved);
+        plan.stop_ms = moved(plan.stop_ms);
+    })
 }
 
 #[cfg(test)]
 mod tests {
+    use shakedown_engine::plan::{ClientPlan, Step};
+
     use super::*;
 
     fn invoked(position: usize, due_ms: u64, resumed_ms: u64) -> InvokedStep {
@@ -177,7 +163,8 @@ mod tests {
         let operations = (0..3).map(|number| Step { after_ms: 10, operation: number.into() }).collect();
         let kept = [invoked(0, 10, 15), invoked(2, 535, 540)];
 
-        let clients = clients_with(&[ClientPlan { operations }], &kept, &|at_ms| at_ms);
+        let plan = RunSpec { clients: vec![ClientPlan { operations }], ..RunSpec::default() };
+        let clients = retimed(&plan, &kept, &|at_ms| at_ms).clients;
         assert_eq!(
             clients[0].operations,
             [Step { after_ms: 10, operation: 0.into() }, Step { after_ms: 520, operation: 2.into() }]

@@ -66,16 +66,16 @@ impl Pairing for Flaky {
     }
 
     fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let plan = scenario.plan(&Set, seed, &self.info);
+        let plan = RunSpec::of(&scenario.plan(&Set, seed, &self.info))?;
         let faults = crate::pairing::plans::faults(&plan, &[], 1_000, |_, _| Some(Kind::Kill));
-        Ok(plan.with_faults(&faults).sealed())
+        Ok(RunSpec { faults, ..plan }.sealed())
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
         let spec = RunSpec::of(&plan)?;
         let mut execution = Execution::of(HistoryBuilder::new().finish(), Vec::new(), Phases::default());
         execution.faults = Nemesis::of(&spec).records();
-        let mut record = judge_by(&spec, &self.info.modes[0], &[], &execution);
+        let mut record = judge_by(&spec, plan.content_hash(), &self.info.modes[0], &[], &execution);
 
         let mut chance = Seed(self.seed).stream(&self.runs.fetch_add(1, SeqCst).to_string());
         if chance.random_bool(if has_cause(&plan) { self.with_cause } else { self.without_cause }) {

@@ -6,7 +6,7 @@ mod shortfall;
 #[cfg(test)]
 mod tests;
 
-use shakedown_engine::plan::Plan;
+use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::runner::Execution;
 use shakedown_results::{AnomalyRecord, Phases, RunRecord, VerdictWord};
 
@@ -19,7 +19,7 @@ use shortfall::Throughput;
 const SHORTEST_LIMIT_NS: u64 = 5_000_000_000;
 
 /// Withdraws the failures that an overload explains. Returns the reason why the run can't count as a pass.
-pub fn review(plan: &Plan, record: &mut RunRecord, ran: &Ran) -> Option<String> {
+pub fn review(plan: &RunSpec, record: &mut RunRecord, ran: &Ran) -> Option<String> {
     let Ran { execution, load, .. } = ran;
     let Phases { healed, ended, .. } = execution.phases;
 

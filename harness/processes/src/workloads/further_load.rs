@@ -4,8 +4,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use shakedown_engine::plan::Step;
 use shakedown_engine::plan::spec::RunSpec;
-use shakedown_engine::plan::{Plan, Step};
 use shakedown_engine::run::clients::{self, InvokedStep};
 
 use crate::protocol::session::Clients;
@@ -50,15 +50,12 @@ impl FurtherLoad {
     }
 
     /// Adds the further steps that a run has invoked to its plan.
-    pub fn record_in(&self, mut plan: Plan, invoked: &[InvokedStep]) -> Plan {
-        let was_edited = plan.is_edited();
+    pub fn record_in(&self, plan: &mut RunSpec, invoked: &[InvokedStep]) {
         for (number, client) in plan.clients.iter_mut().enumerate() {
             let last = invoked.iter().rfind(|step| step.client == number);
             let positions = client.operations.len()..last.map_or(0, |step| step.position + 1);
             client.operations.extend(self.steps(number, positions));
         }
-
-        if was_edited { plan } else { plan.sealed() }
     }
 
     fn steps(&self, client: usize, positions: Range<usize>) -> Vec<Step> {

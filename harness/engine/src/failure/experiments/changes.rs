@@ -2,28 +2,27 @@
 
 use shakedown_results::explain::explanation::Change;
 
-use crate::failure::shrink::{lasting_until, without_operation};
+use crate::failure::shrink::without_operation;
+use crate::plan::spec::RunSpec;
 use crate::plan::{Branch, Moment, Plan};
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::run::runner::MILLISECOND;
 
 /// Returns the changed plan, or `None` if the run lacks the part that the change names.
 pub fn apply(failing: &JudgedRun, change: &Change) -> Option<Plan> {
-    let mut plan = failing.plan.clone();
+    let mut plan = failing.spec();
     let place = |id: &u32| failing.plan.faults.iter().position(|fault| fault.id == *id);
     match change {
         Change::Without { fault } => drop(plan.faults.remove(place(fault)?)),
         Change::Milder { fault, kind } => {
-            let mut faults = failing.spec().faults;
-            let fault = &mut faults[place(fault)?];
+            let fault = &mut plan.faults[place(fault)?];
             *fault = fault.milder().filter(|milder| milder.kind().name() == kind)?;
-            plan = plan.with_faults(&faults);
         }
         Change::Shorter { fault, lasts_ms } => plan.faults[place(fault)?].lasts_ms = *lasts_ms,
         Change::Retimed { seed } => plan.branch = Some(Branch { at_ms: 0, seed: *seed }),
         Change::WithoutOperation { operation } => plan = without_operation(failing, *operation)?,
     }
-    Some(Plan { name: format!("{}-changed", failing.record.run), ..plan }.sealed())
+    Some(RunSpec { name: format!("{}-changed", failing.record.run), ..plan }.sealed())
 }
 
 /// Runs the changed plan. Returns `None` if that is invalid.
@@ -35,7 +34,9 @@ pub fn replay(pairing: &dyn Pairing, failing: &JudgedRun, change: &Change) -> Op
     if !has_missed_a_fault(&run, failing) {
         return Some(run);
     }
-    pairing.run(lasting_until(run.plan, failing.record.phases.healed / MILLISECOND)?).ok()
+
+    let mut plan = run.spec();
+    if plan.wait_until(failing.record.phases.healed / MILLISECOND) { pairing.run(plan.sealed()).ok() } else { None }
 }
 
 /// True if the run ended before the time of a fault that began in the failing run.

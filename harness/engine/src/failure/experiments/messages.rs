@@ -7,11 +7,10 @@ use shakedown_results::record::traffic::Message;
 use super::{is_small, result};
 use crate::failure::shrink::Failure;
 use crate::faults::{AnyFault, OneWay};
+use crate::plan::Moment;
 use crate::plan::spec::FaultSpec;
-use crate::plan::{Moment, Plan};
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::run::runner::MILLISECOND;
-use crate::search::next_id;
 
 /// For each message, true if the failure needs it. `None` if it could not be dropped alone.
 pub fn needed_messages(
@@ -24,9 +23,10 @@ pub fn needed_messages(
     let is_testable = is_small(failing) && !failing.execution.usage.streams;
     let Some(failure) = Failure::of(failing).filter(|_| is_testable) else { return Vec::new() };
 
-    let id = next_id(&failing.spec().faults);
+    let plan = failing.spec();
+    let id = plan.next_fault_id();
     let is_needed = |message: &&Message| {
-        let run = pairing.run(without(message, id, failing)).ok()?;
+        let run = pairing.run(plan.edited(|plan| plan.faults.push(loss_of(message, id))).encode()).ok()?;
         let dropped: u64 = run.record.applied_faults.iter().find(|fault| fault.id == id)?.effects.values().sum();
         match result(&failure, &run) {
             Trial::Passed if dropped == 1 => Some(true),
@@ -38,9 +38,7 @@ pub fn needed_messages(
 }
 
 /// Cuts the message's link for one millisecond.
-fn without(message: &Message, id: u32, failing: &JudgedRun) -> Plan {
+fn loss_of(message: &Message, id: u32) -> FaultSpec {
     let cut = AnyFault::OneWay(OneWay { from: vec![message.from.clone()], to: vec![message.to.clone()] });
-    let mut faults = failing.spec().faults;
-    faults.push(FaultSpec::new(id, 0, Moment::At { at_ms: message.sent / MILLISECOND }, 1, cut));
-    failing.plan.clone().with_faults(&faults)
+    FaultSpec::new(id, 0, Moment::At { at_ms: message.sent / MILLISECOND }, 1, cut)
 }

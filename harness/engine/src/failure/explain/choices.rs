@@ -48,9 +48,10 @@ fn condition(kind: ChoiceKind) -> &'static str {
 }
 
 fn passes_without(kind: ChoiceKind, pairing: &dyn Pairing, failing: &JudgedRun) -> bool {
-    let plan = failing.plan.with_harsh(|harsh| {
+    let mut plan = failing.spec();
+    plan.edit_harsh(|harsh| {
         harsh.chances.retain(|chance| chance.kind != kind);
         harsh.choices.retain(|choice| choice.kind != kind);
     });
-    pairing.run(plan).is_ok_and(|run| run.record.verdict == VerdictWord::Valid)
+    pairing.run(plan.encode()).is_ok_and(|run| run.record.verdict == VerdictWord::Valid)
 }

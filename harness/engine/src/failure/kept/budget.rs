@@ -8,6 +8,7 @@ use super::{Keeper, KeptFailure, Original};
 use crate::campaign::Job;
 use crate::failure::shrink::{Failure, until};
 use crate::plan::Plan;
+use crate::plan::spec::RunSpec;
 use crate::run::catalogue::JudgedRun;
 use crate::run::runner::MILLISECOND;
 
@@ -23,7 +24,7 @@ impl Keeper<'_> {
     /// The plan whose variants fail more often for the same work gets three quarters of it.
     pub(super) fn within_budget(&self, reduced: &JudgedRun, original: Option<JudgedRun>) -> KeptFailure {
         let budget = ORDINARY_RUNS * self.ordinary_work();
-        let early = self.failing(Plan { quiet_ms: 0, ..reduced.plan.clone() });
+        let early = self.failing(RunSpec { quiet_ms: 0, ..reduced.spec() });
         let small = early.as_ref().unwrap_or(reduced);
         let kept =
             KeptFailure { runs: affordable(small, budget), ends_early: early.is_some(), ..KeptFailure::of(reduced) };
@@ -39,13 +40,14 @@ impl Keeper<'_> {
         }
     }
 
-    fn failing(&self, plan: Plan) -> Option<JudgedRun> {
-        self.pairing.run(plan).ok().filter(fails)
+    fn failing(&self, plan: RunSpec) -> Option<JudgedRun> {
+        self.pairing.run(plan.encode()).ok().filter(fails)
     }
 
     fn failures(&self, run: &JudgedRun, budget: u64) -> usize {
+        let plan = run.spec();
         let numbers = Vec::from_iter(1..=u64::from(affordable(run, budget)));
-        let fails = |nth: &u64| self.failing(variant(self.pairing, &run.plan, *nth)).is_some();
+        let fails = |nth: &u64| self.failing(variant(self.pairing, &plan, *nth)).is_some();
         parallel::map_until(self.effort.threads, &numbers, fails, |_| false).into_iter().filter(|fails| *fails).count()
     }
 

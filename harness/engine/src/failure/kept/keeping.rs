@@ -10,6 +10,7 @@ use super::trial::variant;
 use super::{Acceptance, KeptError, KeptFailure, KeptFile, Needs, Original, SCHEMA, TestName};
 use crate::campaign::Job;
 use crate::failure::shrink::{Symptom, shrink};
+use crate::plan::spec::RunSpec;
 use crate::plan::{Plan, PlanError};
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::run::reproduce::Effort;
@@ -28,7 +29,7 @@ pub struct Keeper<'a> {
 }
 
 /// Searches the variants of a plan for a failure, including the plan itself.
-pub fn fails_nearby(pairing: &dyn Pairing, plan: &Plan, threads: usize) -> Option<JudgedRun> {
+pub fn fails_nearby(pairing: &dyn Pairing, plan: &RunSpec, threads: usize) -> Option<JudgedRun> {
     let is_costly = pairing.is_real() || pairing.has_open_load();
     let numbers = Vec::from_iter(0..if is_costly { FEW_RUNS.into() } else { NEARBY });
     let failing = |nth: &u64| pairing.run(variant(pairing, plan, *nth).sealed()).ok().filter(fails);
@@ -56,18 +57,20 @@ impl Keeper<'_> {
             return Err(KeptError::new(file, "an accepted failure needs a reason"));
         }
 
+        let invalid = |error: PlanError| KeptError::new(file, error);
         if KeptFile::is_at(file) {
             let mut kept = KeptFile::read(file)?;
             let reason = reason.ok_or_else(|| KeptError::new(file, "this failure is kept already"))?;
             let failing = self.failing_run(&kept.failure.plan, file)?;
-            kept.failure.accepted = Some(self.acceptance(reason, &failing, &kept.failure));
+            kept.failure.accepted = Some(self.acceptance(reason, &failing, &kept.failure).map_err(invalid)?);
             return kept.write().map(|()| kept);
         }
 
-        let plan = Plan::read(file).map_err(|error| KeptError::new(file, error))?;
+        let plan = Plan::read(file).map_err(invalid)?;
         let failing = self.failing_run(&plan, file)?;
         let mut failure = KeptFailure { test, ..self.kept_failure(&failing, original_of(file)) };
-        failure.accepted = reason.map(|reason| self.acceptance(reason, &failing, &failure));
+        failure.accepted =
+            reason.map(|reason| self.acceptance(reason, &failing, &failure)).transpose().map_err(invalid)?;
         KeptFile::add(folder, failure)
     }
 
@@ -78,7 +81,7 @@ impl Keeper<'_> {
         }
 
         let problem = "neither this plan nor a similar one fails. Keep a failure before you fix it";
-        fails_nearby(self.pairing, plan, self.effort.threads).ok_or_else(|| KeptError::new(file, problem))
+        fails_nearby(self.pairing, &run.spec(), self.effort.threads).ok_or_else(|| KeptError::new(file, problem))
     }
 
     fn kept_failure(&self, failing: &JudgedRun, original: Option<Plan>) -> KeptFailure {
@@ -97,7 +100,7 @@ impl Keeper<'_> {
 
     /// One bug shows as several anomalies. Accepts those of the kept plans, and those that ordinary runs have together with
     /// one of the failing run.
-    fn acceptance(&self, reason: &str, failing: &JudgedRun, kept: &KeptFailure) -> Acceptance {
+    fn acceptance(&self, reason: &str, failing: &JudgedRun, kept: &KeptFailure) -> Result<Acceptance, PlanError> {
         let own: Vec<Symptom> = Symptom::all_of(failing).collect();
         let mut of_runs = Vec::new();
         if !self.pairing.is_real() {
@@ -106,7 +109,7 @@ impl Keeper<'_> {
             };
             of_runs = parallel::map_until(self.effort.threads, self.ordinary, of_job, |_| false);
             of_runs.retain(|all| all.iter().any(|one| own.contains(one)));
-            of_runs.extend(kept.variants(self.pairing).map(|(_, plan)| symptoms(self.pairing.run(plan))));
+            of_runs.extend(kept.variants(self.pairing)?.map(|(_, plan)| symptoms(self.pairing.run(plan.encode()))));
         }
 
         let mut anomalies = Vec::new();
@@ -115,7 +118,7 @@ impl Keeper<'_> {
                 anomalies.push(symptom);
             }
         }
-        Acceptance { reason: reason.to_owned(), anomalies }
+        Ok(Acceptance { reason: reason.to_owned(), anomalies })
     }
 }
 

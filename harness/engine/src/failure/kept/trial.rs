@@ -11,7 +11,8 @@ use super::{KeptError, KeptFailure, KeptFile, Needs};
 use crate::campaign;
 use crate::failure::shrink::shrink;
 use crate::failure::variants;
-use crate::plan::Plan;
+use crate::plan::PlanError;
+use crate::plan::spec::RunSpec;
 use crate::run::catalogue::{JudgedRun, Pairing};
 use crate::run::reproduce::Effort;
 
@@ -31,7 +32,7 @@ pub enum Finding {
 }
 
 /// The plan itself for 0, and otherwise a variant that suits the pairing.
-pub(super) fn variant(pairing: &dyn Pairing, plan: &Plan, nth: u64) -> Plan {
+pub(super) fn variant(pairing: &dyn Pairing, plan: &RunSpec, nth: u64) -> RunSpec {
     if nth == 0 || pairing.is_real() {
         plan.clone()
     } else if pairing.has_open_load() {
@@ -44,25 +45,33 @@ pub(super) fn variant(pairing: &dyn Pairing, plan: &Plan, nth: u64) -> Plan {
 
 impl KeptFailure {
     /// The plans of all runs, each with its number among the variants of its plan.
-    pub(super) fn variants(&self, pairing: &dyn Pairing) -> impl Iterator<Item = (u64, Plan)> + Send {
-        let of_reduced = (0..self.runs.into()).map(|nth| {
-            let quiet_ms = if self.ends_early && nth > 0 { 0 } else { self.plan.quiet_ms };
-            (nth, Plan { quiet_ms, ..variant(pairing, &self.plan, nth) })
-        });
-        let of_original = self.original.iter().flat_map(move |original| {
-            (0..original.runs.into()).map(move |nth| (nth, variant(pairing, &original.plan, nth)))
-        });
-        of_reduced.chain(of_original)
+    pub(super) fn variants(&self, pairing: &dyn Pairing) -> Result<impl Iterator<Item = (u64, RunSpec)>, PlanError> {
+        let mut plans = vec![(RunSpec::decode(&self.plan)?, self.runs, self.ends_early)];
+        if let Some(original) = &self.original {
+            plans.push((RunSpec::decode(&original.plan)?, original.runs, false));
+        }
+
+        Ok(plans.into_iter().flat_map(move |(plan, runs, ends_early)| {
+            (0..runs.into()).map(move |nth| {
+                let quiet_ms = if ends_early && nth > 0 { 0 } else { plan.quiet_ms };
+                (nth, RunSpec { quiet_ms, ..variant(pairing, &plan, nth) })
+            })
+        }))
     }
 
     /// The result does not depend on the number of threads.
     pub fn try_again(&self, pairing: &dyn Pairing, threads: usize) -> Trial {
+        let variants = match self.variants(pairing) {
+            Ok(variants) => variants,
+            Err(error) => return Trial { runs: 0, finding: Finding::Unfit(error.to_string()) },
+        };
+
         let mut trial = Trial { runs: 0, finding: Finding::Passes };
         let mut missing = self.needs.clone();
         let mut has_passed = false;
         parallel::for_each(
             if pairing.is_real() { 1 } else { threads },
-            self.variants(pairing),
+            variants,
             |(nth, plan)| (nth, pairing.run(plan.sealed())),
             |(nth, run)| {
                 trial.runs += usize::from(run.is_ok());

@@ -1,8 +1,8 @@
 //! The steps that reduce a plan of the harsh simulation to the few choices that its failure needs.
 
-use super::{Budget, Search, retain};
+use super::{Budget, Search};
 use crate::faults::Kind;
-use crate::plan::Plan;
+use crate::plan::spec::{Harsh, RunSpec};
 use crate::simulation::scheduling::choices::{Chance, ChoiceKind};
 
 /// The runs for removing choices, beyond the budget of the other steps.
@@ -13,33 +13,37 @@ const AWAITS: u32 = 6;
 impl Search<'_> {
     /// Removes chance from a harsh plan before its parts are cut, so that fewer of them matter only for the timing.
     pub fn simplify_harsh_plan(&mut self) {
-        if self.best.plan.harsh().is_none() {
+        if self.plan.harsh().is_none() {
             return;
         }
 
-        self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.chances.clear())]);
+        self.try_harsh(|harsh| harsh.chances.clear());
         self.cut_chances();
         self.raise_chances();
         self.fix_latency();
     }
 
+    fn try_harsh(&mut self, edit: impl FnOnce(&mut Harsh)) -> bool {
+        self.try_edit(|plan| plan.edit_harsh(edit))
+    }
+
     fn fix_latency(&mut self) {
-        let [least, most] = self.best.plan.latency_ms;
-        self.take_first(vec![Plan { latency_ms: [least.midpoint(most); 2], ..self.best.plan.clone() }]);
+        let [least, most] = self.plan.latency_ms;
+        self.try_edit(|plan| plan.latency_ms = [least.midpoint(most); 2]);
     }
 
     /// Switches off the kinds of choices that the failure does not need.
     pub fn cut_chances(&mut self) {
         self.cut(
             |plan| plan.harsh().map_or(0, |harsh| harsh.chances.len()),
-            |best, kept| best.plan.with_harsh(|harsh| retain(&mut harsh.chances, kept)),
+            |plan, chunk, _| plan.edit_harsh(|harsh| _ = harsh.chances.drain(chunk)),
         );
     }
 
     /// Makes the remaining choices as often as possible. The failure then depends less on luck, and so on fewer
     /// operations.
     fn raise_chances(&mut self) {
-        for (at, chance) in self.best.plan.harsh().unwrap_or_default().chances.into_iter().enumerate() {
+        for (at, chance) in self.plan.harsh().cloned().unwrap_or_default().chances.into_iter().enumerate() {
             let mut raised = match chance.kind {
                 ChoiceKind::Yield => (1..=AWAITS)
                     .map(|after| Chance { percent: 100, after: Some(after), wait_ms: [4, 4], ..chance })
@@ -53,8 +57,8 @@ impl Search<'_> {
             }
             raised.push(Chance { percent: 50, ..chance });
 
-            let plans = raised.into_iter().map(|raised| self.best.plan.with_harsh(|harsh| harsh.chances[at] = raised));
-            if self.take_first(plans.collect()).is_some() {
+            let with = |raised| self.plan.edited(|plan| plan.edit_harsh(|harsh| harsh.chances[at] = raised));
+            if self.take_first(raised.into_iter().map(with).collect()).is_some() {
                 self.cut_after_failure();
             }
         }
@@ -62,7 +66,7 @@ impl Search<'_> {
 
     /// Replaces the chances by the choices that they have led to, and keeps those that matter.
     pub fn list_choices(&mut self) {
-        if self.best.plan.harsh().is_none_or(|harsh| harsh.chances.is_empty()) {
+        if self.plan.harsh().is_none_or(|harsh| harsh.chances.is_empty()) {
             return;
         }
 
@@ -71,13 +75,13 @@ impl Search<'_> {
             simulated_ms: self.budget.simulated_ms + Budget::of(RUNS).simulated_ms,
             ..self.budget
         };
-        let listed = self.best.plan.with_harsh(|harsh| {
+        let choices = self.best.execution.choices.clone();
+        self.try_harsh(|harsh| {
             harsh.chances.clear();
-            harsh.choices.clone_from(&self.best.execution.choices);
+            harsh.choices = choices;
         });
 
         self.timings = 1;
-        self.take_first(vec![listed]);
         self.cut_choices();
         self.cut_until_stable();
     }
@@ -85,28 +89,28 @@ impl Search<'_> {
     pub fn cut_choices(&mut self) {
         self.cut(
             |plan| plan.harsh().map_or(0, |harsh| harsh.choices.len()),
-            |best, kept| best.plan.with_harsh(|harsh| retain(&mut harsh.choices, kept)),
+            |plan, chunk, _| plan.edit_harsh(|harsh| _ = harsh.choices.drain(chunk)),
         );
     }
 
     /// Removes the other details that the failure does not need.
     pub fn weaken_harshness(&mut self) {
-        let Some(harsh) = self.best.plan.harsh() else { return };
+        let Some(harsh) = self.plan.harsh().cloned() else { return };
 
         self.fix_latency();
-        self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.home = None)]);
-        if self.best.spec().faults.iter().any(|fault| matches!(fault.kind(), Kind::PowerLoss | Kind::Wipe)) {
-            self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.closes_at_power_loss = true)]);
+        self.try_harsh(|harsh| harsh.home = None);
+        if self.plan.faults.iter().any(|fault| matches!(fault.kind(), Kind::PowerLoss | Kind::Wipe)) {
+            self.try_harsh(|harsh| harsh.closes_at_power_loss = true);
         }
 
         for (at, choice) in harsh.choices.iter().enumerate() {
             let wait_ms = if choice.kind == ChoiceKind::Split { 1 } else { 0 };
-            self.take_first(vec![self.best.plan.with_harsh(|harsh| harsh.choices[at].wait_ms = wait_ms)]);
+            self.try_harsh(|harsh| harsh.choices[at].wait_ms = wait_ms);
         }
     }
 }
 
 /// False if another seed for latencies and choices gives the same run.
-pub fn has_timings(plan: &Plan) -> bool {
+pub fn has_timings(plan: &RunSpec) -> bool {
     plan.latency_ms[0] < plan.latency_ms[1] || plan.harsh().is_none_or(|harsh| !harsh.chances.is_empty())
 }

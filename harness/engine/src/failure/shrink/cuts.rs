@@ -4,12 +4,13 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::faults::Tag;
+use crate::plan::edits::KeptStep;
 use crate::plan::spec::{FaultSpec, RunSpec};
-use crate::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
+use crate::plan::{ClientPlan, LASTING_MS, Moment};
 use crate::run::catalogue::JudgedRun;
 use crate::run::runner::MILLISECOND;
 
-use super::{Invoked, Search, TIMINGS, invocations, retain, timings};
+use super::{Invoked, Search, TIMINGS, invocations, timings};
 
 /// The minimum duration of a fault, in milliseconds.
 const SHORTEST_MS: u64 = 10;
@@ -22,15 +23,15 @@ impl Search<'_> {
         if at >= self.best.record.phases.healed {
             return;
         }
-        let plan = Plan { quiet_ms: 0, ..until(&self.best, at / MILLISECOND) };
+        let plan = RunSpec { quiet_ms: 0, ..until(&self.best, at / MILLISECOND) };
         // Some anomalies are proven by early operations, but found only with the final reads.
-        self.take_first(vec![plan, Plan { quiet_ms: 0, ..self.best.plan.clone() }]);
+        self.take_first(vec![plan, RunSpec { quiet_ms: 0, ..self.plan.clone() }]);
     }
 
     /// Tries to end a harsh plan early, if only its ending has shown the failure. The damage may be much older.
     pub fn cut_late_events(&mut self) {
         let is_late = self.failure.complete_at(&self.best).is_none_or(|at| at >= self.best.record.phases.healed);
-        if !is_late || self.best.plan.harsh().is_none() || self.pairing.has_open_load() {
+        if !is_late || self.plan.harsh().is_none() || self.pairing.has_open_load() {
             return;
         }
 
@@ -44,7 +45,7 @@ impl Search<'_> {
     /// last operation for now, because the faults end when that operation does.
     pub fn keep_proof(&mut self) {
         let Some(anomaly) = self.failure.harm_in(&self.best) else { return };
-        let (plan, times) = (&self.best.plan, invocations(&self.best));
+        let (plan, times) = (&self.plan, invocations(&self.best));
         let all = || (0..times.len()).flat_map(|client| (0..times[client].len()).map(move |nth| (client, nth)));
         let last = all().max_by_key(|(client, nth)| times[*client][*nth].at_ms);
         let proves = |client: usize, nth: usize| anomaly.operations.contains(&times[client][nth].index);
@@ -58,7 +59,7 @@ impl Search<'_> {
             keep_operations(&mut plan, &times, begins, |client, nth| {
                 nth < times[client].len() && (stays(client, nth) || last == Some((client, nth)))
             });
-            timings(&plan, TIMINGS)
+            timings(plan, TIMINGS)
         };
         self.take_first(only(&proves).chain(only(&on_its_keys)).collect());
     }
@@ -68,38 +69,19 @@ impl Search<'_> {
     pub fn cut_early_events(&mut self) {
         loop {
             let times = invocations(&self.best);
-            let begins = begun_ms(&self.best);
-            let until = self.best.plan.stop_ms;
+            let begun_ms = begun_ms(&self.best);
             let later = |eighths: u64| {
-                let mut plan = self.best.plan.clone();
-                let sooner = until.saturating_sub(begins) * eighths / 8;
-                let from = begins + sooner;
-                plan.stop_ms = until - sooner;
-                plan.faults.retain_mut(|fault| {
-                    let Moment::At { at_ms } = &mut fault.begins else { return true };
-                    let ends = at_ms.saturating_add(fault.lasts_ms);
-                    fault.lasts_ms = fault.lasts_ms.min(ends.saturating_sub(from));
-                    *at_ms = (*at_ms).max(from) - sooner;
-                    ends >= from
-                });
-                plan.change_search(|search| {
-                    search
-                        .triggers
-                        .iter_mut()
-                        .for_each(|trigger| trigger.after_ms = trigger.after_ms.saturating_sub(sooner));
-                });
-                keep_operations(&mut plan, &times, from, |client, nth| {
-                    times[client].get(nth).is_none_or(|invoked| invoked.at_ms >= from)
-                });
-                plan
+                let skipped_ms = self.plan.stop_ms.saturating_sub(begun_ms) * eighths / 8;
+                self.plan.edited(|plan| skip(plan, &times, begun_ms + skipped_ms, skipped_ms))
             };
-            let mut smaller: Vec<(usize, Plan)> = (0..).zip((1..8).rev().map(later)).collect();
-            if self.best.plan.harsh().is_some() {
+
+            let mut smaller: Vec<RunSpec> = (1..8).rev().map(later).collect();
+            if self.plan.harsh().is_some() {
                 // Each run may start a real server, and all plans without operations end at once.
-                smaller.retain(|(_, plan)| plan.operations() > 0);
+                smaller.retain(|plan| plan.operations() > 0);
             }
 
-            if self.take_smaller(smaller.into_iter()).is_none() {
+            if self.take_smaller(smaller).is_none() {
                 return;
             }
         }
@@ -107,71 +89,51 @@ impl Search<'_> {
 
     /// Tries the whole load without any fault. With fewer operations, a fault may be needed only to make them meet.
     pub fn cut_all_faults(&mut self) {
-        let plan = Plan { healed: self.best.plan.nodes.clone(), ..self.best.plan.clone() };
-        self.take_first(vec![plan.with_faults(&[])]);
+        self.try_edit(RunSpec::remove_all_faults);
     }
 
     /// Comes before the other cuts, which would otherwise move the failure from the planned operations into the probes.
     pub fn cut_all_probes(&mut self) {
-        self.take_first(vec![self.best.plan.clone().with_probes(Vec::new())]);
+        self.try_edit(|plan| plan.ending.probes = Some(Vec::new()));
     }
 
     pub fn cut_probes(&mut self) {
         self.cut(
             |plan| plan.probes().len(),
-            |best, kept| {
-                let mut probes = best.plan.probes();
-                retain(&mut probes, kept);
-                best.plan.clone().with_probes(probes)
+            |plan, chunk, _| {
+                let probes = plan.probes();
+                plan.ending.probes.insert(probes).drain(chunk);
             },
         );
     }
 
     pub fn cut_faults(&mut self) {
-        self.cut(
-            |plan| plan.faults.len(),
-            |best, kept| {
-                let mut faults = best.spec().faults;
-                retain(&mut faults, kept);
-                best.plan.clone().with_faults(&faults)
-            },
-        );
+        self.cut(|plan| plan.faults.len(), |plan, chunk, _| _ = plan.faults.drain(chunk));
     }
 
     /// Replaces a fault by a waiting client, if the fault only keeps the clients busy until a later one is due.
     pub fn cut_delaying_faults(&mut self) {
-        let Plan { faults, .. } = &self.best.plan;
         let healed_ms = self.best.record.phases.healed / MILLISECOND;
-        let without = |at: usize| {
-            let mut plan = self.best.plan.clone();
-            plan.faults.remove(at);
+        let without = |fault: &FaultSpec| {
+            let mut plan = self.plan.edited(|plan| plan.remove_fault(fault.id));
             // The clients cannot finish before their pauses have passed.
-            let pauses = |client: &ClientPlan| client.operations.iter().map(|step| step.after_ms).sum::<u64>();
-            let busy_ms = plan.clients.iter().map(pauses).max()?;
-            let is_late = |fault: &Fault| matches!(fault.begins, Moment::At { at_ms } if at_ms > busy_ms);
-            plan.faults.iter().any(is_late).then(|| lasting_until(plan, healed_ms))?
+            let busy_ms = plan.arrivals().max()?;
+            let is_late = |fault: &FaultSpec| matches!(fault.begins, Moment::At { at_ms } if at_ms > busy_ms);
+            (plan.faults.iter().any(is_late) && plan.wait_until(healed_ms)).then_some(plan)
         };
-        self.take_first((0..faults.len()).filter_map(without).collect());
+        self.take_first(self.plan.faults.iter().filter_map(without).collect());
     }
 
     /// Empties clients, then removes the empty ones.
     pub fn cut_clients(&mut self) {
-        self.cut(
-            |plan| plan.clients.len(),
-            |best, kept| {
-                let mut plan = best.plan.clone();
-                for (client, _) in plan.clients.iter_mut().zip(kept).filter(|(_, kept)| !**kept) {
-                    client.operations.clear();
-                }
-                plan
-            },
-        );
+        self.cut(|plan| plan.clients.len(), |plan, chunk, _| plan.clients[chunk].fill(ClientPlan::IDLE));
+
         // Renumbering moves clients to other regions. If the failure needs their places, empty clients fill the gaps.
-        let plan = &self.best.plan;
-        let regions = self.best.spec().deployment.regions.len().max(1);
+        let plan = &self.plan;
+        let regions = self.plan.deployment.regions.len().max(1);
         let fewer = [1, regions].map(|regions| busy_clients(&plan.clients, regions)).into_iter();
         let fewer = fewer.filter(|clients| (1..plan.clients.len()).contains(&clients.len()));
-        let candidates: Vec<Plan> = fewer.map(|clients| Plan { clients, ..plan.clone() }).collect();
+        let candidates: Vec<RunSpec> = fewer.map(|clients| RunSpec { clients, ..plan.clone() }).collect();
         if !candidates.is_empty() {
             self.take_first(candidates);
         }
@@ -180,30 +142,25 @@ impl Search<'_> {
     /// Reduces the number of keys, since the final reads cover every key. Renumbers the used keys from 0, or else drops
     /// only those above the highest used one.
     pub fn cut_keys(&mut self) {
-        let plan = &self.best.plan;
-        let steps = || plan.clients.iter().flat_map(|client| &client.operations);
-        let used: BTreeSet<u64> = steps().filter_map(|step| step.operation["key"].as_u64()).collect();
-        let (Some(keys), Some(last)) = (plan.parameters["keys"].as_u64(), used.last()) else { return };
+        let used: BTreeSet<u64> = self.plan.steps().filter_map(|step| step.operation["key"].as_u64()).collect();
+        let (Some(keys), Some(last)) = (self.plan.workload_parameters["keys"].as_u64(), used.last()) else { return };
         let fewer = |count: u64| {
-            let mut plan = plan.clone();
-            plan.parameters["keys"] = count.into();
-            plan
+            (count < keys).then(|| self.plan.edited(|plan| plan.workload_parameters["keys"] = count.into()))
         };
-        let mut renamed = fewer(used.len() as u64);
-        for step in renamed.clients.iter_mut().flat_map(|client| &mut client.operations) {
+
+        let Some(mut renamed) = fewer(used.len() as u64) else { return };
+        for step in renamed.steps_mut() {
             if let Some(key) = step.operation["key"].as_u64() {
                 step.operation["key"] = used.range(..key).count().into();
             }
         }
-        let smaller = [(used.len(), renamed), (*last as usize + 1, fewer(last + 1))];
-        self.take_smaller(smaller.into_iter().filter(|(count, _)| (*count as u64) < keys));
+        self.take_smaller([renamed].into_iter().chain(fewer(last + 1)).collect());
     }
 
     pub fn cut_operations(&mut self) {
-        self.cut(Plan::operations, |best, kept| {
+        self.cut(RunSpec::operations, |plan, chunk, best| {
             let times = invocations(best);
-            let begins = begun_ms(best);
-            let mut plan = best.plan.clone();
+
             // Sorted by invocation, so that related operations are removed together.
             let mut order: Vec<(u64, usize, usize)> = Vec::new();
             for (client, operations) in plan.clients.iter().enumerate() {
@@ -211,26 +168,21 @@ impl Search<'_> {
                 order.extend((0..operations.operations.len()).map(|nth| (time(nth), client, nth)));
             }
             order.sort_unstable();
-            let gone: HashSet<(usize, usize)> = order
-                .iter()
-                .zip(kept)
-                .filter(|(_, kept)| !**kept)
-                .map(|((_, client, nth), _)| (*client, *nth))
-                .collect();
-            keep_operations(&mut plan, &times, begins, |client, nth| !gone.contains(&(client, nth)));
-            plan
+
+            let gone: HashSet<(usize, usize)> = order[chunk].iter().map(|(_, client, nth)| (*client, *nth)).collect();
+            keep_operations(plan, &times, begun_ms(best), |client, nth| !gone.contains(&(client, nth)));
         });
     }
 
     /// Removes nodes that no fault names.
     pub fn cut_nodes(&mut self) {
-        let mode = self.pairing.system().mode(&self.best.plan.mode);
+        let mode = self.pairing.system().mode(&self.plan.mode);
         let stand_ins = mode.map_or(&[][..], |mode| &mode.stand_ins);
 
         loop {
-            let removable = removable_nodes(&self.best.spec(), stand_ins);
-            let mut candidates: Vec<Plan> =
-                removable.into_iter().map(|node| without_node(&self.best.plan, node)).collect();
+            let removable = removable_nodes(&self.plan, stand_ins);
+            let mut candidates: Vec<RunSpec> =
+                removable.into_iter().map(|node| self.plan.edited(|plan| plan.remove_node(node))).collect();
 
             // Without a node that has a job of its own, such as a proxy, correct code fails too.
             candidates.retain(|smaller| !self.fails_untouched(smaller) && !self.has_lost_a_role(smaller));
@@ -241,48 +193,37 @@ impl Search<'_> {
     }
 
     /// True if the cluster of a plan fails to work at all, without any fault or planned operation.
-    fn fails_untouched(&self, plan: &Plan) -> bool {
-        if self.failure.harm_in(&self.best).is_some() {
-            return false;
-        }
-
-        let clients = vec![ClientPlan { operations: Vec::new() }; plan.clients.len()];
-        let untouched = Plan { healed: plan.nodes.clone(), clients, ..plan.clone() }.with_faults(&[]);
-        self.pairing.run(untouched).is_ok_and(|run| self.failure.is_in(&run))
+    fn fails_untouched(&self, plan: &RunSpec) -> bool {
+        self.failure.harm_in(&self.best).is_none()
+            && self.fails_calmly(plan, vec![ClientPlan::IDLE; plan.clients.len()])
     }
 
     /// True if one client without faults breaks the smaller cluster, but not the present one.
-    fn has_lost_a_role(&self, smaller: &Plan) -> bool {
-        let fails_calmly = |plan: &Plan| {
-            let busy = plan.clients.iter().find(|client| !client.operations.is_empty());
-            let clients = busy.into_iter().cloned().collect();
-            let calm = Plan { healed: plan.nodes.clone(), clients, ..plan.clone() }.with_faults(&[]);
-            self.pairing.run(calm).is_ok_and(|run| self.failure.is_in(&run))
-        };
-        fails_calmly(smaller) && !fails_calmly(&self.best.plan)
+    fn has_lost_a_role(&self, smaller: &RunSpec) -> bool {
+        let busy = Vec::from_iter(smaller.clients.iter().find(|client| !client.operations.is_empty()).cloned());
+        self.fails_calmly(smaller, busy.clone()) && !self.fails_calmly(&self.plan, busy)
+    }
+
+    fn fails_calmly(&self, plan: &RunSpec, clients: Vec<ClientPlan>) -> bool {
+        let calm = RunSpec { clients, ..plan.edited(RunSpec::remove_all_faults) };
+        self.pairing.run(calm.encode()).is_ok_and(|run| self.failure.is_in(&run))
     }
 
     /// If no operation succeeded, the system may never have started. Such runs are slow, so one step tries to remove
     /// everything.
     pub fn cut_all_if_never_served(&mut self) {
         if self.best.record.operations.ok == 0 {
-            let plan = self.best.plan.clone();
-            let clients = vec![crate::plan::ClientPlan { operations: Vec::new() }];
-            self.take_first(vec![Plan { faults: Vec::new(), healed: plan.nodes.clone(), clients, ..plan }]);
+            let calm = self.plan.edited(RunSpec::remove_all_faults);
+            self.take_first(vec![RunSpec { clients: vec![ClientPlan::IDLE], ..calm }]);
         }
     }
 
     /// Halves the duration of each fault as long as the failure remains.
     pub fn shorten_faults(&mut self) {
-        for at in 0..self.best.plan.faults.len() {
-            loop {
-                let mut plan = self.best.plan.clone();
-                let lasts = plan.faults[at].lasts_ms;
-                if lasts <= SHORTEST_MS || lasts >= LASTING_MS {
-                    break;
-                }
-                plan.faults[at].lasts_ms = (lasts / 2).max(SHORTEST_MS);
-                if self.take_first(vec![plan]).is_none() {
+        for at in 0..self.plan.faults.len() {
+            while (SHORTEST_MS + 1..LASTING_MS).contains(&self.plan.faults[at].lasts_ms) {
+                let halved_ms = (self.plan.faults[at].lasts_ms / 2).max(SHORTEST_MS);
+                if !self.try_edit(|plan| plan.faults[at].lasts_ms = halved_ms) {
                     break;
                 }
             }
@@ -290,9 +231,22 @@ impl Search<'_> {
     }
 }
 
+/// Removes the `skipped_ms` before `from_ms`, with their operations and the faults that are over by then.
+fn skip(plan: &mut RunSpec, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u64) {
+    plan.faults.retain(|fault| !matches!(fault.begins, Moment::At { at_ms } if at_ms + fault.lasts_ms < from_ms));
+    plan.move_faults(&|at_ms| at_ms.max(from_ms) - skipped_ms);
+    plan.stop_ms -= skipped_ms;
+    for trigger in &mut plan.search.triggers {
+        trigger.after_ms = trigger.after_ms.saturating_sub(skipped_ms);
+    }
+
+    let stays = |client: usize, nth: usize| times[client].get(nth).is_none_or(|invoked| invoked.at_ms >= from_ms);
+    keep_operations(plan, times, from_ms, stays);
+}
+
 /// The plan of a run without what began after this time.
-pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> Plan {
-    let mut plan = Plan { stop_ms: at_ms + 1, ..run.plan.clone() };
+pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> RunSpec {
+    let mut plan = RunSpec { stop_ms: at_ms + 1, ..run.spec() };
     plan.faults.retain(|fault| match fault.begins {
         Moment::At { at_ms: begins } => begins <= at_ms,
         Moment::On { .. } => true,
@@ -306,7 +260,7 @@ pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> Plan {
 }
 
 /// The nodes that no fault names and that the cluster can do without, the last one first.
-fn removable_nodes<'p>(spec: &RunSpec<'p>, stand_ins: &[String]) -> Vec<&'p String> {
+fn removable_nodes<'p>(spec: &'p RunSpec, stand_ins: &[String]) -> Vec<&'p String> {
     // Without a service that it depends on, or with half of its disks lost, the system fails for another reason.
     let own_nodes = spec.own_nodes(stand_ins);
     let damaging = spec.faults.iter().filter(|fault| fault.kind().has(Tag::Damages));
@@ -323,27 +277,13 @@ fn mentions(fault: &FaultSpec, node: &String) -> bool {
     awaits || fault.names().any(|name| name == node)
 }
 
-fn without_node(plan: &Plan, node: &String) -> Plan {
-    let mut plan = plan.clone();
-    plan.nodes.retain(|other| other != node);
-    plan.healed.retain(|other| other != node);
-    plan
-}
-
 /// The plan of a run without the planned operation that has this index in the history.
-pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<Plan> {
-    let (mut plan, times) = (run.plan.clone(), invocations(run));
+pub(crate) fn without_operation(run: &JudgedRun, index: u64) -> Option<RunSpec> {
+    let mut plan = run.spec();
+    let times = invocations(run);
     let is_it = |client: usize, nth: usize| times[client].get(nth).is_some_and(|invoked| invoked.index == index);
     keep_operations(&mut plan, &times, begun_ms(run), |client, nth| !is_it(client, nth));
     (plan.operations() < run.plan.operations()).then_some(plan)
-}
-
-/// Adds an operation that is due too late to be invoked. Its client waits for it until `stop_ms`.
-pub(crate) fn lasting_until(mut plan: Plan, stop_ms: u64) -> Option<Plan> {
-    let client = plan.clients.iter_mut().find(|client| !client.operations.is_empty())?;
-    let operation = client.operations.last()?.operation.clone();
-    client.operations.push(Step { after_ms: stop_ms, operation });
-    Some(Plan { stop_ms, ..plan }.sealed())
 }
 
 /// The clients that have operations, each with the lowest free number of its region.
@@ -352,7 +292,7 @@ fn busy_clients(clients: &[ClientPlan], regions: usize) -> Vec<ClientPlan> {
     for region in 0..regions {
         let busy = clients.iter().skip(region).step_by(regions).filter(|client| !client.operations.is_empty());
         for (number, client) in (region..).step_by(regions).zip(busy) {
-            packed.resize(packed.len().max(number + 1), ClientPlan { operations: Vec::new() });
+            packed.resize(packed.len().max(number + 1), ClientPlan::IDLE);
             packed[number] = client.clone();
         }
     }
@@ -361,25 +301,22 @@ fn busy_clients(clients: &[ClientPlan], regions: usize) -> Vec<ClientPlan> {
 
 /// Keeps only the operations for which `stays` is true. They keep their times, counted from `from`, the new start.
 pub(super) fn keep_operations(
-    plan: &mut Plan,
+    plan: &mut RunSpec,
     times: &[Vec<Invoked>],
     from: u64,
     stays: impl Fn(usize, usize) -> bool,
 ) {
-    let is_open = plan.deployment().open_load;
-    plan.change_harsh(|harsh| harsh.not_before_ms.clear());
+    let is_open = plan.deployment.open_load;
+    let busy_ms = |invoked: &Invoked| invoked.at_ms..if is_open { invoked.at_ms } else { invoked.until_ms };
 
-    for (number, client) in plan.clients.iter_mut().enumerate() {
-        let (mut free_at, mut left) = (from, Vec::new());
-        for (nth, mut step) in client.operations.drain(..).enumerate().filter(|(nth, _)| stays(number, *nth)) {
-            if let Some(invoked) = times[number].get(nth) {
-                step.after_ms = invoked.at_ms.saturating_sub(free_at);
-                free_at = if is_open { invoked.at_ms } else { invoked.until_ms };
-            }
-            left.push(step);
+    let mut kept = Vec::new();
+    for (client, planned) in plan.clients.iter().enumerate() {
+        for position in (0..planned.operations.len()).filter(|position| stays(client, *position)) {
+            let busy_ms = times[client].get(position).map(busy_ms);
+            kept.push(KeptStep { client, position, new_client: client, busy_ms });
         }
-        client.operations = left;
     }
+    plan.keep_operations(from, kept);
 }
 
 /// The time at which clients began, in milliseconds.

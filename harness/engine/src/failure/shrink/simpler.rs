@@ -1,8 +1,8 @@
 //! The steps that make faults milder, or merge them.
 
 use crate::faults::AnyFault;
-use crate::plan::spec::FaultSpec;
-use crate::plan::{LASTING_MS, Moment, Plan};
+use crate::plan::spec::{Details, FaultSpec, RunSpec};
+use crate::plan::{LASTING_MS, Moment};
 use crate::run::catalogue::Pairing;
 
 use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
@@ -11,7 +11,7 @@ use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
 const MANY_TIMINGS: usize = 8;
 
 /// The milder form of a fault, unless the plan's mode guarantees nothing under that kind.
-pub(crate) fn milder(pairing: &dyn Pairing, plan: &Plan, fault: &FaultSpec) -> Option<FaultSpec> {
+pub(crate) fn milder(pairing: &dyn Pairing, plan: &RunSpec, fault: &FaultSpec) -> Option<FaultSpec> {
     let excluded = &pairing.system().mode(&plan.mode)?.excludes;
     fault.milder().filter(|milder| !milder.kind().is_in(excluded))
 }
@@ -25,19 +25,19 @@ impl Search<'_> {
         let usual = self.timings;
         for timings in [TIMINGS, MANY_TIMINGS] {
             self.timings = timings;
-            while self.best.plan.faults.len() > FEW_FAULTS {
+            while self.plan.faults.len() > FEW_FAULTS {
                 if std::mem::take(&mut self.budget.may_rise) {
                     // Plans with many faults are long, so the usual time allows few of them.
                     self.budget.simulated_ms += 2 * self.budget.runs as u64 * USUAL_MS;
                 }
-                let before = self.best.plan.faults.len();
+                let before = self.plan.faults.len();
                 self.cut_early_events();
                 self.cut_faults();
-                if self.best.plan.faults.len() == before {
+                if self.plan.faults.len() == before {
                     self.weaken_faults();
                     self.merge_faults();
                 }
-                if self.best.plan.faults.len() == before {
+                if self.plan.faults.len() == before {
                     break;
                 }
             }
@@ -47,16 +47,9 @@ impl Search<'_> {
 
     /// Replaces a fault and the next one of its kind by a single fault, as long as many remain.
     fn merge_faults(&mut self) {
-        while self.best.plan.faults.len() > FEW_FAULTS {
-            let faults = self.best.spec().faults;
-            let mut smaller = Vec::new();
-            for at in 0..faults.len() {
-                if let Some(fewer) = merge_with_next(&faults, at) {
-                    smaller.push((at, self.best.plan.clone().with_faults(&fewer)));
-                }
-            }
-
-            if self.take_smaller(smaller.into_iter()).is_none() {
+        while self.plan.faults.len() > FEW_FAULTS {
+            let smaller = (0..self.plan.faults.len()).filter_map(|at| merge_with_next(&self.plan, at));
+            if self.take_smaller(smaller.collect()).is_none() {
                 return;
             }
         }
@@ -65,13 +58,13 @@ impl Search<'_> {
     /// Switches off the details of the simulation that the failure does not need.
     pub fn weaken_simulation(&mut self) {
         loop {
-            let plan = &self.best.plan;
-            let with = |simulation| {
-                let mut plan = plan.clone();
-                plan.store_simulation(simulation);
-                plan
-            };
-            if self.take_first(plan.simulation().milder().map(with).collect()).is_none() {
+            let milder = [
+                Details { splits_broadcasts: false, ..self.plan.details },
+                Details { keeps_unsynced_names: false, ..self.plan.details },
+                Details { twins_lie: false, ..self.plan.details },
+            ];
+            let milder = milder.into_iter().filter(|details| *details != self.plan.details);
+            if self.take_first(milder.map(|details| RunSpec { details, ..self.plan.clone() }).collect()).is_none() {
                 return;
             }
         }
@@ -79,13 +72,9 @@ impl Search<'_> {
 
     /// Gives each fault the mildest kind with which the failure remains, so that a report blames no needless detail.
     pub fn weaken_faults(&mut self) {
-        let mut faults = self.best.spec().faults;
-        for at in 0..faults.len() {
-            while let Some(milder) = milder(self.pairing, &self.best.plan, &faults[at]) {
-                let harsher = std::mem::replace(&mut faults[at], milder);
-                let plan = self.best.plan.clone().with_faults(&faults);
-                if self.take_smaller([(0, plan)].into_iter()).is_none() {
-                    faults[at] = harsher;
+        for at in 0..self.plan.faults.len() {
+            while let Some(milder) = milder(self.pairing, &self.plan, &self.plan.faults[at]) {
+                if self.take_smaller(vec![self.plan.edited(|plan| plan.faults[at] = milder)]).is_none() {
                     break;
                 }
             }
@@ -94,12 +83,13 @@ impl Search<'_> {
 }
 
 /// Merges a fault with the next one that allows it.
-fn merge_with_next(faults: &[FaultSpec], one: usize) -> Option<Vec<FaultSpec>> {
+fn merge_with_next(plan: &RunSpec, one: usize) -> Option<RunSpec> {
+    let faults = &plan.faults;
     let (other, both) = (one + 1..faults.len()).find_map(|at| Some((at, merged(&faults[one], &faults[at])?)))?;
 
-    let mut fewer = faults.to_vec();
-    fewer[one] = both;
-    fewer.remove(other);
+    let mut fewer = plan.clone();
+    fewer.faults[one] = both;
+    fewer.faults.remove(other);
     Some(fewer)
 }
 

@@ -26,11 +26,8 @@ impl FaultFamily for Delay {
         Vec::new()
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
-        match self.at_most_ms {
-            0..=60_000 => Ok(()),
-            found => Err(format!("found at_most_ms {found}, expected at most 60000")),
-        }
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
+        between("at_most_ms", self.at_most_ms, 0, 60_000)
     }
 
     fn begin(&self, _: &Cluster) -> Impact {

@@ -29,7 +29,7 @@ impl FaultFamily for Flapping {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("each_ms", self.each_ms, 1, 60_000)
     }
 

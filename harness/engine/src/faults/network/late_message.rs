@@ -72,7 +72,7 @@ impl FaultFamily for LateMessage {
         vec![&self.from, &self.to]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("nth", self.nth.into(), 1, u32::MAX.into())?;
         between("count", self.count.unwrap_or(1).into(), 1, u32::MAX.into())?;
         between("by_ms", self.by_ms, 1, 60_000)

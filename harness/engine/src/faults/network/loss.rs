@@ -26,7 +26,7 @@ impl FaultFamily for Loss {
         Vec::new()
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         probability(self.probability)
     }
 

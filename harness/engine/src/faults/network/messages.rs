@@ -56,7 +56,7 @@ impl FaultFamily for SlowLink {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("by_ms", self.by_ms, 0, 60_000)
     }
 
@@ -105,7 +105,7 @@ impl FaultFamily for Reorder {
         Vec::new()
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         probability(self.probability).and_then(|()| between("at_most_ms", self.at_most_ms, 1, 60_000))
     }
 
@@ -146,7 +146,7 @@ impl FaultFamily for Duplicate {
         Vec::new()
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         probability(self.probability)
     }
 
@@ -183,7 +183,7 @@ impl FaultFamily for Corrupt {
         Vec::new()
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         probability(self.probability)
     }
 

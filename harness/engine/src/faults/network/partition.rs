@@ -42,11 +42,11 @@ impl FaultFamily for Partition {
         self.sides.iter().map(Vec::as_slice).collect()
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         let mut all: Vec<&String> = self.sides.iter().flatten().collect();
         all.sort_unstable();
         match all.windows(2).find(|pair| pair[0] == pair[1]) {
-            Some(pair) => Err(format!("{} is on two sides", pair[0])),
+            Some(pair) => Err(ParameterError::OnTwoSides(pair[0].clone())),
             None => Ok(()),
         }
     }

@@ -26,9 +26,9 @@ impl FaultFamily for Ring {
         vec![&self.order]
     }
 
-    fn check(&self, nodes: &[String]) -> Result<(), String> {
+    fn check(&self, nodes: &[String]) -> Result<(), ParameterError> {
         let is_whole = self.order.len() == nodes.len() && self.order.iter().all(|name| nodes.contains(name));
-        if is_whole { Ok(()) } else { Err("expected every node once on the ring".to_owned()) }
+        if is_whole { Ok(()) } else { Err(ParameterError::Expected("every node once on the ring")) }
     }
 
     /// Each node reaches as many neighbours on either side as needed for a majority. Three nodes cannot form such a

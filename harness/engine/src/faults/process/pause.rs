@@ -57,7 +57,7 @@ impl FaultFamily for SlowNode {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("still_ms", self.still_ms, 1, 60_000)
     }
 

@@ -152,7 +152,7 @@ impl FaultFamily for RollingRestart {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("each_ms", self.each_ms, 1, 60_000)
     }
 
@@ -196,7 +196,7 @@ impl FaultFamily for CrashLoop {
         vec![&self.nodes]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         between("every_ms", self.every_ms, 1, 60_000)
     }
 

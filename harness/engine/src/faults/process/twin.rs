@@ -46,7 +46,7 @@ impl FaultFamily for Twin {
         vec![&self.nodes, &self.first, &self.second]
     }
 
-    fn check(&self, _: &[String]) -> Result<(), String> {
+    fn check(&self, _: &[String]) -> Result<(), ParameterError> {
         family::distinct(&self.groups().concat())
     }
 

@@ -6,10 +6,11 @@ use super::{FaultSpec, RunSpec};
 use crate::faults::{AnyFault, Group, Kind, LateMessage, THERE, is_of_clients};
 use crate::plan::{Moment, PlanError, invalid_at, offered};
 
-impl RunSpec<'_> {
+impl RunSpec {
     /// Checks that the plan is for this system and workload, and that they can run it. Returns its mode.
     pub fn mode_in<'s>(&self, system: &'s SystemInfo, workload: &str) -> Result<&'s ModeInfo, PlanError> {
-        for (place, found, expected) in [("system", self.system, &*system.name), ("workload", self.workload, workload)]
+        for (place, found, expected) in
+            [("system", &self.system, &*system.name), ("workload", &self.workload, workload)]
         {
             if found != expected {
                 return Err(invalid_at(place, format!("found {found:?}, expected {expected:?}")));
@@ -19,12 +20,12 @@ impl RunSpec<'_> {
     }
 
     pub(crate) fn check_system<'s>(&self, system: &'s SystemInfo) -> Result<&'s ModeInfo, PlanError> {
-        let Some(mode) = system.mode(self.mode) else {
+        let Some(mode) = system.mode(&self.mode) else {
             let known: Vec<&str> = system.modes.iter().map(|mode| mode.name.as_str()).collect();
-            return Err(missing(system, "mode", self.mode, &known));
+            return Err(missing(system, "mode", &self.mode, &known));
         };
 
-        if let Some(defect) = self.defect {
+        if let Some(defect) = self.defect.as_deref() {
             let known: Vec<&str> = system.defects.iter().map(|defect| defect.name).collect();
             if !known.contains(&defect) {
                 return Err(missing(system, "defect", defect, &known));
@@ -38,12 +39,6 @@ impl RunSpec<'_> {
             }
         }
         Ok(mode)
-    }
-
-    /// Checks the faults and the arrivals of an open load.
-    pub(crate) fn check_open_load(&self) -> Result<(), PlanError> {
-        self.stored.check_trigger()?;
-        self.stored.check_arrivals()
     }
 
     fn check_nodes(&self, system: &SystemInfo, mode: &ModeInfo) -> Result<(), PlanError> {

@@ -2,20 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::plan::{Plan, Setting};
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Waits {
-    /// The longest wait for a leader. That for a successful write is [`Plan::recovery_ms`].
+    /// The longest wait for a leader. That for a successful write is the plan's `recovery_ms`.
     pub failover_ms: u64,
     /// The time for which the system serves after a failover, and before a fault. With 0, the run waits for no write,
     /// and clients invoke only the planned operations.
     pub serve_ms: u64,
-}
-
-impl Waits {
-    pub fn record_in(self, plan: &mut Plan) {
-        plan.store(Setting::Waits, serde_json::json!(self));
-    }
 }

@@ -1,20 +1,11 @@
 //! Draws the plans of a pairing for a cluster that spans regions, or uses another network.
 
-use std::path::Path;
-
-use rand::RngExt;
-use rand::seq::IndexedRandom;
-use shakedown_system::{Design, SystemInfo};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{JudgedRun, Pairing};
-use crate::faults::is_of_clients;
-use crate::plan::spec::RunSpec;
-use crate::plan::{Deployment, FaultKind, LASTING_MS, Network, Plan, PlanError, Region, Regions, Simulation};
-use crate::run::reproduce::Reproducer;
-use crate::run::runner::Execution;
-use crate::search::Scenario;
-use crate::simulation::chance::Seed;
+use super::{Adapter, Pairing};
+use crate::plan::spec::{EngineSpec, RunSpec};
+use crate::plan::{LASTING_MS, Network, PlanError, Regions, invalid_at};
+use crate::search::{Profile, Scenario};
 
 /// A pairing whose plans place the nodes in regions, or name a network. Otherwise, it draws the plans of its base.
 #[doc(hidden)]
@@ -73,55 +64,37 @@ impl<'a> Deployed<'a> {
         format!(" --regions {}{rtt}", sizes.join(","))
     }
 
-    /// Draws a plan, and places its nodes in the regions.
-    fn placed(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let Some(regions) = &self.regions else { return self.base.draw(scenario, seed) };
-        let sized = Scenario { nodes: Some(regions.nodes() as u32), ..scenario.clone() };
-        let mut plan = self.base.draw(&sized, seed)?.stretched(self.timeout_factor)?;
-        let deployment = Deployment { timeout_factor: self.timeout_factor, ..regions.place(&plan.nodes) };
-        cut_off_regions(&mut plan, &deployment.regions, regions.nodes());
-        plan.name = self.run_name(scenario, &seed.to_string());
-        let plan = plan.with_deployment(&deployment)?.sealed();
-        RunSpec::of(&plan)?.check_system(self.system())?;
-        Ok(plan)
+    /// See [`Pairing::notes`].
+    pub fn notes(&self, scenario: &Scenario) -> Vec<String> {
+        self.base.notes(&self.sized(scenario))
+    }
+
+    fn sized(&self, scenario: &Scenario) -> Scenario {
+        let nodes = self.regions.as_ref().map(|regions| regions.nodes() as u32).or(scenario.nodes);
+        Scenario { nodes, ..scenario.clone() }
+    }
+
+    fn stretch(&self, plan: &mut RunSpec) -> Result<(), PlanError> {
+        let factor = u64::from(self.timeout_factor);
+        if plan.stop_ms.saturating_mul(factor) > LASTING_MS {
+            let most = LASTING_MS / factor / 1_000;
+            let problem = format!(
+                "these regions make a run {factor} times as long, which exceeds an hour; expected at most {most}s"
+            );
+            return Err(invalid_at("time", problem));
+        }
+
+        plan.stretch(self.timeout_factor);
+        Ok(())
     }
 }
 
-impl Pairing for Deployed<'_> {
-    fn system(&self) -> &SystemInfo {
-        self.base.system()
+impl Adapter for Deployed<'_> {
+    fn base(&self) -> &dyn Pairing {
+        self.base
     }
 
-    fn workload(&self) -> &'static str {
-        self.base.workload()
-    }
-
-    fn workload_summary(&self) -> &'static str {
-        self.base.workload_summary()
-    }
-
-    fn design(&self, mode: &str) -> Design {
-        self.base.design(mode)
-    }
-
-    fn has_open_load(&self) -> bool {
-        self.base.has_open_load()
-    }
-
-    fn sampler(&self) -> Option<&dyn Reproducer> {
-        self.base.sampler()
-    }
-
-    fn real_options(&self) -> Option<String> {
-        self.base.real_options()
-    }
-
-    fn notes(&self, scenario: &Scenario) -> Vec<String> {
-        let nodes = self.regions.as_ref().map(|regions| regions.nodes() as u32).or(scenario.nodes);
-        self.base.notes(&Scenario { nodes, ..scenario.clone() })
-    }
-
-    fn run_name(&self, scenario: &Scenario, seed: &str) -> String {
+    fn name_of(&self, scenario: &Scenario, seed: &str) -> String {
         let name = self.base.run_name(scenario, seed) + if self.network == Network::Turmoil { "-turmoil" } else { "" };
         match self.regions {
             // All regions and round trips would be too long for the name of a directory.
@@ -130,54 +103,20 @@ impl Pairing for Deployed<'_> {
         }
     }
 
-    fn command(&self, scenario: &Scenario, seed: &str) -> String {
+    fn command_of(&self, scenario: &Scenario, seed: &str) -> String {
         scenario.command_with(self.workload(), &self.arguments(), seed)
     }
 
-    fn draw(&self, scenario: &Scenario, seed: u64) -> Result<Plan, PlanError> {
-        let mut plan = self.placed(scenario, seed)?;
-        if self.network == Network::Direct {
-            return Ok(plan);
+    fn plan(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
+        let profile = Profile { regions: self.regions.clone(), ..profile.clone() };
+        let mut plan = self.base.draw_for(&self.sized(scenario), seed, &profile)?;
+        plan.name = self.run_name(scenario, &seed.to_string());
+        if self.timeout_factor > 1 {
+            self.stretch(&mut plan)?;
         }
-        plan.store_simulation(Simulation { network: self.network, ..plan.simulation() });
-        Ok(Plan { name: self.run_name(scenario, &seed.to_string()), ..plan }.sealed())
-    }
-
-    fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {
-        self.base.run(plan)
-    }
-
-    fn run_drawn(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
-        self.base.run_drawn(plan, traces)
-    }
-
-    fn run_unkept(&self, plan: Plan, traces: Option<&Path>) -> Result<JudgedRun, PlanError> {
-        self.base.run_unkept(plan, traces)
-    }
-
-    fn judge(&self, plan: Plan, execution: Execution) -> Result<JudgedRun, PlanError> {
-        self.base.judge(plan, execution)
-    }
-}
-
-/// Makes half of the partitions between nodes cut off one region with its clients. The first `own` nodes are those of
-/// the system itself.
-///
-/// Partitions of a role or a stand-in keep their target. So do lasting ones, which must match [`Plan::healed`].
-fn cut_off_regions(plan: &mut Plan, regions: &[Region], own: usize) {
-    let populated: Vec<&Region> = regions.iter().filter(|region| !region.nodes.is_empty()).collect();
-    if populated.len() < 2 {
-        return;
-    }
-    let hosts = |region: &Region| [&region.nodes[..], &[region.clients()]].concat();
-    let is_plain = |name: &String| plan.nodes[..own].contains(name) || is_of_clients(name);
-    for fault in plan.faults.iter_mut().filter(|fault| fault.lasts_ms < LASTING_MS) {
-        let FaultKind::Partition(partition) = &mut fault.fault else { continue };
-        let mut chance = Seed(fault.seed).stream("region");
-        if partition.sides.iter().flatten().all(is_plain) && chance.random_bool(0.5) {
-            let lost = *populated.choose(&mut chance).expect("there are two regions");
-            partition.sides =
-                vec![hosts(lost), regions.iter().filter(|other| *other != lost).flat_map(hosts).collect()];
+        if self.network == Network::Turmoil {
+            plan.engine = EngineSpec::Udp;
         }
+        Ok(plan)
     }
 }

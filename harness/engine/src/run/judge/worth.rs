@@ -37,7 +37,7 @@ pub fn measure(spec: &RunSpec, mode: &ModeInfo, execution: &Execution) -> Worth 
     let events = execution.landmarks().filter(|event| event.host < spec.nodes.len());
     let leaders = Leaders::of(events, role, times.first().copied());
     worth.failovers = leaders.changes();
-    worth.faults_at_leader = effective.filter(|fault| hits_leader(fault, &leaders, spec.nodes)).count() as u64;
+    worth.faults_at_leader = effective.filter(|fault| hits_leader(fault, &leaders, &spec.nodes)).count() as u64;
     worth
 }
 

@@ -88,12 +88,12 @@ impl Run {
     pub(super) fn may_split(&self, actions: &[Action]) -> bool {
         let stops_sender =
             |action: &Action| matches!(action, Action::Stop { node, .. } if self.mailboxes.is_bound(*node));
-        self.simulation.splits_broadcasts && actions.iter().any(stops_sender)
+        self.details.splits_broadcasts && actions.iter().any(stops_sender)
     }
 
     /// Stops a process because of a fault, which may also affect its disk.
     fn interrupt(&mut self, node: Host, loss: DiskLoss, fault: u32, sudden: bool) {
-        if self.simulation.splits_broadcasts && self.has_stepped {
+        if self.details.splits_broadcasts && self.has_stepped {
             let unsent = self.mailboxes.split_sent(node, mix(&[self.seed, fault.into(), node as u64]));
             self.nemesis.count_effect(fault, "datagrams not sent", unsent);
         } else if sudden {
@@ -108,7 +108,7 @@ impl Run {
         self.emit(node, "stopped", Vec::new());
 
         let disk = &self.machines[node].disk;
-        if loss == DiskLoss::Unsynced && self.simulation.keeps_unsynced_names {
+        if loss == DiskLoss::Unsynced && self.details.keeps_unsynced_names {
             self.nemesis.count_effect(fault, "unsynced files kept", disk.persist_some_names());
         }
         let (event, lost) = match loss {

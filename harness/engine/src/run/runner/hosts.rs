@@ -7,8 +7,8 @@ use std::sync::Arc;
 use shakedown_system::Clock;
 
 use crate::faults::{CLIENTS, HALVES};
-use crate::plan::spec::RunSpec;
-use crate::plan::{Network, Region};
+use crate::plan::Region;
+use crate::plan::spec::{EngineSpec, RunSpec};
 use crate::simulation::chance::{Seed, mix};
 use crate::simulation::disk::SimulatedDisk;
 use crate::simulation::engines::{Driver, Engine, Process, SharedHost, Turmoil, UdpHosts};
@@ -30,7 +30,7 @@ pub fn names(spec: &RunSpec) -> Arc<[Arc<str>]> {
 
 /// Creates the source of a harsh run's choices. A plan with other latencies makes other choices too.
 pub(super) fn chooser(spec: &RunSpec, hosts: &Arc<[Arc<str>]>, own_nodes: usize) -> Option<Arc<Chooser>> {
-    let harsh = spec.harsh.as_ref()?;
+    let harsh = spec.harsh()?;
     let from_start = spec.branch.filter(|branch| branch.at_ms == 0);
     let seed = mix(&[Seed(spec.seed).below("choices").0, from_start.map_or(0, |branch| branch.seed)]);
     Some(Arc::new(Chooser::new(seed, hosts, own_nodes, &harsh.chances, &harsh.choices)))
@@ -43,14 +43,14 @@ pub(super) fn mild_engine(
     processes: Vec<(Arc<str>, Process)>,
     mailboxes: &Arc<Mailboxes>,
 ) -> (Box<dyn Engine>, Option<Driver>) {
-    match spec.simulation.network {
-        Network::Turmoil => (Box::new(UdpHosts::new(spec.seed, processes, mailboxes)), None),
-        Network::Direct if shares_runtime => {
+    match spec.engine {
+        EngineSpec::Udp => (Box::new(UdpHosts::new(spec.seed, processes, mailboxes)), None),
+        _ if shares_runtime => {
             let (engine, driver) =
                 SharedHost::new(spec.seed, processes.into_iter().map(|(_, process)| process).collect());
             (Box::new(engine), Some(driver))
         }
-        Network::Direct => (Box::new(Turmoil::new(spec.seed, processes)), None),
+        _ => (Box::new(Turmoil::new(spec.seed, processes)), None),
     }
 }
 
@@ -71,7 +71,7 @@ pub(super) fn machines(spec: &RunSpec, disks: &[Arc<SimulatedDisk>]) -> Vec<Mach
     of_nodes
         .map(|disk| Machine {
             disk,
-            clock: match spec.harsh {
+            clock: match spec.harsh() {
                 Some(_) => slowed(Clock::driving_timers(time::elapsed), spec),
                 None => clock(spec),
             },

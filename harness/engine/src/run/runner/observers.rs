@@ -26,7 +26,7 @@ impl Observers {
         let invariants = invariants.into_iter().map(|invariant| (invariant, false)).collect();
         Observers {
             invariants,
-            nodes: spec.nodes.to_vec(),
+            nodes: spec.nodes.clone(),
             slowdown: spec.slowdown(),
             position: 0,
             evidence: Vec::new(),

@@ -28,12 +28,13 @@ pub(super) struct Limits {
 
 impl Limits {
     pub fn of(spec: &RunSpec, has_setup: bool, state: FinalState) -> Limits {
-        let RunSpec { stop_ms, recovery_ms, quiet_ms, reads_first, .. } = *spec;
+        let RunSpec { stop_ms, recovery_ms, quiet_ms, .. } = *spec;
+        let reads_first = spec.ending.reads_first;
         Limits {
-            setup_ms: has_setup.then_some(if spec.harsh.is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms }),
+            setup_ms: has_setup.then_some(if spec.harsh().is_some() { SETUP_MS.max(stop_ms) } else { recovery_ms }),
             stop_ms,
             recovery_ms,
-            healed: spec.healed.to_vec(),
+            healed: spec.healed.clone(),
             ending: Ending { state, quiet_ms, convergence_ms: recovery_ms },
             reads_first,
             final_reads_ms: FINAL_READS_MS * u64::from(spec.deployment.timeout_factor),

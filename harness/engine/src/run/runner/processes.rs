@@ -55,7 +55,7 @@ impl Processes {
                 run: self.clone(),
                 host,
                 machine: machine.clone(),
-                twins_lie: spec.simulation.twins_lie,
+                twins_lie: spec.details.twins_lie,
                 starts: Cell::new(0),
             });
             processes.push(Box::new(move || Rc::clone(&node).start()));
@@ -74,7 +74,7 @@ impl Processes {
         let stand_ins = self.cluster.stand_ins();
         let own_nodes = spec.own_nodes(&stand_ins);
         let clients = 0..spec.clients.len() as u32;
-        let home = spec.harsh.as_ref().and_then(|harsh| harsh.home.as_deref());
+        let home = spec.harsh().and_then(|harsh| harsh.home.as_deref());
         let common_route = home.and_then(|home| self.route_from(home, own_nodes.len()));
         let routes: Rc<[Route]> = clients
             .map(|client| spec.deployment.route(own_nodes, client).map(Arc::from).or(common_route.clone()))
@@ -94,7 +94,7 @@ impl Processes {
                 begin: Rc::clone(begin),
                 has_operator: host == self.nodes.len() && self.cluster.has_operator() && needs_operator,
                 own_nodes: own_nodes.len(),
-                reads_first: spec.reads_first,
+                reads_first: spec.ending.reads_first,
                 tasks: RefCell::new(tasks),
             });
             processes.push(Box::new(move || clients.start()));

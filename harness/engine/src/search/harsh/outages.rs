@@ -12,11 +12,11 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-use super::ServiceProfile;
+use super::Generator;
 use crate::faults::{Kind, Need, Runner, one_of};
 use crate::plan::spec::FaultSpec;
-use crate::plan::{LASTING_MS, Moment, Plan};
-use crate::search::next_id;
+use crate::plan::spec::RunSpec;
+use crate::plan::{LASTING_MS, Moment};
 use crate::simulation::chance::Seed;
 
 /// Faults after which a process continues with what it knew before are drawn more often.
@@ -45,19 +45,17 @@ const MOST_OUTAGES: usize = 12;
 /// two ordinary runs.
 const IDLE_TURNS: u64 = 8_000;
 
-pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultSpec>, not_before_ms: &mut [u64]) {
+pub fn insert(generator: &Generator, plan: &mut RunSpec, not_before_ms: &mut [u64]) {
     let seed = Seed(plan.seed).below("outages");
     let chance = &mut seed.stream("when");
-    let possible = service.possible(plan);
-    let kinds: Vec<Kind> =
-        KINDS.into_iter().filter(|kind| possible.contains(kind) && service.is_exposed_to(*kind)).collect();
+    let kinds = generator.felt(&KINDS);
 
     // Some operations come before the first outage, and some after the last.
     let most = MOST_OUTAGES.min((not_before_ms.len() / OPERATIONS).saturating_sub(2));
     if most == 0 || kinds.is_empty() || plan.stop_ms > LASTING_MS / 2 {
         return;
     }
-    let lengths = lengths(most, service.usage.idle_turns, chance);
+    let lengths = lengths(most, generator.usage().idle_turns, chance);
 
     let (earlier, afterwards) = not_before_ms.split_at_mut(not_before_ms.len() - OPERATIONS);
     let first = earlier.len() - lengths.len() * OPERATIONS;
@@ -65,13 +63,11 @@ pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultS
 
     // The clients have to catch up first. Otherwise their backlog would replace the burst and fill the idle time.
     let calm_ms = now_ms / 4;
-    end_faults(faults, calm_ms);
-    plan.change_search(|search| {
-        for late in search.triggers.extract_if(.., |trigger| trigger.after_ms >= calm_ms) {
-            faults.retain(|fault| !late.starts(&fault.begins));
-        }
-    });
-    plan.healed = plan.nodes.clone();
+    end_faults(&mut plan.faults, calm_ms);
+    for late in plan.search.triggers.extract_if(.., |trigger| trigger.after_ms >= calm_ms) {
+        plan.faults.retain(|fault| !late.starts(&fault.begins));
+    }
+    plan.heal_all();
 
     for (operations, lasts_ms) in earlier[first..].chunks_mut(OPERATIONS).zip(lengths.iter().copied()) {
         let at_ms = now_ms + chance.random_range(10..=100);
@@ -81,10 +77,10 @@ pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultS
         }
 
         let kind = *kinds.choose(chance).expect("there is a kind");
-        for target in targets(service, plan, kind, chance) {
-            let id = next_id(faults);
-            let fault = service.fault_of(&target, kind, chance);
-            faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
+        for target in targets(generator, plan, kind, chance) {
+            let id = plan.next_fault_id();
+            let fault = generator.fault_of(&target, kind, chance);
+            plan.faults.push(FaultSpec::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
         }
 
         // Connections take a while to come back.
@@ -92,7 +88,7 @@ pub fn insert(service: &ServiceProfile, plan: &mut Plan, faults: &mut Vec<FaultS
     }
 
     // `Invariant::finish` is asked only once, so a backoff that began in the last outage must be over by then.
-    if service.has_invariants {
+    if generator.profile.has_invariants {
         now_ms += lengths[lengths.len() - 1];
     }
 
@@ -125,18 +121,18 @@ fn end_faults(faults: &mut Vec<FaultSpec>, end_ms: u64) {
 }
 
 /// Nodes, or a role.
-fn targets(service: &ServiceProfile, plan: &Plan, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
-    if !service.mode.roles.is_empty() && chance.random_bool(0.5) {
-        return vec![one_of(service.mode.roles, chance)];
+fn targets(generator: &Generator, plan: &RunSpec, kind: Kind, chance: &mut Xoshiro256PlusPlus) -> Vec<String> {
+    if !generator.mode.roles.is_empty() && chance.random_bool(0.5) {
+        return vec![one_of(generator.mode.roles, chance)];
     }
 
     let mut nodes = plan.nodes.clone();
-    nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !service.servers.contains(&node));
+    nodes.retain(|node| kind.runs_in(Runner::ServerInStep) || !generator.profile.servers.contains_key(node));
     let drawn = nodes.choose(chance).expect("a plan has a node that is no server");
 
     // Replicas that never talk to each other need no majority, so one can continue while all others are cut off.
-    let replicas = service.own_nodes(&plan.nodes);
-    if !service.usage.peers && replicas.len() > 2 && replicas.contains(drawn) {
+    let replicas = &generator.nodes;
+    if !generator.usage().peers && replicas.len() > 2 && replicas.contains(drawn) {
         return replicas.iter().filter(|replica| *replica != drawn).cloned().collect();
     }
     vec![drawn.clone()]

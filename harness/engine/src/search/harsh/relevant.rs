@@ -3,11 +3,11 @@
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use super::ServiceProfile;
+use super::Generator;
 use crate::faults::{AnyFault, CLIENTS, Group, Kind, Tag};
 use crate::plan::spec::FaultSpec;
-use crate::plan::{LASTING_MS, Moment, Plan};
-use crate::search::next_id;
+use crate::plan::spec::RunSpec;
+use crate::plan::{LASTING_MS, Moment};
 use crate::simulation::chance::Seed;
 use crate::simulation::trace::usage::Usage;
 
@@ -37,89 +37,85 @@ const OF_EVERY_NODE: [Kind; 3] = [Kind::Pause, Kind::FailingSync, Kind::PowerLos
 /// The limit of `adjtimex(2)`. tokio's timers follow the clock, so a larger drift would shorten every timeout.
 const LARGEST_DRIFT: f64 = 0.1;
 
-pub fn adapt(service: &ServiceProfile, plan: &Plan, faults: &mut Vec<FaultSpec>) {
-    for fault in faults.iter_mut() {
-        if let AnyFault::ClockDrift(drift) = &mut fault.fault {
-            let most = service.mode.drift_bound.unwrap_or(LARGEST_DRIFT);
-            drift.rate = drift.rate.clamp(1.0 - most, 1.0 + most);
+impl Generator<'_> {
+    pub fn fit_to_usage(&self, plan: &mut RunSpec) {
+        for fault in &mut plan.faults {
+            if let AnyFault::ClockDrift(drift) = &mut fault.fault {
+                let most = self.mode.drift_bound.unwrap_or(LARGEST_DRIFT);
+                drift.rate = drift.rate.clamp(1.0 - most, 1.0 + most);
+            }
+        }
+
+        let kinds = self.felt(&EVERYDAY);
+        if kinds.is_empty() {
+            return;
+        }
+
+        // A service may use its disk or its peers only after a fault, or in its next version.
+        let may_use_more = plan.seed % 8 == 4 || self.scenario.rollout().is_some();
+        let usage = if may_use_more { Usage { disk: true, peers: true, ..self.usage() } } else { self.usage() };
+
+        for fault in plan.faults.iter_mut().filter(|fault| !self.is_affected_by(fault, usage)) {
+            let kind = *kinds.choose(&mut Seed(fault.seed).stream("instead")).expect("there is a kind");
+            let everyday = self.everyday_fault(&self.nodes, kind, Seed(fault.seed));
+
+            // The faults of an open load must all end together.
+            let lasts_ms = if self.has_open_load { kind.duration(fault.lasts_ms) } else { everyday.lasts_ms };
+            *fault = FaultSpec { id: fault.id, begins: fault.begins.clone(), lasts_ms, ..everyday };
+        }
+
+        if !self.has_open_load {
+            self.add_everyday_faults(plan, &kinds);
         }
     }
 
-    let possible = service.possible(plan);
-    let kinds: Vec<Kind> =
-        EVERYDAY.into_iter().filter(|kind| possible.contains(kind) && service.is_exposed_to(*kind)).collect();
-    if kinds.is_empty() {
-        return;
-    }
-
-    // A service may use its disk or its peers only after a fault, or in its next version.
-    let may_use_more = plan.seed % 8 == 4 || service.scenario.rollout().is_some();
-    let usage = if may_use_more { Usage { disk: true, peers: true, ..service.usage } } else { service.usage };
-    let assumed = ServiceProfile { usage, ..service.clone() };
-
-    for fault in faults.iter_mut().filter(|fault| !assumed.is_affected_by(fault)) {
-        let kind = *kinds.choose(&mut Seed(fault.seed).stream("instead")).expect("there is a kind");
-        let everyday = draw(service, plan, service.own_nodes(&plan.nodes), kind, fault.id, Seed(fault.seed));
-
-        // The faults of an open load must all end together.
-        let lasts_ms = if service.has_open_load { kind.duration(fault.lasts_ms) } else { everyday.lasts_ms };
-        *fault = FaultSpec { begins: fault.begins.clone(), lasts_ms, ..everyday };
-    }
-
-    if !service.has_open_load {
-        add_everyday_faults(service, plan, &kinds, faults);
-    }
-}
-
-fn add_everyday_faults(service: &ServiceProfile, plan: &Plan, kinds: &[Kind], faults: &mut Vec<FaultSpec>) {
-    let nodes = service.own_nodes(&plan.nodes);
-    for nth in 0..ADDED {
-        let seed = Seed(plan.seed).below(&format!("everyday/{nth}"));
-        let kind = *kinds.choose(&mut seed.stream("kind")).expect("there is a kind");
-        faults.push(draw(service, plan, nodes, kind, next_id(faults), seed));
-    }
-
-    if plan.seed % 4 != 2 {
-        return;
-    }
-    for node in nodes.chunks(1) {
-        for kind in OF_EVERY_NODE.into_iter().filter(|kind| kinds.contains(kind)) {
-            let seed = Seed(plan.seed).below(&format!("everyday/{}/{kind}", node[0]));
-            faults.push(draw(service, plan, node, kind, next_id(faults), seed));
+    fn add_everyday_faults(&self, plan: &mut RunSpec, kinds: &[Kind]) {
+        for nth in 0..ADDED {
+            let seed = Seed(plan.seed).below(&format!("everyday/{nth}"));
+            let kind = *kinds.choose(&mut seed.stream("kind")).expect("there is a kind");
+            plan.add_faults([self.everyday_fault(&self.nodes, kind, seed)]);
         }
-    }
-}
 
-/// Draws a fault of one of these nodes.
-fn draw(service: &ServiceProfile, plan: &Plan, nodes: &[String], kind: Kind, id: u32, seed: Seed) -> FaultSpec {
-    let chance = &mut seed.stream("everyday");
-    let node = nodes.choose(chance).expect("a plan has a node");
-    let at_ms = chance.random_range(plan.stop_ms / 20..=plan.stop_ms * 7 / 8);
-    let lasts_ms = chance.random_range(SHORTEST_MS..=LONGEST_MS);
-
-    FaultSpec::new(id, seed.0, Moment::At { at_ms }, lasts_ms, service.fault_of(node, kind, chance))
-}
-
-impl ServiceProfile<'_> {
-    pub(super) fn is_exposed_to(&self, kind: Kind) -> bool {
-        match kind {
-            Kind::LateMessage | Kind::Duplicate | Kind::Corrupt => self.usage.datagrams,
-            Kind::Stall | Kind::Reset => self.usage.streams,
-            _ if kind.group() == Group::Disk && !kind.has(Tag::Kills) => self.usage.disk,
-            _ => true,
+        if plan.seed % 4 != 2 {
+            return;
+        }
+        for node in self.nodes.chunks(1) {
+            for kind in OF_EVERY_NODE.into_iter().filter(|kind| kinds.contains(kind)) {
+                let seed = Seed(plan.seed).below(&format!("everyday/{}/{kind}", node[0]));
+                plan.add_faults([self.everyday_fault(node, kind, seed)]);
+            }
         }
     }
 
-    fn is_affected_by(&self, fault: &FaultSpec) -> bool {
+    /// Draws a fault of one of these nodes.
+    fn everyday_fault(&self, nodes: &[String], kind: Kind, seed: Seed) -> FaultSpec {
+        let chance = &mut seed.stream("everyday");
+        let node = nodes.choose(chance).expect("a plan has a node");
+        let at_ms = chance.random_range(self.scenario.stop_ms / 20..=self.scenario.stop_ms * 7 / 8);
+        let lasts_ms = chance.random_range(SHORTEST_MS..=LONGEST_MS);
+
+        FaultSpec::new(0, seed.0, Moment::At { at_ms }, lasts_ms, self.fault_of(node, kind, chance))
+    }
+
+    fn is_affected_by(&self, fault: &FaultSpec, usage: Usage) -> bool {
         let is_cut =
             matches!(fault.kind(), Kind::Partition | Kind::OneWay | Kind::Ring | Kind::Bridge | Kind::Flapping);
-        if !is_cut || self.usage.peers || fault.lasts_ms >= LASTING_MS {
-            return self.is_exposed_to(fault.kind());
+        if !is_cut || usage.peers || fault.lasts_ms >= LASTING_MS {
+            return is_exposed_to(usage, fault.kind());
         }
 
         // A single group is cut off from all other nodes.
         let cuts_off_stand_ins =
             fault.kind() == Kind::Partition && fault.fault.groups().len() == 1 && !self.mode.stand_ins.is_empty();
         cuts_off_stand_ins || fault.names().any(|name| name.starts_with(CLIENTS) || self.mode.stand_ins.contains(name))
+    }
+}
+
+pub(super) fn is_exposed_to(usage: Usage, kind: Kind) -> bool {
+    match kind {
+        Kind::LateMessage | Kind::Duplicate | Kind::Corrupt => usage.datagrams,
+        Kind::Stall | Kind::Reset => usage.streams,
+        _ if kind.group() == Group::Disk && !kind.has(Tag::Kills) => usage.disk,
+        _ => true,
     }
 }

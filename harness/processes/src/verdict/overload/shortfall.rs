@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
-use shakedown_engine::plan::Plan;
 use shakedown_engine::plan::spec::RunSpec;
 use shakedown_engine::run::runner::{Execution, MILLISECOND};
 use shakedown_results::percentile;
@@ -24,7 +23,7 @@ pub struct Throughput {
 }
 
 impl Throughput {
-    pub fn of(plan: &Plan, execution: &Execution) -> Throughput {
+    pub fn of(plan: &RunSpec, execution: &Execution) -> Throughput {
         let healed = execution.phases.healed;
 
         let mut latencies = Vec::new();
@@ -36,11 +35,11 @@ impl Throughput {
         latencies.sort_unstable();
 
         Throughput {
-            planned: plan.arrivals().flatten().filter(|due_ms| *due_ms <= healed / MILLISECOND).count() as u64,
+            planned: plan.arrivals().filter(|due_ms| *due_ms <= healed / MILLISECOND).count() as u64,
             ran: latencies.len() as u64,
             calm_share: uncovered(disturbances(execution), healed) as f64 / healed.max(1) as f64,
             median_latency_ms: percentile(&latencies, 50).unwrap_or(0) / MILLISECOND,
-            has_regions: RunSpec::decode(plan).is_ok_and(|spec| !spec.deployment.rtt_ms.is_empty()),
+            has_regions: !plan.deployment.rtt_ms.is_empty(),
         }
     }
 
@@ -53,7 +52,7 @@ impl Throughput {
         match overload {
             Some(overload) if 4 * ran < expected || 10 * ran < planned => Some(format!("{overload}, and {count}")),
             None if 10 * ran < expected && !self.has_regions => Some(format!(
-                "{count}, and no fault explains that: the median one took {median_latency_ms} ms. Plan fewer for each client"
+                "{count}, and no fault explains that: the median one took {median_latency_ms} ms. RunSpec fewer for each client"
             )),
             _ => None,
         }

@@ -58,7 +58,7 @@ fn verdicts(broken: &[Level], load: &Load) -> [VerdictWord; 3] {
         execution.findings.push(Finding { name: "stale-read", claim, sentence: String::new(), at: phases.ended });
     }
 
-    let mut record = judge_by(&RunSpec::of(&plan).unwrap(), &system.modes[0], &[], &execution);
+    let mut record = judge_by(&RunSpec::of(&plan).unwrap(), plan.content_hash(), &system.modes[0], &[], &execution);
     withdraw_missed_deadlines(&mut record, &execution, load);
     [record.verdict, record.claims[0].verdict, record.claims[1].verdict]
 }

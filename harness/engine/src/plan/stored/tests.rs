@@ -10,14 +10,18 @@ fn graceful_stop(id: u32) -> FaultSpec {
     FaultSpec::new(id, 1, Moment::At { at_ms: 10 }, 20, fault)
 }
 
+fn with_faults(plan: &Plan, faults: &[FaultSpec]) -> Plan {
+    RunSpec { faults: faults.to_vec(), ..RunSpec::of(plan).unwrap() }.encode()
+}
+
 fn with_kill() -> Plan {
-    plan().with_faults(&[graceful_stop(0).milder().unwrap()])
+    with_faults(&plan(), &[graceful_stop(0).milder().unwrap()])
 }
 
 #[test]
 fn a_plan_stores_any_number_of_graceful_stops_as_kills() {
     let faults = [graceful_stop(0), graceful_stop(3)];
-    let mut plan = plan().with_faults(&faults);
+    let mut plan = with_faults(&plan(), &faults);
     assert!(plan.faults.iter().all(|stored| stored.fault.name() == "kill"));
     assert_eq!(RunSpec::of(&plan).unwrap().faults, faults);
 
@@ -31,7 +35,7 @@ fn the_released_field_sigterm_still_marks_a_graceful_stop() {
     plan.parameters["shakedown:simulation"] = json!({"sigterm": 0});
     assert_eq!(RunSpec::of(&plan).unwrap().faults, [graceful_stop(0)]);
 
-    let milder = plan.with_faults(&[graceful_stop(0).milder().unwrap()]);
+    let milder = with_faults(&plan, &[graceful_stop(0).milder().unwrap()]);
     assert_eq!(RunSpec::of(&milder).unwrap().faults[0].kind(), Kind::Kill);
 }
 
@@ -61,13 +65,47 @@ fn unknown_and_malformed_settings_are_errors() {
 fn settings_fit_beside_parameters_of_any_form() {
     for parameters in [json!(null), json!(7), json!(["a"]), json!({"keys": 2})] {
         let mut plan = Plan { parameters: parameters.clone(), ..plan() };
-        plan.store_simulation(Simulation { splits_broadcasts: true, ..Simulation::default() });
+        plan.set_simulation(Simulation { splits_broadcasts: true, ..Simulation::default() }).unwrap();
 
         let spec = RunSpec::of(&plan).unwrap();
-        assert!(spec.simulation.splits_broadcasts);
-        assert_eq!(*spec.workload_parameters, parameters);
+        assert!(spec.details.splits_broadcasts);
+        assert_eq!(spec.workload_parameters, parameters);
+        assert_eq!(spec.encode(), plan);
 
-        plan.store_simulation(Simulation::default());
+        plan.set_simulation(Simulation::default()).unwrap();
         assert_eq!(plan.parameters, parameters);
     }
+}
+
+#[test]
+fn every_setting_survives_its_typed_form() {
+    let policy = json!({"timeout_ms": 9, "retries": 1, "next_node": "random", "detect_ms": 99});
+    let parameters = json!({
+        "keys": 2,
+        "shakedown:simulation": {"twins_lie": true},
+        "shakedown:search": {"limits_seed": 3},
+        "shakedown:faults": {"0": {"kind": "graceful-stop"}},
+        "shakedown:ending": {"reads_first": false, "probes": [1]},
+        "shakedown:processes": {"system": "etcd"},
+        "shakedown:waits": {"failover_ms": 1, "serve_ms": 2},
+        "shakedown:terms": {"policy": policy, "own_detect_ms": 150, "has_zones": true},
+        "shakedown:deployment": {"regions": [], "rtt_ms": [], "timeout_factor": 2, "open_load": true},
+        "shakedown:servers": {"db": {"version": "1", "template": ""}},
+        "shakedown:harsh": {"chances": [], "choices": []},
+    });
+    let plan = Plan { parameters, ..with_kill() }.sealed();
+    assert_eq!(RunSpec::of(&plan).unwrap().sealed(), plan);
+}
+
+#[test]
+fn a_plan_asks_for_one_engine() {
+    let engine = |parameters| RunSpec::of(&Plan { parameters, ..plan() }).map(|spec| spec.engine);
+    let udp = json!({"network": "turmoil"});
+
+    assert_eq!(engine(json!(null)).unwrap(), EngineSpec::Mild);
+    assert_eq!(engine(json!({"shakedown:simulation": udp})).unwrap(), EngineSpec::Udp);
+    assert!(matches!(engine(json!({"shakedown:harsh": {}})), Ok(EngineSpec::Harsh(_))));
+
+    let error = engine(json!({"shakedown:simulation": udp, "shakedown:harsh": {}})).unwrap_err();
+    assert!(error.to_string().starts_with("parameters.shakedown:simulation.network: "), "{error}");
 }

@@ -1,15 +1,26 @@
-//! The setting that selects the harsh simulation. A plan without it runs in the mild one, as stored plans did.
+//! The engine that simulates a plan, and the optional details of its faults.
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
-use super::{LASTING_MS, Plan, PlanError, Setting};
 use crate::faults::CLIENTS;
+use crate::plan::{LASTING_MS, PlanError, Setting};
 use crate::simulation::scheduling::choices::{Chance, Choice};
+
+/// The engine that a plan asks for. Real processes use none.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum EngineSpec {
+    /// The mild simulation: one host for all nodes if the system shares a runtime, and a turmoil host for each otherwise.
+    #[default]
+    Mild,
+    /// A turmoil host for each node of a system that shares a runtime. Datagrams travel through turmoil's UDP.
+    Udp,
+    /// The harsh simulation: a runtime for each process, over a simulated kernel.
+    Harsh(Harsh),
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Harsh {
+pub struct Harsh {
     pub chances: Vec<Chance>,
     pub choices: Vec<Choice>,
     /// The home of all clients. Otherwise they are spread over the nodes.
@@ -50,26 +61,10 @@ impl Harsh {
     }
 }
 
-impl Plan {
-    pub(crate) fn harsh(&self) -> Option<Harsh> {
-        self.setting(Setting::Harsh).ok().flatten()
-    }
-
-    pub(crate) fn store_harsh(&mut self, harsh: &Harsh) {
-        self.store(Setting::Harsh, json!(harsh));
-    }
-
-    /// Does nothing in a plan of the mild simulation.
-    pub(crate) fn change_harsh(&mut self, change: impl FnOnce(&mut Harsh)) {
-        if let Some(mut harsh) = self.harsh() {
-            change(&mut harsh);
-            self.store_harsh(&harsh);
-        }
-    }
-
-    pub(crate) fn with_harsh(&self, change: impl FnOnce(&mut Harsh)) -> Plan {
-        let mut plan = self.clone();
-        plan.change_harsh(change);
-        plan
-    }
+/// [`Simulation`](crate::plan::Simulation) describes the fields.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Details {
+    pub splits_broadcasts: bool,
+    pub keeps_unsynced_names: bool,
+    pub twins_lie: bool,
 }

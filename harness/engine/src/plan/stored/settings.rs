@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use shakedown_results::record::DEPLOYMENT_KEY;
 use shakedown_workloads::{SETTING_PREFIX, WRAPPED_PARAMETERS};
 
-use super::{Plan, PlanError, invalid_at, offered};
+use crate::plan::{Plan, PlanError, invalid_at, offered};
 
 #[derive(Clone, Copy)]
 pub(crate) enum Setting {
@@ -24,17 +24,18 @@ pub(crate) enum Setting {
 }
 
 impl Setting {
-    const ALL: [Setting; 10] = [
-        Setting::Deployment,
-        Setting::Ending,
-        Setting::Faults,
-        Setting::Harsh,
-        Setting::Processes,
-        Setting::Search,
-        Setting::Servers,
+    /// In the order of their keys, on which the hash of a plan depends.
+    pub(super) const ALL: [Setting; 10] = [
         Setting::Simulation,
-        Setting::Terms,
+        Setting::Search,
+        Setting::Faults,
+        Setting::Ending,
+        Setting::Processes,
         Setting::Waits,
+        Setting::Terms,
+        Setting::Deployment,
+        Setting::Servers,
+        Setting::Harsh,
     ];
 
     fn key(self) -> &'static str {
@@ -59,21 +60,20 @@ impl Setting {
 }
 
 impl Plan {
-    pub(crate) fn setting<T: DeserializeOwned>(&self, setting: Setting) -> Result<Option<T>, PlanError> {
+    pub(super) fn setting<T: DeserializeOwned>(&self, setting: Setting) -> Result<Option<T>, PlanError> {
         let Some(value) = self.parameters.get(setting.key()) else { return Ok(None) };
+        let invalid = |problem| invalid_at(format!("parameters.{}", setting.key()), problem);
 
         // serde would also read a struct from a list.
-        let read = if value.is_object() {
-            T::deserialize(value).map_err(|error| error.to_string())
-        } else {
-            Err(format!("found {value}, expected an object"))
-        };
-        read.map(Some).map_err(|problem| invalid_at(format!("parameters.{}", setting.key()), problem))
+        if !value.is_object() {
+            return Err(invalid(format!("found {value}, expected an object")));
+        }
+        T::deserialize(value).map(Some).map_err(|error| invalid(error.to_string()))
     }
 
-    /// Replaces a setting. An empty object removes it, so that plans which do not need it keep their hashes.
-    pub(crate) fn store(&mut self, setting: Setting, value: Json) {
-        if value == json!({}) {
+    /// Replaces a setting. Null or an empty object removes it, so that plans which do not need it keep their hashes.
+    pub(super) fn store(&mut self, setting: Setting, value: Json) {
+        if value.is_null() || value == json!({}) {
             self.remove(setting);
             return;
         }
@@ -94,7 +94,7 @@ impl Plan {
     }
 
     /// Refuses the keys that neither Shakedown nor the workload would read.
-    pub(crate) fn check_keys(&self) -> Result<(), PlanError> {
+    pub(super) fn check_keys(&self) -> Result<(), PlanError> {
         let Some(all) = self.parameters.as_object() else { return Ok(()) };
         let known = Setting::ALL.map(Setting::key);
         let is_wrapped = all.contains_key(WRAPPED_PARAMETERS);
