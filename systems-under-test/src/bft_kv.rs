@@ -45,6 +45,7 @@ use crate::pbft::{self, Message, Size};
 use crate::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
     Recovery, System, SystemWithModes, WholeMessage,
@@ -166,6 +167,7 @@ impl System for BftKv {
             .with_consensus(Consensus::Byzantine)
             .detecting_after(crate::pbft::TIMEOUT)
             .with_constants(crate::constants::BFT)
+            .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables, Switch::SharedRoutes])
     }
 
     fn properties(&self) -> Properties {

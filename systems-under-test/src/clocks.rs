@@ -33,6 +33,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     self, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
     Node, Properties, System, SystemWithModes, WholeMessage,
@@ -128,7 +129,7 @@ impl System for Clocks {
     }
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Timestamps).with_constants(crate::constants::CLOCKS)
+        Design::of(Mechanism::Timestamps).with_constants(crate::constants::CLOCKS).with_switches(&[Switch::GroupCommit])
     }
 
     fn properties(&self) -> Properties {

@@ -47,6 +47,7 @@ use crate::parts::summary;
 use crate::raft::DRIFT_BOUND;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Address, Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
     Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -204,6 +205,7 @@ impl System for LockService {
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Lock { server: LOCK_SERVER, resource: "resource" })
             .with_constants(crate::constants::LOCK_SERVICE)
+            .with_switches(&[Switch::LargeTables])
     }
 
     fn properties(&self) -> Properties {

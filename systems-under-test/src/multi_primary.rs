@@ -48,6 +48,7 @@ use crate::raft;
 use crate::raft_kv::invariants::ElectionSafety;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
     Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -159,7 +160,9 @@ impl System for MultiPrimary {
     }
 
     fn compared_as(&self) -> Design {
-        let design = Design::of(Mechanism::ConflictResolution).with_constants(crate::constants::MULTI_PRIMARY);
+        let design = Design::of(Mechanism::ConflictResolution)
+            .with_constants(crate::constants::MULTI_PRIMARY)
+            .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables]);
         if self.policy == Policy::Certify {
             design.with_consensus(Consensus::CrashTolerant).electing("leader")
         } else {

@@ -37,6 +37,7 @@ use crate::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, P
 use crate::raft_kv::operator;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Command, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
     Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -150,6 +151,7 @@ impl System for PaxosKv {
             .electing("leader")
             .detecting_after(crate::paxos::ELECTION_TIMEOUT)
             .with_constants(crate::constants::PAXOS)
+            .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables, Switch::SharedRoutes])
     }
 
     fn properties(&self) -> Properties {

@@ -53,6 +53,7 @@ use crate::raft_kv::invariants::{
 };
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
     Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -190,6 +191,7 @@ impl System for PrimaryReplica {
         Design::of(Mechanism::Failover { lost_writes: "writes-lost" })
             .detecting_after(witness::LEASE)
             .with_constants(crate::constants::PRIMARY_REPLICA)
+            .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables, Switch::SharedRoutes])
     }
 
     fn properties(&self) -> Properties {

@@ -71,6 +71,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Command, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
     Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -314,6 +315,7 @@ impl System for QuorumCache {
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Quorums { write: self.settings.writes.into() })
             .with_constants(crate::constants::QUORUM_CACHE)
+            .with_switches(&[Switch::GroupCommit, Switch::LargeTables, Switch::FullReads])
     }
 
     fn properties(&self) -> Properties {

@@ -41,6 +41,7 @@ use crate::parts::catch_up::CatchUp;
 use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::runtime::boxed::boxed;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, MessageSummary,
     Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -236,6 +237,7 @@ impl System for RaftKv {
             .electing("leader")
             .detecting_after(crate::raft::ELECTION_TIMEOUT)
             .with_constants(crate::constants::RAFT)
+            .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables, Switch::SharedRoutes])
     }
 
     fn properties(&self) -> Properties {

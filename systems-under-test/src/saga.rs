@@ -31,6 +31,7 @@ use crate::parts::process::MOST_NODES;
 use crate::parts::summary;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
     Recovery, System, SystemWithModes, WholeMessage,
@@ -121,7 +122,11 @@ impl System for Sagas {
     }
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Compensation).with_constants(crate::constants::SAGA)
+        Design::of(Mechanism::Compensation).with_constants(crate::constants::SAGA).with_switches(&[
+            Switch::GroupCommit,
+            Switch::LargeTables,
+            Switch::ReliableCompensations,
+        ])
     }
 
     fn properties(&self) -> Properties {

@@ -63,6 +63,7 @@ use crate::parts::summary;
 use crate::raft;
 use crate::runtime::boxed::boxed;
 use crate::runtime::packet;
+use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
     Properties, Recovery, System, SystemWithModes, WholeMessage,
@@ -129,7 +130,8 @@ impl System for TwoPhaseCommit {
 
     fn compared_as(&self) -> Design {
         let design = Design::of(Mechanism::AtomicCommit { all_voted: "all-voted", blocked: "blocked-longest-ns" })
-            .with_constants(crate::constants::TWO_PHASE_COMMIT);
+            .with_constants(crate::constants::TWO_PHASE_COMMIT)
+            .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables]);
         if self.settings.protocol == Protocol::ReplicatedLog { design.electing("leader") } else { design }
     }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use super::tuning::Switch;
+
 /// The design of a system in one mode. By default, a comparison measures only what clients see.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -19,6 +21,8 @@ pub struct Design {
     pub detects_after: Option<Duration>,
     /// The choices of the implementation that a comparison cannot make equal, and shows instead.
     pub constants: &'static [Constant],
+    /// The switches that the system obeys. A comparison turns them on, so the search draws them too.
+    pub switches: &'static [Switch],
 }
 
 /// A choice of an implementation that may change its figures.
@@ -107,6 +111,12 @@ impl Design {
     #[must_use]
     pub fn with_constants(self, constants: &'static [Constant]) -> Design {
         Design { constants, ..self }
+    }
+
+    /// Sets [`Design::switches`].
+    #[must_use]
+    pub fn with_switches(self, switches: &'static [Switch]) -> Design {
+        Design { switches, ..self }
     }
 
     /// Sets [`Design::suits_rollouts`].

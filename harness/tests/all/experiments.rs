@@ -21,7 +21,7 @@ fn investigated(pairing: &dyn Pairing, plan: Plan, threads: usize) -> (JudgedRun
 }
 
 /// The kept plan of a defect, with its pairing.
-fn plan_of(defect: &str) -> (Box<dyn Pairing>, Plan) {
+pub fn plan_of(defect: &str) -> (Box<dyn Pairing>, Plan) {
     let all = pairings();
     let kept = kept::read().into_iter().find(|kept| kept.defect == defect).expect("the defect has a plan");
     let plan = kept.plan(&all).1;

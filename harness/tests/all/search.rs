@@ -7,6 +7,7 @@ use shakedown::catalogue::JudgedRun;
 use shakedown::faults::{FaultKind, PowerLoss};
 use shakedown::plan::{Fault, Plan};
 use shakedown::scenario::Scenario;
+use shakedown::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
 
 use crate::defect_search::{names, on, served, serving};
@@ -45,6 +46,48 @@ fn the_first_four_seeds_have_every_kind_that_later_ones_have() {
     let kinds = |seeds| (0..seeds).flat_map(|seed| kinds_of("raft-kv", "log", "kv", seed)).collect::<BTreeSet<_>>();
     assert_eq!(kinds(4), kinds(30));
     assert!(kinds(4).is_superset(&["loss", "reorder", "wipe", "reconfigure"].into()));
+}
+
+fn tuning_of(plan: &Plan) -> &Json {
+    &plan.parameters["shakedown:search"]["tuning"]
+}
+
+#[test]
+fn some_seeds_draw_the_switches_that_a_system_obeys() {
+    let pairing = serving("clocks", "registers");
+    let tunings = |faults| {
+        let scenario = Scenario { faults, operations: Some(1), ..Scenario::new("clocks", "hybrid") };
+        let plans = (0..40).map(|seed| pairing.draw(&scenario, seed).expect("the plan is valid"));
+        plans.map(|plan| tuning_of(&plan).to_string()).collect::<BTreeSet<_>>()
+    };
+
+    assert_eq!(tunings(None), [r#"["group-commit"]"#.to_owned(), "null".to_owned()].into());
+    assert_eq!(tunings(Some(Vec::new())), ["null".to_owned()].into());
+}
+
+#[test]
+fn the_tuning_of_a_plan_reaches_its_nodes() {
+    let pairing = serving("saga", "saga");
+    let calm = Scenario { faults: Some(Vec::new()), stop_ms: 1_000, ..Scenario::new("saga", "backward") };
+    let has_failures = |tuning: Json| {
+        let mut plan = pairing.draw(&calm, 0).expect("the plan is valid");
+        plan.parameters["shakedown:search"] = json!({"tuning": tuning});
+        let run = pairing.run(plan).expect("the plan is valid");
+        run.record.reach["compensation-failed"] > 0
+    };
+
+    assert!(has_failures(json!(["group-commit"])));
+    assert!(!has_failures(json!(["reliable-compensations"])));
+}
+
+#[test]
+fn a_reduction_turns_off_a_switch_that_the_failure_does_not_need() {
+    let (pairing, mut plan) = crate::experiments::plan_of("abort-after-yes");
+    plan.parameters["shakedown:search"] = json!({"tuning": ["large-tables"]});
+    let failing = pairing.run(plan).expect("the plan is valid");
+
+    let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 1, interrupted: None }).expect("it fails");
+    assert_eq!(tuning_of(&shrunk.plan), &Json::Null);
 }
 
 #[test]

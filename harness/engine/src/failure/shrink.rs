@@ -245,6 +245,7 @@ impl<'a> Search<'a> {
             self.weaken_simulation();
             self.cut_operations();
             self.cut_limits();
+            self.cut_tuning();
             self.cut_chances();
             self.cut_choices();
             self.weaken_harshness();

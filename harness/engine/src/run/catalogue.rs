@@ -394,7 +394,8 @@ where
 
     fn draw_for(&self, scenario: &Scenario, seed: u64, profile: &Profile) -> Result<RunSpec, PlanError> {
         check_scenario(scenario, self)?;
-        checked(scenario.draw(&self.workload, seed, &self.info, profile), &self.info)
+        let profile = Profile { switches: self.design(&scenario.mode).switches, ..profile.clone() };
+        checked(scenario.draw(&self.workload, seed, &self.info, &profile), &self.info)
     }
 
     fn run(&self, plan: Plan) -> Result<JudgedRun, PlanError> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rand::RngExt;
+use shakedown_system::tuning::Switch;
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::{OpenLoad, Workload};
 
@@ -22,7 +23,7 @@ use crate::simulation::trace::usage::Usage;
 /// failures need no more than three nodes (Yuan et al., OSDI 2014).
 const NODES: [u32; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 4];
 
-/// How a service is operated, and what it uses. The default is that of a built-in system.
+/// How a service is operated, and what it uses.
 #[derive(Clone, Default)]
 pub struct Profile {
     pub(crate) regions: Option<Regions>,
@@ -34,6 +35,8 @@ pub struct Profile {
     /// The time between SIGTERM and SIGKILL, if every plan has a graceful stop.
     pub(crate) grace: Option<Duration>,
     pub(crate) has_invariants: bool,
+    /// The switches of a built-in system.
+    pub(crate) switches: &'static [Switch],
     pub(crate) schedules: Schedules,
     /// What a run without faults has used in the harsh simulation. `None` selects the mild one.
     pub(crate) usage: Option<Usage>,

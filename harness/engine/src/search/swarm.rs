@@ -7,6 +7,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_system::ModeInfo;
+use shakedown_system::tuning::Switch;
 
 use super::{Generator, kinds};
 use crate::faults::{Kind, Tag};
@@ -168,6 +169,21 @@ impl Generator<'_> {
         if chance.random_bool(0.6) {
             plan.search.limits_seed = Some(chance.random::<u32>().into());
         }
+        plan.search.tuning = self.draw_tuning();
+    }
+
+    /// A quarter of the runs are tuned. Half of those have all switches on, as a comparison has.
+    fn draw_tuning(&self) -> Vec<Switch> {
+        let chance = &mut self.seed.stream("tuning");
+        if !chance.random_bool(0.25) {
+            return Vec::new();
+        }
+
+        let mut switches = self.profile.switches.to_vec();
+        if chance.random_bool(0.5) {
+            switches.retain(|_| chance.random_bool(0.5));
+        }
+        switches
     }
 }
 

@@ -75,6 +75,7 @@ impl Adapter for Plans<'_> {
             has_invariants: self.service.has_invariants,
             schedules: self.schedules,
             usage: *self.usage(),
+            ..Profile::default()
         };
         self.base.draw_for(scenario, seed, &profile)
     }

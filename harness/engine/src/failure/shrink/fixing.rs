@@ -62,6 +62,13 @@ impl Search<'_> {
         self.take_first(vec![plan]).is_some()
     }
 
+    /// Turns off the switches that the failure does not need.
+    pub fn cut_tuning(&mut self) {
+        for switch in self.plan.search.tuning.clone() {
+            self.take_smaller(vec![self.plan.edited(|plan| plan.search.tuning.retain(|other| *other != switch))]);
+        }
+    }
+
     /// Lists the size limits, and gives them their usual values where the failure allows it.
     pub fn cut_limits(&mut self) {
         let limits = self.best.execution.limits.iter().map(|(name, limit)| ((*name).to_owned(), *limit)).collect();
