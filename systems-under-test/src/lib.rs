@@ -1,67 +1,53 @@
 //! The built-in systems of Shakedown. Each implements [`system::System`], as a service of your own does.
 //!
-//! Each is a folder with a pure state machine and a `node.rs` that connects it to the one driver. In the
-//! source, read `raft.rs` first, the consensus protocol on its own, and then `raft_kv.rs`, the store on top of it.
-//! `parts.rs` lists shared components: the journal, the packet format, and a key-value store over a replicated log.
+//! Each is a folder with a pure state machine, and a `node.rs` that connects it to the one driver. In the source, read
+//! `consensus/raft.rs` first, and then `stores/raft_kv.rs`, the store on top of it.
+//!
+//! | folder | content |
+//! | --- | --- |
+//! | `stores`, `transactions`, `services` | the systems |
+//! | `consensus` | Raft, Paxos and PBFT |
+//! | `runtime` | the node loop, the journal, packets and the tuning |
+//! | `clients`, `invariants`, `description` | parts that several systems share |
 
+mod clients;
+mod compat;
 #[doc(hidden)]
-pub mod bft_kv;
-#[doc(hidden)]
-pub mod clocks;
-mod constants;
-#[doc(hidden)]
-pub mod lock_service;
-#[doc(hidden)]
-pub mod multi_primary;
-#[doc(hidden)]
-pub mod parts;
-#[doc(hidden)]
-pub mod paxos;
-#[doc(hidden)]
-pub mod paxos_kv;
-#[doc(hidden)]
-pub mod pbft;
-#[doc(hidden)]
-pub mod primary_replica;
-#[doc(hidden)]
-pub mod quorum_cache;
-#[doc(hidden)]
-pub mod raft;
-#[doc(hidden)]
-pub mod raft_kv;
+pub mod consensus;
+mod description;
+mod invariants;
 mod runtime;
 #[doc(hidden)]
-pub mod saga;
+pub mod services;
 #[doc(hidden)]
-pub mod service_tiers;
+pub mod stores;
 #[doc(hidden)]
-pub mod two_phase_commit;
+pub mod transactions;
 
+#[doc(hidden)]
+pub use compat::*;
 #[doc(no_inline)]
 pub use shakedown_system as system;
-/// The name of [`system`] in version 0.1.
-#[doc(hidden)]
-pub use system as door;
 
 #[doc(inline)]
-pub use bft_kv::BftKv;
+pub use services::lock_service::LockService;
 #[doc(inline)]
-pub use clocks::Clocks;
+pub use services::service_tiers::ServiceTiers;
 #[doc(inline)]
-pub use lock_service::LockService;
+pub use stores::bft_kv::BftKv;
 #[doc(inline)]
-pub use multi_primary::MultiPrimary;
+pub use stores::clocks::Clocks;
 #[doc(inline)]
-pub use paxos_kv::PaxosKv;
+pub use stores::multi_primary::MultiPrimary;
 #[doc(inline)]
-pub use primary_replica::PrimaryReplica;
+pub use stores::paxos_kv::PaxosKv;
 #[doc(inline)]
-pub use quorum_cache::QuorumCache;
+pub use stores::primary_replica::PrimaryReplica;
 #[doc(inline)]
-pub use raft_kv::RaftKv;
+pub use stores::quorum_cache::QuorumCache;
 #[doc(inline)]
-pub use saga::Sagas;
+pub use stores::raft_kv::RaftKv;
 #[doc(inline)]
-pub use service_tiers::ServiceTiers;
+pub use transactions::saga::Sagas;
 #[doc(inline)]
-pub use two_phase_commit::TwoPhaseCommit;
+pub use transactions::two_phase_commit::TwoPhaseCommit;

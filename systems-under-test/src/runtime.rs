@@ -6,23 +6,21 @@
 //!                └─► stepped   a value that can be copied         explore
 //! ```
 
-pub(crate) mod alarm;
-pub(crate) mod boxed;
-pub(crate) mod bytewise;
-pub(crate) mod checksum;
 mod context;
 pub(crate) mod driver;
 pub mod epoch;
-pub(crate) mod held;
 pub mod journal;
 pub mod link;
 pub mod packet;
+pub mod process;
 mod protocol;
 pub(crate) mod stepped;
 pub(crate) mod storage;
 pub(crate) mod transport;
 pub(crate) mod tuning;
-pub(crate) mod unhashed;
 
 pub(crate) use context::{Context, Host};
 pub(crate) use protocol::{Boot, Durability, LAZY_SYNC, Needs, Protocol};
+
+/// The number of requests that a node works on at a time. It leaves room for 2,000 concurrent clients and a retry of each.
+pub(crate) const MAX_PENDING: usize = 4_096;

@@ -6,5 +6,5 @@ pub mod explore;
 mod pairings;
 
 pub use pairings::{pairings, pairings_with};
-pub use shakedown_systems::lock_service::LOCK_SERVER;
-pub use shakedown_systems::quorum_cache::quorums::ModeError;
+pub use shakedown_systems::services::lock_service::LOCK_SERVER;
+pub use shakedown_systems::stores::quorum_cache::quorums::ModeError;

@@ -9,7 +9,7 @@ use shakedown_engine::run::catalogue::Pairing;
 use shakedown_results::comparison::{ExampleRecord, GuaranteeRecord, ModeRecord};
 use shakedown_results::{AnomalyRecord, ExplanationRecord, RunRecord, VerdictWord};
 use shakedown_system::{ModeInfo, SystemInfo};
-use shakedown_systems::quorum_cache::staleness::BOUNDED;
+use shakedown_systems::stores::quorum_cache::staleness::BOUNDED;
 use shakedown_workloads::saga::SAGAS_WHOLE;
 
 pub const WRITES_KEPT: &str = shakedown_workloads::set::WRITES_KEPT.name;

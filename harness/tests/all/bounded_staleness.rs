@@ -11,7 +11,7 @@ use shakedown::scenario::Scenario;
 use shakedown_checkers::{Claim, Level};
 use shakedown_system::Family;
 use shakedown_systems::QuorumCache;
-use shakedown_systems::quorum_cache::Settings;
+use shakedown_systems::stores::quorum_cache::Settings;
 use shakedown_workloads::{Registers, Workload};
 
 use crate::defect_search::serving;

@@ -8,7 +8,7 @@ use shakedown::plan::{ClientPlan, Fault, Step};
 use shakedown::scenario::Scenario;
 use shakedown_results::VerdictWord;
 use shakedown_systems::QuorumCache;
-use shakedown_systems::quorum_cache::ring::{Ring, VIRTUAL_NODES};
+use shakedown_systems::stores::quorum_cache::ring::{Ring, VIRTUAL_NODES};
 use shakedown_workloads::{Cart, Registers, Set, Workload};
 
 use crate::defect_search::{at, names};

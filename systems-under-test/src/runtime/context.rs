@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::protocol::{Durability, Needs, Protocol, Record, Save};
-use crate::parts::process::NodeId;
-use crate::raft::Time;
+use crate::consensus::raft::Time;
 use crate::runtime::packet;
+use crate::runtime::process::NodeId;
 use crate::system::tuning::Terms;
 use crate::system::{Address, Node};
 

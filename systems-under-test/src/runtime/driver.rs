@@ -1,17 +1,21 @@
 //! The node loop of all built-in systems. It passes packets and time to a [`Protocol`], writes its records, and lets
 //! each output leave when the records that it needs are durable.
 
+mod alarm;
+pub(crate) mod boxed;
+mod held;
+
 use std::io;
 use std::time::Duration;
 
+use self::alarm::Alarm;
+use self::held::Held;
 use super::context::{Context, Effect, Host};
 use super::protocol::{Boot, Durability, LAZY_SYNC, Needs, Protocol, Record, Save};
 use super::storage::{Recovered, Storage};
 use super::transport::Transport;
 use super::tuning::Switch;
-use crate::raft::Time;
-use crate::runtime::alarm::Alarm;
-use crate::runtime::held::Held;
+use crate::consensus::raft::Time;
 use crate::system::{Clock, Failure, Node};
 
 /// Runs a node until its process dies.

@@ -20,9 +20,8 @@ use std::marker::PhantomData;
 use serde::{Serialize, de::DeserializeOwned};
 use thiserror::Error;
 
-use crate::runtime::checksum::checksum;
-use crate::system::Disk;
-use crate::system::limit;
+use crate::runtime::packet::checksum::checksum;
+use crate::system::{Disk, limit};
 
 pub mod frame;
 mod header;

@@ -1,13 +1,15 @@
 //! Datagrams with a checksum. A corrupted datagram is dropped, like a lost one.
 
+pub(crate) mod bytewise;
+pub(crate) mod checksum;
+
 use std::sync::Arc;
 
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::system::{Address, Socket};
 
-use super::bytewise;
-use super::checksum::checksum;
+use checksum::checksum;
 
 const CHECKSUM: usize = 4;
 

@@ -1,6 +1,9 @@
 //! A [`Protocol`] with its disk as one value, for `shakedown explore`. The disk syncs instantly, so all outputs leave in
 //! the step that made them.
 
+pub(crate) mod explored;
+pub(crate) mod unhashed;
+
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -10,7 +13,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use super::context::{Context, Effect, Host};
 use super::protocol::{Boot, Found, Protocol};
 use super::storage::Storage;
-use crate::raft::Time;
+use crate::consensus::raft::Time;
 use crate::system::explored::{Begin, Clocks, Input, Messages, Party};
 use crate::system::{Address, SeededRng};
 

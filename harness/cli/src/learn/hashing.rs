@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use comfy_table::{CellAlignment, Table, presets};
-use shakedown_systems::quorum_cache::ring::{NodeId, Ring, token};
+use shakedown_systems::stores::quorum_cache::ring::{NodeId, Ring, token};
 
 use crate::output::{Status, print};
 

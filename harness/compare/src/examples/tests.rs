@@ -255,7 +255,7 @@ fn the_bound_on_staleness_is_that_of_the_rule() {
 
 #[test]
 fn a_broken_promise_that_the_search_meets_counts_against_the_mode() {
-    use shakedown_systems::quorum_cache::quorums::Quorums;
+    use shakedown_systems::stores::quorum_cache::quorums::Quorums;
 
     let [weak, strong] = ["n3-r1-w1", "n3-r2-w2"].map(|name| Quorums::named(name).unwrap().unwrap());
     let workload = shakedown_workloads::Registers::default();

@@ -9,7 +9,7 @@ use shakedown_engine::run::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::search::Scenario;
 use shakedown_results::{AnomalyRecord, VerdictWord};
 use shakedown_system::{Design, ModeInfo};
-use shakedown_systems::quorum_cache::staleness::BOUNDED;
+use shakedown_systems::stores::quorum_cache::staleness::BOUNDED;
 
 use crate::guarantees::{self, BOUND_MS, WRITES_KEPT, breach};
 

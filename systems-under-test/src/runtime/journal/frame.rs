@@ -11,7 +11,7 @@
 use postcard::ser_flavors::ExtendFlavor;
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::runtime::checksum::checksum;
+use crate::runtime::packet::checksum::checksum;
 
 /// The size in bytes of the header: length, inverted length and checksum.
 const HEADER: usize = 12;

@@ -1,0 +1,431 @@
+//! The Raft consensus protocol as a pure state machine: elections, log replication, membership changes and snapshots.
+//! Use [`Raft`] to replicate commands of any type; it does not interpret them.
+//!
+//! ```text
+//!   this file      the state of a node, and the dispatch of messages
+//!   term           newer terms, and contact with the leader (paper §5.1)
+//!   election       votes, pre-votes, and when a node refuses to vote (§5.2, §5.4.1; thesis §4.2.3, §6.2, §9.6)
+//!   replication    the log: consistency check, conflicts, commitment (§5.3, §5.4.2)
+//!   progress       the leader's view of each follower: probe, replicate or snapshot; pipelining (thesis §10.2)
+//!   snapshot       log compaction; snapshots in pieces for followers that need them (figure 13; thesis §5.1)
+//!   configuration  membership changes, one node at a time or by joint consensus; learners (thesis §4.1 to §4.3, with
+//!                  the correction of 2015)
+//!   incarnation    a machine with an empty disk rejoins under its old name; messages from and to its predecessors
+//!   transfer       leadership transfer (thesis §3.10)
+//!   reads          linearizable reads without log entries, by heartbeat rounds or by a lease, which counts from the
+//!                  sending of the confirmed round (thesis §6.4, §6.4.1)
+//!   log, message   the log and the messages between nodes
+//!   output, bug    the effects of a step; planted defects
+//! ```
+//!
+//! The rules come from figure 2 of Ongaro & Ousterhout, "In search of an understandable consensus algorithm" (2014),
+//! and from Ongaro's thesis (2014) where a section of it is cited. The module uses no clock, socket or disk: the driver
+//! passes the time in and carries out the [`Output`]s. Writes must be durable before any later message leaves the node
+//! (thesis §3.8). The exception is a leader's entries on their way to followers (§10.2.1), whose durability the driver
+//! reports with [`Raft::synced`]. Only then does the leader count its own copy.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use litemap::LiteMap;
+use rand::SeedableRng;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+use crate::runtime::stepped::unhashed::Unhashed;
+use crate::runtime::tuning::Tuning;
+use serde::Serialize;
+
+mod bug;
+mod configuration;
+mod election;
+mod incarnation;
+mod log;
+mod message;
+mod output;
+pub(crate) mod progress;
+mod reads;
+mod replication;
+mod snapshot;
+mod term;
+mod transfer;
+
+pub(crate) use bug::AddedBug;
+pub use bug::Bug;
+pub use configuration::{Change, Configuration, Refusal};
+pub use log::{Log, Place};
+pub use message::{Body, Entry, Index, Life, Message, NodeId, Payload, Snapshot, SnapshotHead, Term};
+pub use output::{Output, RaftEvent};
+pub use reads::DRIFT_BOUND;
+
+use progress::Progress;
+use reads::Reads;
+use snapshot::Incoming;
+use transfer::Transfer;
+
+/// The shortest time without a leader after which a follower starts an election. The actual timeout is random, up to
+/// twice as long, and grows if several elections fail in a row.
+pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
+/// The interval at which a leader sends heartbeats and a candidate repeats its requests.
+pub const HEARTBEAT: Duration = Duration::from_millis(30);
+/// The time without contact to a majority after which a leader steps down (thesis §6.2).
+pub const QUORUM_TIMEOUT: Duration = Duration::from_millis(400);
+
+/// A command that a log can hold.
+pub trait Command: Clone + Serialize {}
+
+impl<C: Clone + Serialize> Command for C {}
+
+/// The state that must survive a restart, besides the log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct HardState {
+    /// The latest term that the node has seen.
+    pub term: Term,
+    /// The candidate that got the node's vote in that term.
+    pub vote: Option<NodeId>,
+    /// The machine's incarnation.
+    pub life: Life,
+}
+
+/// The clock readings of a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Time {
+    /// The monotonic time.
+    pub now: Duration,
+    /// The wall-clock time.
+    pub wall: Duration,
+}
+
+/// The initial state of a node.
+#[derive(Clone, Debug)]
+pub struct Start<C> {
+    /// The node.
+    pub me: NodeId,
+    /// The number of nodes with which the cluster was created.
+    pub nodes: u8,
+    /// The term, vote and incarnation read from the disk.
+    pub state: HardState,
+    /// The latest snapshot.
+    pub snapshot: Option<Snapshot>,
+    /// The log.
+    pub log: Log<C>,
+    /// True if the disk is empty although the node belongs to an existing cluster. It must then ask to be admitted, and
+    /// does not participate until it is.
+    pub is_joining: bool,
+    /// True if leaders answer reads under a lease.
+    pub lease: bool,
+    /// A planted defect.
+    pub bug: Option<Bug>,
+    /// The seed of the random election timeouts.
+    pub seed: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Role {
+    Follower {
+        leader: Option<NodeId>,
+    },
+    Candidate {
+        /// True in the pre-vote phase, before the term is incremented.
+        is_pre_vote: bool,
+        /// True if an earlier election had no winner.
+        again: bool,
+        /// True if the leader requested this election.
+        transfer: bool,
+        voters: BTreeSet<NodeId>,
+        /// The number of votes received, repeated ones included. Only [`Bug::VotesCountedTwice`] uses it.
+        replies: usize,
+        /// The time at which unanswered requests are sent again.
+        resend_at: Duration,
+    },
+    Leader {
+        /// The state of every other member.
+        progress: LiteMap<NodeId, Progress>,
+        /// The time of the next heartbeat.
+        heartbeat: Duration,
+        reads: Reads,
+        transfer: Option<Transfer>,
+        /// The time of the last membership change, or of the election.
+        configured: Duration,
+        /// True once any `TimeoutNow` was sent: it may arrive late.
+        has_sent_timeout_now: bool,
+    },
+}
+
+/// A node of the Raft cluster.
+#[derive(Clone, Debug, Hash)]
+pub struct Raft<C> {
+    me: NodeId,
+    state: HardState,
+    log: Log<C>,
+    /// The latest snapshot. A follower may still be receiving an older one.
+    snapshot: Option<Arc<Snapshot>>,
+    /// The configurations in the log with their indices, preceded by the one in force before them.
+    configurations: Vec<(Index, Configuration)>,
+    role: Role,
+    commit: Index,
+    /// The index up to which this node's log is durable.
+    synced: Index,
+    /// The time at which the node starts an election, unless it hears from a leader.
+    election: Duration,
+    /// The time of the last message from a leader, or of the restart.
+    leader_heard: Option<Duration>,
+    is_joining: bool,
+    /// A partly received snapshot.
+    incoming: Option<Incoming>,
+    /// The ids of this node's reads that were forwarded to the leader.
+    forwarded: BTreeSet<u64>,
+    /// The decided reads, see [`Raft::decided_reads`].
+    decided: Vec<(u64, Option<Index>)>,
+    lease: bool,
+    time: Time,
+    chance: Unhashed<Chance>,
+    bug: Option<Bug>,
+    added_bug: Option<AddedBug>,
+    pub(crate) tuning: Tuning,
+}
+
+/// The random choices of a process.
+#[derive(Clone, Debug)]
+struct Chance {
+    /// The source of random election timeouts.
+    timeouts: Xoshiro256PlusPlus,
+    /// See [`Raft::compacts_eagerly`].
+    is_eager: bool,
+}
+
+impl<C: Command> Raft<C> {
+    /// Creates a node from the state found on its disk.
+    pub fn new(start: Start<C>, time: Time) -> Raft<C> {
+        let Start { me, nodes, state, snapshot, log, is_joining, lease, bug, seed } = start;
+        let base = match &snapshot {
+            Some(snapshot) => (snapshot.index, snapshot.configuration.clone()),
+            None => (0, Configuration::of(nodes)),
+        };
+        let begun = state.term > 0;
+        let commit = base.0;
+        let mut configurations = vec![base];
+        for index in log.base().index.max(commit) + 1..=log.last_index() {
+            if let Some(Entry { payload: Payload::Configuration(configuration), .. }) = log.get(index) {
+                // Planted defect: the members are read from a place that promotions did not update.
+                let before = configurations.last().filter(|_| bug == Some(Bug::PromotionsForgotten));
+                let known =
+                    before.map_or(Configuration::clone(configuration), |(_, before)| configuration.unpromoted(before));
+                configurations.push((index, known));
+            }
+        }
+        let mut raft = Raft {
+            me,
+            state,
+            synced: log.last_index(),
+            log,
+            snapshot: snapshot.map(Arc::new),
+            configurations,
+            role: Role::Follower { leader: None },
+            commit,
+            election: Duration::ZERO,
+            // Before the restart, the node may have acknowledged a leader and thereby promised not to vote for a while.
+            // Leases rely on that promise (thesis §6.4.1).
+            leader_heard: (begun && lease).then_some(time.now),
+            is_joining,
+            incoming: None,
+            forwarded: BTreeSet::new(),
+            decided: Vec::new(),
+            lease,
+            time,
+            chance: Unhashed(Chance { timeouts: Xoshiro256PlusPlus::seed_from_u64(seed), is_eager: seed % 3 == 2 }),
+            bug,
+            added_bug: None,
+            tuning: Tuning::default(),
+        };
+        raft.reset_election_timer();
+        raft
+    }
+
+    /// Plants a defect that [`Start::bug`] cannot name.
+    pub(crate) fn with_added_bug(self, added_bug: Option<AddedBug>) -> Raft<C> {
+        Raft { added_bug, ..self }
+    }
+
+    /// The current term.
+    pub fn term(&self) -> Term {
+        self.state.term
+    }
+
+    /// The log.
+    pub fn log(&self) -> &Log<C> {
+        &self.log
+    }
+
+    /// The latest snapshot.
+    pub fn snapshot(&self) -> Option<&Snapshot> {
+        self.snapshot.as_deref()
+    }
+
+    /// Returns true if this process keeps few entries before a snapshot, and should take snapshots often. A third of all
+    /// processes do, so that followers need snapshots even in short runs.
+    pub fn compacts_eagerly(&self) -> bool {
+        self.chance.0.is_eager
+    }
+
+    /// The index up to which the node knows the log to be committed.
+    pub fn commit(&self) -> Index {
+        self.commit
+    }
+
+    /// Returns true if the node considers itself the leader.
+    pub fn leads(&self) -> bool {
+        matches!(self.role, Role::Leader { .. })
+    }
+
+    /// The node that this node considers the leader.
+    pub fn leader(&self) -> Option<NodeId> {
+        match self.role {
+            Role::Follower { leader } => leader,
+            Role::Candidate { .. } => None,
+            Role::Leader { .. } => Some(self.me),
+        }
+    }
+
+    /// The latest time at which [`Raft::tick`] must be called next.
+    pub fn deadline(&self) -> Duration {
+        match &self.role {
+            Role::Follower { .. } => self.election,
+            Role::Candidate { resend_at, .. } => self.election.min(*resend_at),
+            Role::Leader { heartbeat, .. } => *heartbeat,
+        }
+    }
+
+    /// Handles expired timers.
+    pub fn tick(&mut self, time: Time, out: &mut Vec<Output<C>>) {
+        self.time = time;
+        match &mut self.role {
+            Role::Leader { heartbeat, .. } if time.now >= *heartbeat => {
+                *heartbeat = time.now + HEARTBEAT;
+                if !self.hears_a_majority(QUORUM_TIMEOUT) {
+                    return self.step_down(out);
+                }
+                self.give_up_transfer(out);
+                self.begin_heartbeat_round(out);
+            }
+            Role::Follower { .. } | Role::Candidate { .. } if time.now >= self.election => {
+                if !self.is_joining && self.may_stand() {
+                    return self.start_pre_vote(out);
+                }
+                self.reset_election_timer();
+                // A node with an empty disk asks until it is admitted. It asks again if the entry that admitted it was
+                // truncated, since then no leader knows about it.
+                if self.configuration().is_member(self.me) {
+                    self.ask_to_join(out);
+                }
+            }
+            Role::Candidate { resend_at, .. } if time.now >= *resend_at => {
+                *resend_at = time.now + HEARTBEAT;
+                self.request_votes(out);
+            }
+            _ => {}
+        }
+    }
+
+    /// Handles a message from another node.
+    pub fn receive(&mut self, from: NodeId, message: Message<C>, time: Time, out: &mut Vec<Output<C>>) {
+        self.time = time;
+        if !self.screen(from, &message.body, out) {
+            return;
+        }
+        if message.term > self.state.term && !self.accept_term(from, &message, out) {
+            return;
+        }
+        let is_current = message.term == self.state.term;
+        match message.body {
+            Body::AskPreVote { proposed, last_index, last_term } => {
+                self.answer_pre_vote_request(from, proposed, (last_term, last_index), out);
+            }
+            Body::PreVote { proposed, granted } if granted && proposed == self.state.term + 1 => {
+                self.count_pre_vote(from, out);
+            }
+            Body::RequestVote { last_index, last_term, transfer } => {
+                // The leader's lease relies on this refusal, even if another message has already raised this node to
+                // the candidate's term (thesis §6.4.1).
+                let is_bound = self.lease && !transfer && self.has_live_leader();
+                self.answer_vote_request(from, is_current && !is_bound, (last_term, last_index), out);
+            }
+            Body::Vote { granted, .. } if is_current && granted => self.count_vote(from, out),
+            Body::PreVote { .. } | Body::Vote { .. } => {}
+            Body::Append { .. } | Body::InstallSnapshot { .. } if !is_current => {
+                // The newer term in the response deposes the sender.
+                let first = self.log.last_index() + 1;
+                self.send(from, Body::Conflict { term: None, first, round: 0, life: self.state.life }, out);
+            }
+            Body::Append { previous_index, previous_term, entries, commit, round, .. } => {
+                if self.hear_leader(from, out) {
+                    let body = self.append_entries((previous_index, previous_term), entries, commit, round, out);
+                    self.send(from, body, out);
+                }
+            }
+            Body::InstallSnapshot { head, offset, piece, last, round, .. } => {
+                if self.hear_leader(from, out) {
+                    let body = self.receive_piece(*head, offset, piece, last, round, out);
+                    self.send(from, body, out);
+                }
+            }
+            Body::Matched { index, round, .. } if is_current => self.append_accepted(from, index, round, out),
+            Body::Conflict { term, first, round, .. } if is_current => {
+                self.append_rejected(from, (term, first), round, out);
+            }
+            Body::SnapshotWants { index, offset, round, .. } if is_current => {
+                self.send_next_piece(from, (index, offset), round, out);
+            }
+            Body::Matched { .. } | Body::Conflict { .. } | Body::SnapshotWants { .. } => {}
+            Body::TimeoutNow if is_current => self.take_over(out),
+            Body::TimeoutNow | Body::Join { .. } => {}
+            Body::AskReadIndex { id } => self.read_for(from, id),
+            Body::ReadIndex { id, index } => self.decide_forwarded_read(id, index),
+        }
+    }
+
+    fn decide_forwarded_read(&mut self, id: u64, index: Index) {
+        if self.forwarded.remove(&id) {
+            self.decided.push((id, Some(index)));
+        }
+    }
+
+    fn send(&self, to: NodeId, body: Body<C>, out: &mut Vec<Output<C>>) {
+        out.push(Output::Send(to, Message { term: self.state.term, body }));
+    }
+}
+
+#[cfg(test)]
+mod test_node;
+
+#[cfg(test)]
+mod tests {
+    use super::test_node::*;
+    use super::*;
+
+    #[test]
+    fn a_node_with_an_empty_disk_does_not_participate_until_admitted() {
+        let start =
+            Start { is_joining: true, state: HardState { life: 77, ..HardState::default() }, ..start(0, 0, &[]) };
+        let mut raft = Raft::new(start, Time::default());
+        assert_eq!(deliver(&mut raft, 1, 5, Body::RequestVote { last_index: 9, last_term: 4, transfer: false }), []);
+        assert_eq!(deliver(&mut raft, 1, 5, append((0, 0), &[1], 0)), []);
+        let mut out = Vec::new();
+        raft.tick(at(NOW), &mut out);
+        assert!(
+            out.iter().all(|output| matches!(output, Output::Send(_, Message { body: Body::Join { life: 77 }, .. })))
+        );
+        assert_eq!(out.len(), 2);
+        let let_in = Body::Append {
+            previous_index: 0,
+            previous_term: 0,
+            entries: vec![entry(1)],
+            commit: 0,
+            round: 1,
+            life: 77,
+        };
+        let out = deliver(&mut raft, 1, 5, let_in);
+        assert!(matches!(out[0], Output::WriteState(HardState { life: 77, .. })));
+        assert_eq!(answer(&out), Some(&Body::Matched { index: 1, round: 1, life: 77 }));
+    }
+}

@@ -1,0 +1,208 @@
+//! The in-memory log. It holds the entries after the last compacted one.
+
+use serde::Serialize;
+
+use super::{Entry, Index, Term};
+use crate::runtime::packet::bytewise;
+use crate::runtime::packet::checksum::checksum;
+
+/// A log whose older entries may have been compacted.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Log<C> {
+    /// The last compacted entry, or zeros.
+    base: Place,
+    entries: Vec<Entry<C>>,
+    /// For each entry, the digest of the log up to it and its encoded size in bytes.
+    chains: Vec<(u32, u32)>,
+}
+
+/// A position in a log. Two logs with equal digests at an index are equal up to it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Place {
+    /// The index of the entry.
+    pub index: Index,
+    /// The term of the entry.
+    pub term: Term,
+    /// A digest of all entries up to this one.
+    pub chain: u32,
+}
+
+impl<C> Default for Log<C> {
+    fn default() -> Log<C> {
+        Log { base: Place::default(), entries: Vec::new(), chains: Vec::new() }
+    }
+}
+
+impl<C: Serialize> Log<C> {
+    /// An empty log that continues after `base`.
+    pub fn behind(base: Place) -> Log<C> {
+        Log { base, ..Log::default() }
+    }
+
+    /// A log whose first entry has index 1.
+    #[cfg(test)]
+    pub fn of(entries: Vec<Entry<C>>) -> Log<C> {
+        let mut log = Log::default();
+        entries.into_iter().for_each(|entry| {
+            log.push(entry);
+        });
+        log
+    }
+
+    /// The last compacted position, after which the entries start.
+    pub fn base(&self) -> Place {
+        self.base
+    }
+
+    /// The index of the last entry.
+    pub fn last_index(&self) -> Index {
+        self.base.index + self.entries.len() as Index
+    }
+
+    /// The term of the last entry, or 0.
+    pub fn last_term(&self) -> Term {
+        self.entries.last().map_or(self.base.term, |entry| entry.term)
+    }
+
+    /// The term of an entry: 0 at index 0, `None` after the end or if it is compacted.
+    pub fn term_at(&self, index: Index) -> Option<Term> {
+        if index == self.base.index { Some(self.base.term) } else { self.get(index).map(|entry| entry.term) }
+    }
+
+    /// The digest of the log up to an index.
+    pub fn chain_at(&self, index: Index) -> Option<u32> {
+        if index == self.base.index {
+            Some(self.base.chain)
+        } else {
+            self.chains.get(self.position(index)?).map(|(chain, _)| *chain)
+        }
+    }
+
+    /// The entry at an index.
+    pub fn get(&self, index: Index) -> Option<&Entry<C>> {
+        self.entries.get(self.position(index)?)
+    }
+
+    /// Returns up to `most` entries from `index` on, with at most `bytes` bytes in total but at least one entry.
+    pub fn from(&self, index: Index, most: usize, bytes: usize) -> &[Entry<C>] {
+        let from = (index.max(self.base.index + 1) - self.base.index - 1).min(self.entries.len() as u64) as usize;
+        let mut sum = 0;
+        let fits = |(_, size): &&(u32, u32)| {
+            sum += *size as usize;
+            sum <= bytes
+        };
+        let count = self.chains[from..].iter().take(most).take_while(fits).count();
+        &self.entries[from..(from + count.max(1)).min(self.entries.len())]
+    }
+
+    /// Appends an entry and returns its index.
+    pub fn push(&mut self, entry: Entry<C>) -> Index {
+        let before = self.chains.last().map_or(self.base.chain, |(chain, _)| *chain);
+        let before = before.to_le_bytes();
+        let chain = |bytes: &mut [u8]| (checksum(bytes), (bytes.len() - before.len()) as u32);
+        self.chains.push(bytewise::with_encoded(&(before, &entry), chain));
+        self.entries.push(entry);
+        self.last_index()
+    }
+
+    /// Removes all entries from `index` on and returns their number.
+    pub fn truncate_from(&mut self, index: Index) -> usize {
+        let keep = (index.max(self.base.index + 1) - self.base.index - 1).min(self.entries.len() as u64) as usize;
+        let cut = self.entries.len() - keep;
+        self.entries.truncate(keep);
+        self.chains.truncate(keep);
+        cut
+    }
+
+    /// Removes all entries up to `index`, which must be in the log.
+    pub fn compact(&mut self, index: Index) {
+        let (Some(term), Some(chain)) = (self.term_at(index), self.chain_at(index)) else { return };
+        let gone = (index - self.base.index) as usize;
+        self.entries.drain(..gone);
+        self.chains.drain(..gone);
+        self.base = Place { index, term, chain };
+    }
+
+    /// The first retained index whose entry has the same term as the one at `index`.
+    pub fn first_of_term_at(&self, index: Index) -> Index {
+        let term = self.term_at(index);
+        let first = self.base.index + 1;
+        (first..=index).rev().take_while(|&at| self.term_at(at) == term).last().unwrap_or(index)
+    }
+
+    /// The last index with this term.
+    pub fn last_of_term(&self, term: Term) -> Option<Index> {
+        let at = self.entries.partition_point(|entry| entry.term <= term);
+        (at > 0 && self.entries[at - 1].term == term).then_some(self.base.index + at as Index)
+    }
+
+    fn position(&self, index: Index) -> Option<usize> {
+        usize::try_from(index.checked_sub(self.base.index + 1)?).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Payload;
+    use super::*;
+
+    fn log(terms: &[Term]) -> Log<()> {
+        Log::of(terms.iter().map(|&term| Entry { term, payload: Payload::Nothing }).collect())
+    }
+
+    #[test]
+    fn indices_start_at_one() {
+        let log = log(&[1, 1, 2]);
+        assert_eq!((log.last_index(), log.last_term()), (3, 2));
+        assert_eq!((log.term_at(0), log.term_at(1), log.term_at(3), log.term_at(4)), (Some(0), Some(1), Some(2), None));
+        assert_eq!(log.from(4, 10, 100).len(), 0);
+        assert_eq!(Log::<()>::default().last_term(), 0);
+    }
+
+    #[test]
+    fn a_message_is_limited_in_size_but_holds_at_least_one_entry() {
+        let log = log(&[1, 1, 2, 2]);
+        // Term and payload take one byte each.
+        for (most, bytes, count) in [(10, 100, 3), (2, 100, 2), (10, 5, 2), (10, 1, 1)] {
+            assert_eq!(log.from(2, most, bytes).len(), count, "no more than {most}, and {bytes} bytes");
+        }
+    }
+
+    #[test]
+    fn first_and_last_index_of_a_term() {
+        let log = log(&[1, 2, 2, 2, 5]);
+        assert_eq!(log.first_of_term_at(4), 2);
+        assert_eq!(log.first_of_term_at(1), 1);
+        assert_eq!((log.last_of_term(2), log.last_of_term(5), log.last_of_term(3)), (Some(4), Some(5), None));
+    }
+
+    #[test]
+    fn truncation_returns_the_number_of_removed_entries() {
+        let mut log = log(&[1, 2, 3]);
+        assert_eq!(log.truncate_from(2), 2);
+        assert_eq!(log.last_index(), 1);
+        assert_eq!(log.truncate_from(9), 0);
+    }
+
+    #[test]
+    fn thesis_5_1_compaction_keeps_indices_terms_and_digests() {
+        let whole = log(&[1, 2, 2, 3]);
+        let mut compacted = whole.clone();
+        compacted.compact(2);
+        assert_eq!((compacted.last_index(), compacted.term_at(2), compacted.term_at(1)), (4, Some(2), None));
+        assert_eq!(compacted.get(3), whole.get(3));
+        assert_eq!(compacted.chain_at(4), whole.chain_at(4));
+        assert_eq!(compacted.last_of_term(3), Some(4));
+        assert_eq!(compacted.first_of_term_at(3), 3);
+        assert_eq!(compacted.truncate_from(3), 2);
+        let mut grown = Log::behind(compacted.base());
+        grown.push(whole.get(3).unwrap().clone());
+        assert_eq!(grown.chain_at(3), whole.chain_at(3));
+    }
+
+    #[test]
+    fn digests_depend_on_every_entry() {
+        assert_ne!(log(&[1, 2, 3]).chain_at(3), log(&[1, 1, 3]).chain_at(3));
+        assert_eq!(log(&[1, 2, 3]).chain_at(2), log(&[1, 2, 9]).chain_at(2));
+    }
+}

@@ -1,0 +1,7 @@
+//! Invariants that several systems have, and their building blocks.
+
+pub(crate) mod by_node;
+pub(crate) mod catch_up;
+pub(crate) mod events;
+pub mod read_ages;
+pub mod twins;

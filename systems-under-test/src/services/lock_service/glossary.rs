@@ -1,0 +1,41 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("lock-asked", "asked for the lock"),
+    ("lock-granted", "gave the lock to {holder}, with token {token}"),
+    ("lock-released", "released the lock of {holder}, as {by} had asked"),
+    ("token-accepted", "accepted a write of {holder} with token {token}"),
+    ("token-refused", "refused a write of {holder} with token {token}"),
+    ("fenced", "cut {holder} off from the data"),
+    ("fencing-failed", "failed to cut {holder} off from the data"),
+    ("fenced-access-refused", "refused an access of {holder}, which is cut off"),
+    ("work-began", "began to work with token {token}"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    Meaning::new(
+        "successor-waits",
+        "Two holders of a lock",
+        "two nodes work with the same data at once, and can overwrite each other's changes",
+    ),
+    Meaning::new(
+        "one-holder",
+        "Two holders of a lock",
+        "two nodes work with the same data at once, and can overwrite each other's changes",
+    ),
+    Meaning::new("fenced", "Former holder not stopped", "a former holder can overwrite what its successor has done"),
+    Meaning::new("tokens-grow", "Token did not grow", "the data cannot tell a former holder from the current one"),
+    Meaning::new(
+        "one-side-lives",
+        "Both sides cut off",
+        "until one of the two has restarted, no node can use the data",
+    ),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+}

@@ -1,0 +1,24 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("prepared", "agreed to batch {sequence}"),
+    ("executed", "applied batch {sequence}[ of view {view}]"),
+    ("answer-believed", "believed an answer that {answers|node} had given, of {needed} needed"),
+    ("forgery-refused", "refused a request that no client had signed"),
+    ("view-change", "began view {view}[, with batches up to {end}]"),
+    ("view-entered", "entered view {view}[, with batches up to {end}]"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ"),
+    Meaning::new("commits-kept", "Lost writes", "writes that the nodes had agreed on are lost"),
+    Meaning::new("validity", "Invented request", "the data contains something that nobody asked for"),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+}

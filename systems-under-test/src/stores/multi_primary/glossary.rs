@@ -1,0 +1,25 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("write-stamped", "gave a write of key {key} the timestamp {time_}; the value before it had {replaced}"),
+    ("write-stamped", "received a write of key {key} from a client"),
+    ("write-applied-again", "applied a write of key {key} again, which its data already included"),
+    ("write-applied", "applied a write of key {key}"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    Meaning::new("strong-convergence", "Replicas differ", "clients can now get different answers from different nodes"),
+    Meaning::new(
+        "later-writes-win",
+        "Newer write lost",
+        "the client was told that its write succeeded, but others drop it",
+    ),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+}

@@ -1,0 +1,25 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::{DISK, ELECTIONS, LOG, LOG_INVARIANTS};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("members-changed", "learned of new members: {voters}"),
+    ("proposed", "proposed a value for entry {index} in term {term}"),
+    ("value-adopted", "took over the value of entry {index} that others had reported"),
+    ("gap-filled", "filled entry {index}, for which nobody reported a value"),
+];
+
+const INVARIANTS: &[Meaning] =
+    &[Meaning::new("agreement", "Agreement violated", "the data of the nodes can now differ")];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default()
+        .events(EVENTS)
+        .events(DISK)
+        .events(ELECTIONS)
+        .events(LOG)
+        .invariants(INVARIANTS)
+        .invariants(LOG_INVARIANTS)
+}

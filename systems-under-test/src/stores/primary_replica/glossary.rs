@@ -1,0 +1,40 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::{DISK, LOG, LOG_INVARIANTS};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("promoted", "won the election of term {term}"),
+    ("deposed", "stepped down in term {term}"),
+    ("write-acknowledged", "acknowledged the write in entry {index}[ to the client, as primary of term {term}]"),
+    ("epoch-began", "began term {term}"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    Meaning::new(
+        "one-primary",
+        "Two primaries",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new(
+        "loss-bounded",
+        "Lost writes",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new(
+        "copied-writes-kept",
+        "Lost writes",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new(
+        "shown-writes-kept",
+        "Lost writes",
+        "clients were told that writes had succeeded, but the new primary lacks them",
+    ),
+    Meaning::new("writes-kept", "Lost writes", "clients had been told that the lost writes had succeeded"),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).events(LOG).invariants(INVARIANTS).invariants(LOG_INVARIANTS)
+}

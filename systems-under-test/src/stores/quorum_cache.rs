@@ -1,0 +1,419 @@
+//! A replicated store without a leader, after Dynamo (DeCandia et al., SOSP 2007). Any node coordinates operations with
+//! a quorum of replicas, and replicas that have diverged are merged.
+//!
+//! ```text
+//!   client ──Request──► node ──► server ──► operation   reads from R replicas of the key, writes to W of them
+//!                        │         ├──► ring             assigns keys to nodes
+//!                        │         ├──► replica          the node's own data, compared by Merkle trees
+//!                        │         └──► hints            writes that other nodes have missed
+//!                        ├──► journal ──► disk           synced before any dependent response
+//!                        └──► datagrams to the other nodes
+//! ```
+//!
+//! The value of a key is a [`cell`](cell::Cell), which replicas merge in any order. Writes, repairs, hints and
+//! anti-entropy are therefore one mechanism: send a cell, and the receiver merges it. All modules except `node` and
+//! `client` are pure, so tests drive them directly. The modes differ in the size of quorums, the source of stamps and
+//! the treatment of diverged replicas.
+//!
+//! ```text
+//!   ring               virtual nodes, preference lists, versioned views (Dynamo §4.2, §4.3, §6.2)
+//!   quorums            modes with any N, R and W
+//!   mint               unique identifiers of writes (Preguiça et al. 2010)
+//!   operation          quorums, digests, read repair before or after the answer, substitute nodes
+//!                      (Dynamo §4.5, §4.6; Attiya, Bar-Noy & Dolev 1995)
+//!   replica, merkle    two nodes find their differences by ranges of keys (Dynamo §4.7)
+//!   hints              kept until delivered or expired (Dynamo §4.6)
+//!   collector          removes a tombstone after all nodes have confirmed twice, a grace period apart, that nothing
+//!                      older is left
+//!   cache              a near cache with leases against late fills, and numbered invalidations
+//!                      (Nishtala et al. 2013, §3.2.1)
+//!   server/membership  a quorum of the old ring and one of the new ring, until all data has moved
+//!   epoch              nodes refuse messages sent before a lost disk or a collected tombstone
+//!   staleness          measures how far each read is behind
+//!   coherence          invariant: no cache keeps a value that was invalidated while it was read
+//!   stable_answers     invariant: a write is on a quorum of the replicas before it is acknowledged or read
+//!   deletions          invariant: deleted values do not return
+//! ```
+//!
+//! A node that has lost its disk acknowledges nothing until all other members have returned its data.
+
+pub mod cache;
+pub mod coherence;
+pub mod collector;
+pub mod defects;
+pub mod deletions;
+pub mod epoch;
+pub mod explored;
+mod glossary;
+pub mod hints;
+pub mod merkle;
+pub mod message;
+pub mod mint;
+pub mod node;
+pub mod operation;
+pub mod operator;
+pub mod quorums;
+pub mod record;
+mod refills;
+pub mod replica;
+pub mod replicas;
+pub mod ring;
+pub mod server;
+pub mod stable_answers;
+pub mod staleness;
+
+use std::future::Future;
+
+use shakedown_checkers::{Claim, Level};
+use strum::VariantNames;
+
+use crate::description::summary;
+use crate::runtime::driver::boxed::boxed;
+use crate::runtime::packet;
+use crate::runtime::process::MOST_NODES;
+use crate::runtime::tuning::Switch;
+use crate::system::{
+    Client, Command, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
+    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
+};
+
+use shakedown_workloads::set::WRITES_KEPT;
+
+use client::{CellClient, Options};
+use defects::Bug;
+use message::{Message, Packet};
+use staleness::Staleness;
+
+pub use crate::runtime::link;
+pub use crate::stores::cells::client::PORT;
+pub use crate::stores::cells::{Holds, call, cell, client, version};
+
+/// The number of replicas of each key in the listed modes, in a cluster of at least that size.
+pub const COPIES: usize = 3;
+
+/// The source of the stamps that order writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Stamps {
+    /// The coordinator's wall clock.
+    Clock,
+    /// The coordinator's wall clock, but always after the latest stamp that the client has seen.
+    PastSeen,
+    /// The successor of the newest stamp on a quorum (Attiya, Bar-Noy & Dolev 1995).
+    Quorum,
+}
+
+/// The reaction of a read to replicas that differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Repair {
+    /// None.
+    None,
+    /// Send them the newest value without waiting.
+    After,
+    /// Answer only once the newest value is on a majority.
+    Before,
+}
+
+/// The treatment of writes that a replica has missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Hints {
+    /// None.
+    None,
+    /// The coordinator stores a hint for the replica.
+    Extra,
+    /// Fallback nodes store a hint and count towards the quorum (sloppy quorums).
+    Count,
+}
+
+/// The caching of reads on the coordinator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Caching {
+    /// None.
+    None,
+    /// Entries expire after a fixed time.
+    Ttl,
+    /// Entries stay until a replica invalidates them.
+    Invalidated,
+}
+
+/// The settings in which the modes differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Settings {
+    /// The number of replicas that must answer a read (R).
+    pub reads: u8,
+    /// The number of replicas that must store a write before it is acknowledged (W).
+    pub writes: u8,
+    /// The data type of the keys.
+    pub holds: Holds,
+    /// The source of stamps.
+    pub stamps: Stamps,
+    /// The reaction of a read to replicas that differ.
+    pub repair: Repair,
+    /// The treatment of writes that a replica has missed.
+    pub hints: Hints,
+    /// The caching of reads.
+    pub caching: Caching,
+}
+
+impl Settings {
+    /// Registers with these read and write quorums.
+    pub const fn quorums(reads: u8, writes: u8) -> Settings {
+        Settings {
+            reads,
+            writes,
+            holds: Holds::Register,
+            stamps: Stamps::PastSeen,
+            repair: Repair::None,
+            hints: Hints::None,
+            caching: Caching::None,
+        }
+    }
+
+    const fn repairing(self, repair: Repair) -> Settings {
+        Settings { repair, ..self }
+    }
+
+    const fn hinting(self, hints: Hints) -> Settings {
+        Settings { hints, ..self }
+    }
+
+    const fn holding(self, holds: Holds) -> Settings {
+        Settings { holds, ..self }
+    }
+
+    const fn caching(self, caching: Caching) -> Settings {
+        Settings { caching, ..self }
+    }
+
+    /// The atomic registers of Attiya, Bar-Noy and Dolev: stamps come from a quorum, and a read stores its value on a
+    /// quorum before it answers.
+    const fn atomic() -> Settings {
+        Settings { stamps: Stamps::Quorum, repair: Repair::Before, hints: Hints::Extra, ..Settings::quorums(2, 2) }
+    }
+
+    /// The number of replicas per key in a cluster of `nodes` nodes, at most `wanted`. With sloppy quorums, at least one
+    /// node must remain as a fallback.
+    fn copies(self, wanted: usize, nodes: usize) -> usize {
+        let spare = usize::from(self.hints == Hints::Count && nodes > 2);
+        wanted.min(nodes - spare)
+    }
+}
+
+/// The store in one mode, optionally with a planted defect.
+#[derive(Clone, Copy, Debug)]
+pub struct QuorumCache {
+    settings: Settings,
+    /// The number of replicas, if the name of the mode states it. The listed modes also run on fewer than [`COPIES`]
+    /// nodes.
+    copies: Option<usize>,
+    bug: Option<Bug>,
+    /// Plants [`defects::ANSWER_OF_OLD_RING`].
+    keeps_old_answers: bool,
+}
+
+impl QuorumCache {
+    fn copies(&self) -> usize {
+        self.copies.unwrap_or(COPIES)
+    }
+
+    /// The number of nodes that may fail: a minority that leaves both quorums to every key.
+    fn tolerated(&self) -> usize {
+        let Settings { reads, writes, .. } = self.settings;
+        self.copies().saturating_sub(reads.max(writes).into()).min((self.copies() - 1) / 2)
+    }
+
+    /// True if the tolerated nodes may also lose their disks. A write quorum must then outlast them, unless it is a
+    /// single disk, which promises no durability.
+    fn tolerates_lost_disks(&self) -> bool {
+        let writes = usize::from(self.settings.writes);
+        self.tolerated() > 0 && (writes == 1 || writes > self.tolerated())
+    }
+}
+
+const EVENTUAL: &[Claim] = &[Claim::Level(Level::Eventual)];
+const READ_YOUR_WRITES: &[Claim] = &[Claim::Level(Level::Eventual), Claim::Level(Level::ReadYourWrites)];
+const MONOTONIC: &[Claim] =
+    &[Claim::Level(Level::Eventual), Claim::Level(Level::ReadYourWrites), Claim::Level(Level::MonotonicReads)];
+const LINEARIZABLE: &[Claim] = &[Claim::Level(Level::Linearizable)];
+const NO_LOST_WRITES: &[Claim] = &[Claim::Level(Level::Eventual), Claim::Rule(WRITES_KEPT)];
+const BOUNDED: &[Claim] = &[Claim::Rule(staleness::BOUNDED)];
+
+const fn mode(name: &'static str, claims: &'static [Claim], value: Settings, summary: &'static str) -> Mode<Settings> {
+    Mode { name, summary, claims, value }
+}
+
+impl SystemWithModes for QuorumCache {
+    type Mode = Settings;
+    type Bug = Bug;
+
+    const NAME: &'static str = "quorum-cache";
+    const SUMMARY: &'static str =
+        "a leaderless replicated store after Dynamo: quorums, hinted handoff, read repair, siblings, near caches";
+
+    #[rustfmt::skip]
+    const MODES: &'static [Mode<Settings>] = &[
+        mode("r2-w2", READ_YOUR_WRITES, Settings::quorums(2, 2),
+            "reads and writes use two of three replicas; clients see their own writes, but concurrent ones may appear and disappear"),
+        mode("r1-w1", EVENTUAL, Settings::quorums(1, 1),
+            "reads and writes use one of three replicas; fast, but only eventually consistent"),
+        mode("r1-w3", READ_YOUR_WRITES, Settings::quorums(1, 3),
+            "reads use one replica, writes all three; no writes while a replica is down"),
+        mode("r3-w1", READ_YOUR_WRITES, Settings::quorums(3, 1),
+            "reads use all three replicas, writes one; no reads while a replica is down"),
+        mode("read-repair-async", READ_YOUR_WRITES, Settings::quorums(2, 2).repairing(Repair::After),
+            "like r2-w2, and reads send the newest value to outdated replicas"),
+        mode("read-repair-blocking", MONOTONIC, Settings::quorums(2, 2).repairing(Repair::Before),
+            "like r2-w2, and reads answer once the newest value is on a majority, so that later reads see it too"),
+        mode("abd", LINEARIZABLE, Settings::atomic(),
+            "linearizable registers without clocks: stamps come from a quorum, and reads store their value on a majority first"),
+        mode("hints-extra", READ_YOUR_WRITES, Settings::quorums(2, 2).hinting(Hints::Extra),
+            "like r2-w2, and the coordinator keeps hints for replicas that missed a write"),
+        mode("sloppy", NO_LOST_WRITES, Settings::quorums(2, 2).hinting(Hints::Count).holding(Holds::Siblings),
+            "sloppy quorums: fallback nodes count for unavailable replicas; no write is lost, but quorums may not intersect"),
+        mode("lww", EVENTUAL, Settings { stamps: Stamps::Clock, ..Settings::quorums(2, 2) },
+            "last write wins by the coordinator's clock; a slow clock loses acknowledged writes"),
+        mode("dvv-siblings", NO_LOST_WRITES, Settings::quorums(2, 2).holding(Holds::Siblings),
+            "concurrent values are kept as siblings until a client that has seen them writes again"),
+        mode("crdt", NO_LOST_WRITES, Settings::quorums(2, 2).holding(Holds::Merged),
+            "sets and counters that merge automatically"),
+        mode("near-cache-ttl", BOUNDED, Settings::atomic().caching(Caching::Ttl),
+            "nodes cache reads for 150 ms"),
+        mode("near-cache-invalidate", EVENTUAL, Settings::atomic().caching(Caching::Invalidated),
+            "nodes cache reads until a replica invalidates them"),
+    ];
+
+    const DEFECTS: &'static [Defect<Bug>] = defects::LIST;
+
+    fn new(mode: Settings, bug: Option<Bug>) -> QuorumCache {
+        QuorumCache { settings: mode, copies: None, bug, keeps_old_answers: false }
+    }
+
+    fn added_defects() -> Vec<DefectInfo> {
+        vec![defects::ANSWER_OF_OLD_RING]
+    }
+
+    fn with_added_defect(self, name: &str) -> QuorumCache {
+        QuorumCache { keeps_old_answers: name == defects::ANSWER_OF_OLD_RING.name, ..self }
+    }
+}
+
+impl System for QuorumCache {
+    type Client = CellClient<Packet>;
+
+    fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
+        boxed(node::serve_system(node, *self))
+    }
+
+    fn client(&self, client: Client) -> CellClient<Packet> {
+        let Settings { holds, stamps, .. } = self.settings;
+        CellClient::new(client, Options { holds, reads_one_copy: stamps != Stamps::Quorum, stays_home: false })
+    }
+
+    fn name(&self) -> String {
+        QuorumCache::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::of(Mechanism::Quorums { write: self.settings.writes.into() })
+            .with_constants(crate::description::constants::QUORUM_CACHE)
+            .with_switches(&[Switch::GroupCommit, Switch::LargeTables, Switch::FullReads])
+    }
+
+    fn properties(&self) -> Properties {
+        let recovery = match self.tolerated() {
+            0 => Recovery::All,
+            missing => Recovery::AllBut(missing),
+        };
+        Properties {
+            moments: &["write-missed-replica", "hint-stored", "replica-repaired"],
+            marks: MARKS,
+            message_kinds: message_kinds(),
+            recovery,
+            copies: Some(self.copies()),
+            least_nodes: self.copies.unwrap_or(1),
+            client_waits: Some(call::ATTEMPT),
+            timeouts: &[operation::PATIENCE, call::PATIENCE],
+            // Every datagram has a checksum, and a node whose data is lost or corrupted does not answer until the others have
+            // restored it.
+            endures: if self.tolerates_lost_disks() {
+                vec![FaultName::Corrupt, FaultName::Wipe, FaultName::Rot, FaultName::LostEntry, FaultName::Misread]
+            } else {
+                vec![FaultName::Corrupt]
+            },
+            never_meets: vec![FaultName::Stall, FaultName::Reset],
+            // Cache entries expire by a clock.
+            drift_bound: (self.settings.caching == Caching::Ttl).then_some(0.2),
+            operator: operator::COMMANDS,
+            most_nodes: MOST_NODES,
+            shares_runtime: true,
+            ..Properties::default()
+        }
+    }
+
+    fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
+        packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
+    }
+
+    fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
+        operator::operate(client, command, self.settings)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        let staleness = if self.settings.caching == Caching::Ttl { Staleness::bounded() } else { Staleness::default() };
+        let mut invariants: Vec<Box<dyn Invariant>> =
+            vec![Box::new(staleness), Box::<coherence::CacheCoherence>::default()];
+        if self.settings.holds == Holds::Register && self.settings.hints != Hints::Count {
+            let Settings { writes, stamps, .. } = self.settings;
+            let stable = stable_answers::StableAnswers::new(writes, stamps == Stamps::Quorum);
+            invariants.push(Box::new(stable.with_copies(self.copies())));
+        }
+        if self.tolerates_lost_disks() {
+            invariants.push(Box::<refills::Refills>::default());
+        }
+        // By the stamps of other modes, a new write may be older than a collected tombstone.
+        if self.settings.stamps == Stamps::Quorum {
+            invariants.push(Box::<deletions::Deletions>::default());
+        }
+        invariants
+    }
+}
+
+/// New values travel in `store`: nothing else does as much damage when it is late.
+fn message_kinds() -> Vec<&'static str> {
+    let others = Message::VARIANTS.iter().copied().filter(|kind| *kind != "store");
+    ["store"].into_iter().chain(others).chain(["request", "reply"]).collect()
+}
+
+const MARKS: &[(&str, &str)] = &[
+    ("quorum-missed", "an operation got too few responses in time"),
+    ("write-missed-replica", "an acknowledged write was missing on some replica"),
+    ("replica-repaired", "a read repaired an outdated replica"),
+    ("replica-caught-up", "anti-entropy updated a replica"),
+    ("hint-stored", "a hint was stored for a node that had missed a write"),
+    ("hint-replayed", "a hint was delivered"),
+    ("hint-expired", "a hint expired"),
+    ("siblings", "a key had concurrent values"),
+    ("tombstone-collected", "a tombstone was deleted after all nodes had confirmed it"),
+    ("cache-hit", "a read was answered from a cache"),
+    ("cache-evicted", "a key was evicted from a cache"),
+    ("fill-lost", "a value was invalidated before it could be cached"),
+    ("cache-emptied", "a cache was emptied because it had missed an invalidation"),
+    ("view-changed", "the members of the ring changed, or were about to"),
+    ("key-handed-over", "a key was handed over to a new replica before the ring changed"),
+    ("refilled", "a node that had lost its disk recovered its data from the others"),
+    ("client-switched-nodes", "a client switched to another node"),
+    ("recovered-from-disk", "a node recovered its state from disk"),
+    ("torn-record-found", "recovery found a record torn by a power failure"),
+    ("defect-bit", "the planted defect changed the behaviour"),
+];

@@ -1,0 +1,132 @@
+//! **Epochs:** detection of outdated messages, however late they arrive.
+//!
+//! Two kinds of messages were correct when they were sent but must not take effect later:
+//!
+//! ```text
+//!   n3 ── Stored ───────────────────────────────► n1    n3 has lost its disk since: its copy no longer counts
+//!   n1 ── Store 1 ──────────────────────────────► n3    1 has been deleted since, and the tombstone collected
+//! ```
+//!
+//! Each node therefore has an epoch, and each message carries the epochs known to its sender. A node ignores a message
+//! from an older epoch of the sender than the latest it knows, as if the message had been lost. An epoch ends when a
+//! node loses its disk (in the terms of Attiya, Bar-Noy and Dolev, it is then a new replica). It also ends when the
+//! node confirms for the second time that a tombstone can be collected: its later messages contain nothing that the
+//! tombstone deletes.
+//!
+//! Acknowledgements remain safe. Suppose that `n3` and another replica store a write, and `n3` loses its disk. If the
+//! other replica stored the write before it restored the data of `n3`, then `n3` has the write again. If it stored the
+//! write later, its acknowledgement carries the new epoch of `n3`, and the coordinator discards the earlier
+//! acknowledgement of `n3`.
+
+use litemap::LiteMap;
+use serde::{Deserialize, Serialize};
+
+use crate::runtime::process::Process;
+
+use super::ring::NodeId;
+
+/// An epoch of a node. Later epochs compare as greater.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Epoch {
+    /// A number that grows with each disk that the node loses, and a random number that distinguishes two machines
+    /// replacing the same one. Zeros for the first disk.
+    disk: (u32, u32),
+    /// The number of earlier epochs on this disk.
+    nth: u32,
+}
+
+impl Epoch {
+    /// A number that identifies the disk among all disks of the node.
+    pub fn disk(self) -> u32 {
+        self.disk.1
+    }
+
+    /// Returns true if both epochs are on the same disk.
+    pub fn is_on_disk_of(self, other: Epoch) -> bool {
+        self.disk == other.disk
+    }
+}
+
+/// A node's knowledge of all epochs, which every message carries.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Epochs {
+    /// The latest epoch of each node, except those still in their first.
+    latest: LiteMap<NodeId, Epoch>,
+    /// The time of the latest stamp among collected tombstones. New writes need a later stamp, since some replicas may
+    /// still hold the tombstone.
+    collected: u64,
+}
+
+impl Epochs {
+    /// The latest known epoch of a node.
+    pub fn of(&self, node: NodeId) -> Epoch {
+        self.latest.get(&node).copied().unwrap_or_default()
+    }
+
+    /// The time of the latest stamp among collected tombstones.
+    pub fn collected(&self) -> u64 {
+        self.collected
+    }
+
+    /// Records that a tombstone with this stamp time was collected.
+    pub fn collect(&mut self, time: u64) {
+        self.collected = self.collected.max(time);
+    }
+
+    /// Returns true if `others` contains nothing new.
+    pub fn include(&self, others: &Epochs) -> bool {
+        others.collected <= self.collected && others.latest.iter().all(|(node, epoch)| *epoch <= self.of(*node))
+    }
+
+    /// Merges the knowledge of another node. Returns the nodes that are newly known to have lost their disks.
+    pub fn join(&mut self, others: &Epochs) -> Vec<NodeId> {
+        let mut replaced = Vec::new();
+        self.collect(others.collected);
+        for (node, epoch) in &others.latest {
+            let own = self.latest.entry(*node).or_default();
+            if own.disk < epoch.disk {
+                replaced.push(*node);
+            }
+            *own = (*own).max(*epoch);
+        }
+        replaced
+    }
+
+    /// Starts the next epoch of a node.
+    pub fn advance(&mut self, node: NodeId) {
+        self.latest.entry(node).or_default().nth += 1;
+    }
+
+    /// Orders the next disk of a new machine after those of all its predecessors, which it cannot know. Otherwise, a late
+    /// message of a predecessor could pass for a newer disk, and make this machine discard its data.
+    pub(super) fn skip_earlier_machines(&mut self, process: Process) {
+        let own = self.latest.entry(process.node).or_default();
+        own.disk.0 = own.disk.0.max(process.first_number());
+    }
+
+    /// Starts the first epoch on an empty disk, after all known epochs of the node. `random` distinguishes the machine
+    /// from others that replace the same one.
+    pub fn replace_disk(&mut self, node: NodeId, random: u32) {
+        let own = self.latest.entry(node).or_default();
+        *own = Epoch { disk: (own.disk.0 + 1, random), nth: 0 };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_disk_ends_all_its_epochs() {
+        let (mut old, mut new) = (Epochs::default(), Epochs::default());
+        old.advance(3);
+        old.advance(3);
+        new.replace_disk(3, 7);
+        assert!(old.of(3) < new.of(3));
+        assert_eq!(old.join(&new), [3]);
+        assert_eq!(old, new);
+        new.advance(3);
+        assert!(old.join(&new).is_empty());
+        assert_eq!(old.of(3), new.of(3));
+    }
+}

@@ -1,0 +1,91 @@
+//! The store as pure steps, for `shakedown explore`.
+
+use std::time::Duration;
+
+use shakedown_workloads::{Registers, RegistersOperation};
+
+use crate::runtime::stepped::{Stepped, stepped_nodes};
+use crate::system::explored::{Clocks, Ended, Explored, Input, Messages};
+
+use super::call::Caller;
+use super::message::Packet;
+use super::node::CacheNode;
+use super::{Holds, QuorumCache};
+
+pub use crate::stores::cells::explored::Client;
+
+/// A node with its disk.
+#[derive(Clone, Hash)]
+pub struct Node {
+    stepped: Stepped<CacheNode>,
+}
+
+impl Explored for QuorumCache {
+    type Workload = Registers;
+    type Node = Node;
+    type Client = Client;
+    type Message = Packet;
+
+    fn workload(&self) -> Registers {
+        Registers::with_deletes()
+    }
+
+    fn operations(&self, client: u8, done: u8) -> Vec<RegistersOperation> {
+        let value = i64::from(client) * 10 + i64::from(done) + 1;
+        vec![
+            RegistersOperation::Write { key: 0, value },
+            RegistersOperation::Delete { key: 0 },
+            RegistersOperation::Read { key: 0 },
+        ]
+    }
+
+    stepped_nodes!(|system, _| *system);
+
+    fn client(&self, client: u8, nodes: u8) -> Client {
+        Client::new(Caller::new((client.into(), 0), client % nodes, nodes, self.settings.holds))
+    }
+
+    fn invoke(
+        &self,
+        client: &mut Client,
+        operation: &RegistersOperation,
+        clocks: Clocks,
+        sent: &mut Messages<Packet>,
+    ) -> Option<Ended<Registers>> {
+        client.invoke(operation, clocks, sent)
+    }
+
+    fn answer(
+        &self,
+        client: &mut Client,
+        input: Input<'_, Packet>,
+        clocks: Clocks,
+        sent: &mut Messages<Packet>,
+    ) -> Option<Ended<Registers>> {
+        client.answer(input, clocks, sent)
+    }
+
+    fn patience(&self, client: &Client) -> Duration {
+        client.due()
+    }
+
+    fn kind(&self, message: &Packet) -> &'static str {
+        message.kind().unwrap_or("message")
+    }
+
+    /// Checks that acknowledged writes are on as many replicas as their quorum demands.
+    fn broken(&self, nodes: &[&Node]) -> Option<String> {
+        let needed = usize::from(self.settings.writes);
+        if self.settings.holds != Holds::Register || needed < 2 {
+            return None;
+        }
+
+        let servers = || nodes.iter().map(|node| &node.stepped.protocol.server);
+        servers().flat_map(|node| node.acknowledged()).find_map(|(key, version)| {
+            let holders = servers().filter(|node| node.has(key, version)).count();
+            let sentence =
+                || format!("a write of key {key} was acknowledged, but only {holders} of the replicas have it");
+            (holders < needed).then(sentence)
+        })
+    }
+}

@@ -1,0 +1,41 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::{CATCH_UP, DISK};
+
+const EVENTS: &[(&str, &str)] = &[
+    ("cache-hit", "answered a read of key {key} from its cache"),
+    ("cache-miss", "did not find the key in its cache"),
+    ("cache-emptied", "lost the content of its cache"),
+    ("invalidated-during-read", "was told that a value had changed while it read that value for its cache"),
+    ("stored", "stored version {version} of key {key}"),
+    ("tombstone-collected", "discarded its record of the delete of key {key}"),
+    ("hint-stored", "kept a write for {home}, which it could not reach"),
+    ("hint-replayed", "delivered a write that it had kept for {home}"),
+    ("hint-expired", "gave up a write that it had kept for {home}"),
+    ("replica-repaired", "got another value of key {key} by a repair"),
+    ("write-identified", "gave a write of key {key} the identifier {actor}/{nth}"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    CATCH_UP,
+    Meaning::new(
+        "stable-answers",
+        "Answered too early",
+        "a later read can ask replicas that do not have the new value",
+    )
+    .with_rule("a write must be on a quorum of the replicas before it is acknowledged or read"),
+    Meaning::new(
+        "deletions-kept",
+        "Deleted value came back",
+        "clients can read it again, and it spreads to the other replicas",
+    )
+    .with_rule("a replica must not store a value again that it has seen deleted"),
+    Meaning::new("cache-coherence", "Stale cache", "clients keep getting the old value from this cache")
+        .with_rule("a cache must not keep a value that was invalidated while it was read"),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)
+}

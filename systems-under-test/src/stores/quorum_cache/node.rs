@@ -1,0 +1,194 @@
+//! A node: passes packets and time to the [`Server`], and says which records each of its outputs needs.
+
+use std::time::Duration;
+
+use crate::runtime::journal::Journal;
+use crate::runtime::link::Link;
+use crate::runtime::stepped::unhashed::Unhashed;
+use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
+use crate::system::{Address, Failure, Node, limit};
+
+use super::cell::Cell;
+use super::defects::Bug;
+use super::message::{Message, Packet};
+use super::record::Record;
+use super::ring::NodeId;
+use super::server::{CacheEvent, Output, Server, Start, Time};
+use super::version::Dot;
+use super::{COPIES, PORT, QuorumCache, Settings};
+
+/// The minimum number of records before the journal is compacted.
+const COMPACT_AFTER: usize = 200;
+
+/// Runs a node until its process dies.
+pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
+    serve_copies(node, settings, COPIES, bug).await
+}
+
+/// Like [`serve`], with this many replicas of each key.
+pub async fn serve_copies(node: Node, settings: Settings, copies: usize, bug: Option<Bug>) -> Result<(), Failure> {
+    serve_system(node, QuorumCache { settings, copies: Some(copies), bug, keeps_old_answers: false }).await
+}
+
+pub(super) async fn serve_system(mut node: Node, system: QuorumCache) -> Result<(), Failure> {
+    let link = Link::new(node.bind(PORT)?);
+    let opened = storage::open_or_discard(&node.disk, || Journal::open(node.disk.clone(), None)).await?;
+    node.has_new_disk |= opened.journal.has_given_up();
+    driver::run::<CacheNode>(node, link, opened.into(), system).await
+}
+
+#[derive(Clone, Hash)]
+pub(super) struct CacheNode {
+    pub server: Server,
+    out: Unhashed<Vec<Output>>,
+}
+
+impl Protocol for CacheNode {
+    type Config = QuorumCache;
+    type Packet = Packet;
+    type Output = Output;
+    type Storage = Journal<Record>;
+
+    const MIN_WAIT: Duration = Duration::from_millis(1);
+
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> CacheNode {
+        let Boot { config: system, found, chance } = boot;
+        let host = cx.host;
+        let records = found.len();
+        let start = Start {
+            me: host.me,
+            nodes: host.nodes(),
+            records: found,
+            is_replaced: records == 0 && host.has_new_disk,
+            life: chance.next_u64() as u32,
+            settings: system.settings,
+            bug: system.bug,
+        };
+        let mut out = Vec::new();
+        let server = Server::numbered(start, host.start, system.copies(), &host.terms, time_of(cx), &mut out)
+            .with_added_defect(&system);
+
+        if records == 0 {
+            // The state becomes durable together with the first segment. Otherwise a node that has lost its data could
+            // crash in between, and restart as a new one.
+            cx.save(vec![server.all()]);
+        } else {
+            tracing::info!(event = "recovered-from-disk", records, missing_ranges = server.missing_ranges());
+        }
+
+        let mut node = CacheNode { server, out: Unhashed(out) };
+        node.submit(Needs::Everything, cx);
+        node
+    }
+
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        // A packet about one key need not wait for the writes of others.
+        let needs = self.server.key_of(&packet).map_or(Needs::Everything, |key| Needs::Key(key.into()));
+        let time = time_of(cx);
+        let out = &mut self.out.0;
+
+        match packet {
+            Packet::Node(envelope) => {
+                let Some(peer) = cx.host.node_at(&from) else { return };
+                self.server.receive(peer, envelope, time, out);
+            }
+            Packet::Request(request) => self.server.request(from, request, time, out),
+            Packet::Operate(number, view) => {
+                let (view, is_ready) = self.server.operate(view, time, out);
+                out.push(Output::Told(from, number, view, is_ready));
+            }
+            Packet::Reply(_) | Packet::Told(..) | Packet::Part(_) => {}
+        }
+        self.submit(needs, cx);
+    }
+
+    fn deadline(&self) -> Duration {
+        self.server.deadline()
+    }
+
+    fn tick(&mut self, cx: &mut Context<Self>) {
+        self.server.tick(time_of(cx), &mut self.out.0);
+        self.submit(Needs::Everything, cx);
+    }
+
+    fn emit(&mut self, output: Output, cx: &mut Context<Self>) {
+        match output {
+            Output::Send(to, envelope) => cx.send_to_node(to, &Packet::Node(envelope)),
+            Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
+            Output::Told(operator, number, view, is_ready) => cx.send(&operator, &Packet::Told(number, view, is_ready)),
+            Output::Tell(event) => report(cx.host, event),
+            Output::Write(_) => {}
+        }
+    }
+
+    fn key_of(record: &Record) -> Option<u64> {
+        record.key().map(u64::from)
+    }
+
+    fn wants_checkpoint(records: usize) -> bool {
+        records >= limit("compaction", COMPACT_AFTER)
+    }
+
+    fn checkpoint(&mut self) -> Option<Vec<Record>> {
+        Some(vec![self.server.all()])
+    }
+}
+
+impl CacheNode {
+    fn submit(&mut self, needs: Needs, cx: &mut Context<Self>) {
+        for output in self.out.0.drain(..) {
+            match output {
+                Output::Write(record) => cx.write(record, Durability::Forced),
+                Output::Tell(_) => cx.output(Needs::Nothing, output),
+                _ if may_go_first(&output) => cx.output(Needs::Batch, output),
+                _ => cx.output(needs, output),
+            }
+        }
+    }
+}
+
+fn time_of(cx: &Context<CacheNode>) -> Time {
+    Time { now: cx.time.now, wall: cx.time.wall }
+}
+
+/// Replicas work in parallel with the coordinator, unless a write has an identifier that must be counted on disk first.
+fn may_go_first(output: &Output) -> bool {
+    let Output::Send(_, envelope) = output else { return false };
+    matches!(envelope.message, Message::Look { .. } | Message::Store { cell: Cell::Register(..), .. })
+}
+
+fn report(host: &Host, event: CacheEvent) {
+    let name = |node: NodeId| host.name(node);
+    match event {
+        CacheEvent::Repaired(key) => tracing::info!(event = "replica-repaired", key),
+        CacheEvent::CaughtUp(key) => tracing::info!(event = "replica-caught-up", key),
+        CacheEvent::Stored(key, version) => tracing::info!(event = "stored", key, version),
+        CacheEvent::Identified(key, Dot { actor, nth }) => {
+            let actor = format!("{}.{}", actor.node, actor.life);
+            tracing::info!(event = "write-identified", key, actor = &*actor, nth);
+        }
+        CacheEvent::HintStored(home, key) => tracing::info!(event = "hint-stored", home = name(home), key),
+        CacheEvent::HintReplayed(home, key) => tracing::info!(event = "hint-replayed", home = name(home), key),
+        CacheEvent::HintExpired(home, key) => tracing::info!(event = "hint-expired", home = name(home), key),
+        CacheEvent::WriteMissedReplica(key) => tracing::info!(event = "write-missed-replica", key),
+        CacheEvent::QuorumMissed(key) => tracing::info!(event = "quorum-missed", key),
+        CacheEvent::Siblings(key, count) => tracing::info!(event = "siblings", key, count),
+        CacheEvent::TombstoneCollected(key, version) => {
+            tracing::info!(event = "tombstone-collected", key, version);
+        }
+        CacheEvent::CacheHit { key, version, read } => {
+            tracing::info!(event = "cache-hit", key, version, read);
+        }
+        CacheEvent::InvalidatedDuringRead { read, version } => {
+            tracing::info!(event = "invalidated-during-read", read, version);
+        }
+        CacheEvent::CacheMiss => tracing::info!(event = "cache-miss"),
+        CacheEvent::CacheEvicted => tracing::info!(event = "cache-evicted"),
+        CacheEvent::FillLost => tracing::info!(event = "fill-lost"),
+        CacheEvent::CacheEmptied(by) => tracing::info!(event = "cache-emptied", by = name(by)),
+        CacheEvent::View(version, members) => tracing::info!(event = "view-changed", version, members),
+        CacheEvent::HandedOver(home, key) => tracing::info!(event = "key-handed-over", home = name(home), key),
+        CacheEvent::Refilled => tracing::info!(event = "refilled"),
+        CacheEvent::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}

@@ -1,0 +1,194 @@
+//! **The ring:** the assignment of keys to nodes by consistent hashing (DeCandia et al., SOSP 2007, §4.2, §4.3 and
+//! §6.2).
+//!
+//! ```text
+//!   0 ──n2──n1──n3──●key──n1──n1──n2──n3── 2^64      the preference list of the key is n1 n2 n3: further virtual
+//!                                                     nodes of a machine that is already in the list are skipped
+//! ```
+//!
+//! Each machine has many positions on the ring (virtual nodes). A machine that joins or leaves therefore exchanges keys
+//! with all others, and little more than `1/n` of the keys move. The membership is a versioned [`View`]. While it
+//! changes, an operation needs quorums of both the old and the new ring, so that quorums of consecutive views always
+//! intersect.
+
+use std::collections::BTreeSet;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::consensus::node_set::NodeSet;
+pub use crate::runtime::process::NodeId;
+
+/// The number of positions of each machine on the ring.
+pub const VIRTUAL_NODES: u32 = 150;
+
+/// The machines and their positions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ring {
+    /// The sorted positions. They follow from the machines and never change, so clones share them.
+    places: Arc<[(u64, NodeId)]>,
+    machines: BTreeSet<NodeId>,
+    /// The zone of each node. Empty if the ring ignores zones.
+    zones: Vec<usize>,
+}
+
+impl Hash for Ring {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.machines.hash(state);
+    }
+}
+
+impl Ring {
+    /// Creates a ring. The positions depend only on the machines and on `virtual_nodes`.
+    pub fn new(members: &BTreeSet<NodeId>, virtual_nodes: u32) -> Ring {
+        let place = |node: NodeId, nth| (mix(mix(u64::from(node) + 1) ^ u64::from(nth)), node);
+        let mut places: Vec<(u64, NodeId)> =
+            members.iter().flat_map(|node| (0..virtual_nodes).map(move |nth| place(*node, nth))).collect();
+        places.sort_unstable();
+        Ring { places: places.into(), machines: members.clone(), zones: Vec::new() }
+    }
+
+    /// Spreads the copies of each key: a zone gets a further one only after all zones with a free machine have as many
+    /// (§4.6).
+    pub(super) fn over_zones(self, zones: Vec<usize>) -> Ring {
+        Ring { zones, ..self }
+    }
+
+    /// The preference list of a key: all machines, starting with its replicas, followed by the fallback nodes.
+    pub fn preference(&self, key: u32) -> Vec<NodeId> {
+        let mut list = Vec::with_capacity(self.machines.len());
+        list.extend(self.clockwise(key));
+        list
+    }
+
+    /// The preference list as an iterator, for callers that need only its beginning.
+    pub(super) fn clockwise(&self, key: u32) -> impl Iterator<Item = NodeId> {
+        let mut nodes = self.in_order_of_ring(key);
+        let mut spread: Vec<(usize, NodeId)> = Vec::new();
+        if !self.zones.is_empty() {
+            for node in nodes.by_ref() {
+                let zone = self.zones[usize::from(node)];
+                let earlier = spread.iter().filter(|(_, other)| self.zones[usize::from(*other)] == zone).count();
+                spread.push((earlier, node));
+            }
+            spread.sort_by_key(|(earlier, _)| *earlier);
+        }
+        spread.into_iter().map(|(_, node)| node).chain(nodes)
+    }
+
+    fn in_order_of_ring(&self, key: u32) -> impl Iterator<Item = NodeId> {
+        let token = token(key);
+        let (before, after) = self.places.split_at(self.places.partition_point(|(place, _)| *place < token));
+        let mut listed = NodeSet::default();
+        let nodes = after.iter().chain(before).map(|(_, node)| *node);
+        nodes.filter(move |node| listed.insert(*node)).take(self.machines.len())
+    }
+
+    /// The number of machines.
+    pub(super) fn size(&self) -> usize {
+        self.machines.len()
+    }
+}
+
+/// The position of a key on the ring.
+pub fn token(key: u32) -> u64 {
+    mix(u64::from(key) ^ 0x6b65_7900_0000_0000)
+}
+
+/// Spreads numbers evenly over 64 bits (the finalizer of splitmix64, Steele et al. 2014).
+fn mix(number: u64) -> u64 {
+    let mut z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    z ^ (z >> 31)
+}
+
+/// The difference between the versions of consecutive views.
+const STEP: u64 = 1 << 16;
+
+/// A node's view of the membership.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct View {
+    /// The version, which increases from view to view; see [`View::next_version`].
+    pub version: u64,
+    /// The machines on the ring.
+    pub members: BTreeSet<NodeId>,
+    /// The machines of the next view while data is moved to them.
+    pub next: Option<BTreeSet<NodeId>>,
+}
+
+impl View {
+    /// The initial view, which includes all nodes.
+    pub fn first(nodes: u8) -> View {
+        View { version: STEP, members: (0..nodes).collect(), next: None }
+    }
+
+    /// The number of this view in the sequence, from 1.
+    pub fn number(&self) -> u64 {
+        self.version / STEP
+    }
+
+    /// The version of the next view. An operator that gave up may have sent a different next view to a node that died
+    /// afterwards; `random` distinguishes the two.
+    pub fn next_version(&self, random: u64) -> u64 {
+        (self.number() + 1) * STEP + random % STEP
+    }
+
+    /// Returns true if at least one view between the two was missed.
+    pub fn is_far_behind(&self, later: &View) -> bool {
+        later.number() > self.number() + 1
+    }
+
+    /// The members of this view and of the next one.
+    pub fn all(&self) -> BTreeSet<NodeId> {
+        self.members.iter().chain(self.next.iter().flatten()).copied().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEYS: u32 = 4_000;
+
+    /// The fraction of keys whose first replica changes when the last of `machines` machines joins.
+    fn moved(machines: u8, virtual_nodes: u32) -> f64 {
+        let before = Ring::new(&(0..machines - 1).collect(), virtual_nodes);
+        let after = Ring::new(&(0..machines).collect(), virtual_nodes);
+        let moves = |key: &u32| before.preference(*key)[0] != after.preference(*key)[0];
+        (0..KEYS).filter(moves).count() as f64 / f64::from(KEYS)
+    }
+
+    #[test]
+    fn a_preference_list_names_distinct_machines() {
+        let ring = Ring::new(&(0..5).collect(), VIRTUAL_NODES);
+        for key in 0..100 {
+            let list = ring.preference(key);
+            assert_eq!(list.iter().collect::<BTreeSet<_>>().len(), 5);
+        }
+    }
+
+    #[test]
+    fn a_joining_machine_moves_keys_only_to_itself() {
+        let (before, after) = (Ring::new(&(0..4).collect(), 150), Ring::new(&(0..5).collect(), 150));
+        for key in 0..KEYS {
+            let (old, new) = (before.preference(key)[0], after.preference(key)[0]);
+            assert!(old == new || new == 4, "key {key} moves from {old} to {new}");
+        }
+    }
+
+    /// Compares the fraction of moved keys with the ideal `1/n`. With one position per machine it varies widely; with
+    /// 150 it is close.
+    #[test]
+    fn more_virtual_nodes_move_closer_to_the_ideal_share_of_keys() {
+        let error = |virtual_nodes| {
+            let off = |machines: u8| (moved(machines, virtual_nodes) * f64::from(machines) - 1.0).abs();
+            (3..=12).map(off).sum::<f64>() / 10.0
+        };
+        let errors: Vec<f64> = [1, 10, 150, 1_000].into_iter().map(error).collect();
+        println!("how far the moved keys are from 1/n, with 1, 10, 150 and 1,000 places: {errors:.3?}");
+        assert!(errors[0] > errors[1] && errors[1] > errors[2], "{errors:?}");
+        assert!(errors[2] < 0.15, "{errors:?}");
+    }
+}

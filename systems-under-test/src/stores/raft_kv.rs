@@ -1,0 +1,386 @@
+//! A linearizable key-value store replicated with Raft (Ongaro & Ousterhout 2014; Ongaro's thesis 2014). Read it as the
+//! reference system: it has sessions, snapshots, membership changes and several kinds of reads.
+//!
+//! ```text
+//!   client ──Request──► node ──► server ──► raft      consensus, independent of keys and values (crate::consensus::raft)
+//!                        │         │    └──► machine  values by key, client sessions
+//!                        │         └── pending requests and reads
+//!                        ├──► storage ──► disk        term, vote and log, synced before any dependent response
+//!                        └──► datagrams to the other nodes
+//! ```
+//!
+//! [`raft`], `server` and [`machine`] are pure, so tests drive them directly. `node` connects them to disk and network.
+//! All writes go through the log; the modes differ in how reads are answered.
+//!
+//! ```text
+//!   startup          the start from a disk; pure as well
+//!   server/versions  keeps the features of version 2 from nodes that do not know them
+//!   invariants       the five properties of the paper's figure 3 at every step; one vote a term; commitment by a
+//!                    majority; a restarted node has what it acknowledged; a read misses nothing applied before it
+//! ```
+//!
+//! An operator tells a node that its disk was replaced. The node then joins as a learner, and votes again once it has
+//! caught up.
+
+pub mod defects;
+pub mod explored;
+mod glossary;
+pub mod invariants;
+pub mod message;
+pub mod node;
+pub mod operator;
+pub mod server;
+pub mod startup;
+
+use std::future::Future;
+
+use shakedown_checkers::{Claim, Level};
+use strum::VariantNames;
+
+use crate::description::summary;
+use crate::invariants::catch_up::CatchUp;
+use crate::runtime::driver::boxed::boxed;
+use crate::runtime::process::MOST_NODES;
+use crate::runtime::tuning::Switch;
+use crate::system::{
+    Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, MessageSummary,
+    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
+};
+
+use crate::consensus::raft::{self, AddedBug, Body, NodeId};
+use crate::invariants::twins::OfTrustingNodes;
+use crate::runtime::packet;
+
+pub use crate::stores::store::client::PORT;
+pub use crate::stores::store::{call, client, machine, storage};
+
+use call::Options;
+use client::StoreClient;
+use defects::Bug;
+use message::Packet;
+
+/// A client of the store.
+pub type RaftKvClient = StoreClient<Packet>;
+
+/// The way reads are answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Reads {
+    /// Through the log, like writes.
+    Log,
+    /// By any node, after a heartbeat round has confirmed its leader (thesis §6.4).
+    Index,
+    /// By the leader, without a heartbeat round while its lease is valid (thesis §6.4.1).
+    Lease,
+    /// By any node that considers itself the leader, without confirmation.
+    Leader,
+    /// By any node from its own state, without contacting others.
+    Follower,
+}
+
+/// The settings in which the modes differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Settings {
+    /// The way reads are answered.
+    pub reads: Reads,
+    /// If true, requests carry the latest index that the client has seen, and a node waits until it has applied that
+    /// entry (thesis §6.4.1).
+    pub session_index: bool,
+    /// If true, writes are acknowledged before they are synced.
+    pub lazy_sync: bool,
+    /// If true, retries are not recognised and can be applied twice.
+    pub without_sessions: bool,
+    /// The version of the process, 1 or 2. See `server/versions.rs`.
+    pub version: u32,
+}
+
+impl Settings {
+    /// The default settings with this way to read.
+    pub const fn reading(reads: Reads) -> Settings {
+        Settings { reads, session_index: false, lazy_sync: false, without_sessions: false, version: 1 }
+    }
+
+    fn for_clients(self, bug: Option<Bug>) -> Options {
+        Options {
+            logs_reads: self.reads == Reads::Log,
+            without_sessions: self.without_sessions,
+            flaw: bug.and_then(Bug::in_store),
+        }
+    }
+
+    const fn with_session_index(self) -> Settings {
+        Settings { session_index: true, ..self }
+    }
+}
+
+/// The store in one mode, optionally with a planted defect.
+#[derive(Clone, Copy, Debug)]
+pub struct RaftKv {
+    settings: Settings,
+    bug: Option<Bug>,
+    added_bug: Option<AddedBug>,
+}
+
+const LINEARIZABLE: &[Claim] = &[Claim::Level(Level::Linearizable), Claim::Rule(invariants::WRITES_KEPT)];
+const LINEARIZABLE_ONLY: &[Claim] = &[Claim::Level(Level::Linearizable)];
+const LOCAL_READS: &[Claim] =
+    &[Claim::Rule(invariants::PREFIX_READS), Claim::Level(Level::Eventual), Claim::Rule(invariants::WRITES_KEPT)];
+const SEQUENTIAL: &[Claim] = &[
+    Claim::Level(Level::Sequential),
+    Claim::Rule(invariants::PREFIX_READS),
+    Claim::Level(Level::Eventual),
+    Claim::Rule(invariants::WRITES_KEPT),
+];
+const KEPT: &[Claim] = &[Claim::Rule(invariants::WRITES_KEPT)];
+
+impl SystemWithModes for RaftKv {
+    type Mode = Settings;
+    type Bug = Bug;
+
+    const NAME: &'static str = "raft-kv";
+    const SUMMARY: &'static str =
+        "a key-value store replicated with Raft, with client sessions, snapshots and membership changes";
+
+    const MODES: &'static [Mode<Settings>] = &[
+        Mode {
+            name: "log",
+            summary: "reads go through the log, like writes",
+            claims: LINEARIZABLE,
+            value: Settings::reading(Reads::Log),
+        },
+        Mode {
+            name: "read-index",
+            summary: "any node answers reads once a heartbeat round has confirmed its leader",
+            claims: LINEARIZABLE,
+            value: Settings::reading(Reads::Index),
+        },
+        Mode {
+            name: "lease",
+            summary: "the leader answers reads locally while its lease is valid; correct if clock drift is bounded",
+            claims: LINEARIZABLE,
+            value: Settings::reading(Reads::Lease),
+        },
+        Mode {
+            name: "leader-local",
+            summary: "a node that considers itself the leader answers reads locally; can be stale after a failover",
+            claims: LOCAL_READS,
+            value: Settings::reading(Reads::Leader),
+        },
+        Mode {
+            name: "follower-local",
+            summary: "any node answers reads locally; can be stale even without faults",
+            claims: LOCAL_READS,
+            value: Settings::reading(Reads::Follower),
+        },
+        Mode {
+            name: "leader-local-session",
+            summary: "like leader-local, but a client never reads data older than it has already seen",
+            claims: SEQUENTIAL,
+            value: Settings::reading(Reads::Leader).with_session_index(),
+        },
+        Mode {
+            name: "follower-local-session",
+            summary: "like follower-local, but a client never reads data older than it has already seen",
+            claims: SEQUENTIAL,
+            value: Settings::reading(Reads::Follower).with_session_index(),
+        },
+        Mode {
+            name: "lazy-sync",
+            summary: "writes are acknowledged before they are synced; lost in a power failure",
+            claims: LINEARIZABLE_ONLY,
+            value: Settings { lazy_sync: true, ..Settings::reading(Reads::Log) },
+        },
+        Mode {
+            name: "at-least-once",
+            summary: "without client sessions, a retried operation can be applied twice",
+            claims: KEPT,
+            value: Settings { without_sessions: true, ..Settings::reading(Reads::Log) },
+        },
+    ];
+
+    const DEFECTS: &'static [Defect<Bug>] = defects::LIST;
+    const ROLLOUT_DEFECTS: &'static [&'static str] = defects::OF_ROLLOUTS;
+
+    fn new(mode: Settings, bug: Option<Bug>) -> RaftKv {
+        RaftKv { settings: mode, bug, added_bug: None }
+    }
+
+    fn added_defects() -> Vec<DefectInfo> {
+        defects::ADDED.iter().map(|defect| defect.info).collect()
+    }
+
+    fn with_added_defect(self, name: &str) -> RaftKv {
+        let defect = defects::ADDED.iter().find(|defect| defect.info.name == name);
+        RaftKv { added_bug: defect.map(|defect| defect.bug), ..self }
+    }
+}
+
+impl System for RaftKv {
+    type Client = RaftKvClient;
+
+    fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
+        let settings = Settings { version: node.version, ..self.settings };
+        boxed(node::serve_with(node, node::Config { settings, bug: self.bug, added_bug: self.added_bug }))
+    }
+
+    fn client(&self, client: Client) -> RaftKvClient {
+        let nodes = client.cluster.len() as NodeId;
+        RaftKvClient::new(client, nodes, self.settings.for_clients(self.bug))
+    }
+
+    fn name(&self) -> String {
+        RaftKv::NAME.to_owned()
+    }
+
+    fn compared_as(&self) -> Design {
+        Design::default()
+            .with_consensus(Consensus::CrashTolerant)
+            .electing("leader")
+            .detecting_after(crate::consensus::raft::ELECTION_TIMEOUT)
+            .with_constants(crate::description::constants::RAFT)
+            .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables, Switch::SharedRoutes])
+    }
+
+    fn properties(&self) -> Properties {
+        Properties {
+            roles: &["leader"],
+            moments: MOMENTS,
+            frequent_moments: &["appended", "applied"],
+            marks: MARKS,
+            message_kinds: [Body::<message::Command>::VARIANTS, &["request", "reply"]].concat(),
+            recovery: Recovery::Majority,
+            // Every node has a copy.
+            copies: Some(usize::MAX),
+            client_waits: Some(call::ATTEMPT),
+            timeouts: &[raft::ELECTION_TIMEOUT, raft::QUORUM_TIMEOUT, call::ATTEMPT, call::PATIENCE],
+            // Every datagram has a checksum, and a node whose data is lost or corrupted asks to be admitted as a new machine.
+            endures: vec![
+                FaultName::Corrupt,
+                FaultName::Wipe,
+                FaultName::Rot,
+                FaultName::LostEntry,
+                FaultName::Misread,
+            ],
+            never_meets: vec![FaultName::Stall, FaultName::Reset],
+            excludes: match self.settings {
+                Settings { lazy_sync: true, .. } => vec![
+                    FaultName::PowerLoss,
+                    FaultName::FailingSync,
+                    FaultName::Wipe,
+                    FaultName::Rot,
+                    FaultName::LostEntry,
+                    FaultName::Misread,
+                ],
+                _ => Vec::new(),
+            },
+            drift_bound: (self.settings.reads == Reads::Lease).then_some(raft::DRIFT_BOUND),
+            repeats: self.settings.without_sessions,
+            operator: operator::COMMANDS,
+            versions: 2,
+            most_nodes: MOST_NODES,
+            shares_runtime: true,
+            ..Properties::default()
+        }
+    }
+
+    fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
+        packet::decode::<Packet>(datagram)?.kind()
+    }
+
+    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
+        Some(self.whole_message(datagram, &[])?.summary)
+    }
+
+    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
+        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
+    }
+
+    fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
+        operator::operate::<Packet>(client, command)
+    }
+
+    fn glossary(&self) -> Glossary {
+        glossary::glossary()
+    }
+
+    fn invariants(&self) -> Vec<Box<dyn Invariant>> {
+        // A leader never sends the entries again that a follower has acknowledged.
+        let catch_up = if self.settings.lazy_sync { CatchUp::unless("lost-power") } else { CatchUp::default() };
+
+        vec![
+            Box::<invariants::ElectionSafety>::default(),
+            Box::<invariants::Votes>::default(),
+            Box::<OfTrustingNodes<invariants::LeaderAppendOnly>>::default(),
+            Box::<invariants::LogMatching>::default(),
+            Box::<OfTrustingNodes<invariants::LeaderCompleteness>>::default(),
+            Box::<OfTrustingNodes<invariants::Commitment>>::default(),
+            Box::<OfTrustingNodes<invariants::StateMachineSafety>>::default(),
+            Box::<OfTrustingNodes<invariants::AppliesInOrder>>::default(),
+            Box::<invariants::PrefixReads>::default(),
+            Box::<OfTrustingNodes<invariants::CurrentReads>>::default(),
+            Box::<OfTrustingNodes<invariants::PersistentState>>::default(),
+            Box::<invariants::FeaturesKnown>::default(),
+            Box::new(catch_up),
+        ]
+    }
+}
+
+/// See [`Properties::moments`].
+const MOMENTS: &[&str] = &[
+    "candidate",
+    "older-term-on-majority",
+    "elected",
+    "leader-stepped-down",
+    "log-truncated",
+    "snapshot-taken",
+    "snapshot-sent",
+    "configuration-changed",
+    "learner-promoted",
+    "leadership-handed-over",
+];
+
+const MARKS: &[(&str, &str)] = &[
+    ("elected", "a leader was elected"),
+    ("election-repeated", "an election was split or went unanswered, and was repeated"),
+    ("leader-stepped-down", "a leader was deposed, or stepped down without contact to a majority"),
+    ("log-truncated", "a follower truncated entries that conflicted with the leader's"),
+    ("older-term-on-majority", "an entry of an older term was on a majority of disks but not yet committed"),
+    ("snapshot-taken", "a node took a snapshot and compacted its log"),
+    ("snapshot-installed", "a follower replaced its log with the leader's snapshot"),
+    ("snapshot-stale", "a follower received a snapshot older than its committed log"),
+    ("configuration-changed", "the cluster's members changed"),
+    ("joint-configuration", "the cluster was in joint consensus"),
+    ("learner-promoted", "a learner caught up and became a voter"),
+    ("configuration-truncated", "a membership change was truncated from a log"),
+    ("change-left-open", "a leader was deposed with an uncommitted membership change"),
+    ("leader-removed", "a leader stepped down after its removal from the cluster"),
+    ("removed-node-campaigns", "a removed node that did not know of its removal tried to start an election"),
+    ("joined-anew", "a node that had lost its disk was admitted again"),
+    ("leadership-handed-over", "a leader told another node to take over"),
+    ("transfer-failed", "a leadership transfer timed out"),
+    ("deposed-inside-lease", "a leader was deposed while its lease was valid"),
+    ("read-lost-its-leader", "a leader was deposed while a read waited for its confirmation"),
+    ("retry-answered-from-session", "a retried operation was answered without being applied again"),
+    ("sessions-expired", "an idle session expired"),
+    ("request-refused", "a node refused a request because too many were pending"),
+    ("recovered-from-disk", "a node recovered its state from disk"),
+    ("feature-used", "after a rollout, a leader used a feature of version 2"),
+    ("torn-record-found", "recovery found a record torn by a power failure"),
+    ("corruption-found", "recovery found damage in synced data"),
+    ("defect-bit", "the planted defect changed the behaviour"),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn datagrams_have_a_kind_unless_corrupted() {
+        let system = RaftKv::new(Settings::reading(Reads::Log), None);
+        let vote = raft::Message { term: 3, body: Body::Vote { granted: true, life: 0 } };
+        let mut datagram = packet::encode(&Packet::Node(vote));
+        assert_eq!(system.message_kind(&datagram), Some("vote"));
+        assert!(["vote", "request"].iter().all(|kind| system.properties().message_kinds.contains(kind)));
+        datagram[5] ^= 1;
+        assert_eq!(system.message_kind(&datagram), None);
+    }
+}

@@ -1,0 +1,66 @@
+//! The invariant on reads that bypass the log.
+
+use std::collections::BTreeMap;
+
+use crate::invariants::by_node::ByNode;
+use crate::system::{Invariant, Observation, Violation};
+
+/// **Current reads:** a read that bypasses the log waits for every entry that any node had applied when the read arrived
+/// (thesis §6.4). A read that doesn't is stale as soon as one of the missing entries changes its key.
+#[derive(Default)]
+pub struct CurrentReads {
+    /// The latest index applied by any node.
+    applied: u64,
+    /// For each node, its pending reads with the latest applied index at their arrival.
+    pending: ByNode<BTreeMap<u64, u64>>,
+}
+
+impl Invariant for CurrentReads {
+    fn name(&self) -> &'static str {
+        "current-reads"
+    }
+
+    fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
+        match seen.event() {
+            "applied" if let Some(index) = seen.number("index") => self.applied = self.applied.max(index),
+            "stopped" => self.pending.of(seen.node()).clear(),
+            "read-begun" if let Some(read) = seen.number("read") => {
+                self.pending.of(seen.node()).insert(read, self.applied);
+            }
+            "read-confirmed" if let (Some(read), Some(index)) = (seen.number("read"), seen.number("index")) => {
+                let needed = self.pending.of(seen.node()).remove(&read).unwrap_or(0);
+                if index < needed {
+                    return Err(Violation(format!(
+                        "{} answered a read at index {index} of the log, although index {needed} had been applied before the read arrived",
+                        seen.node()
+                    )));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::invariants::events::TestEvent;
+
+    #[test]
+    fn a_read_waits_for_what_was_applied_before_it_arrived() {
+        for (index, is_current) in [(6, false), (7, true), (8, true)] {
+            let mut reads = CurrentReads::default();
+            for event in [
+                TestEvent("n1", "applied", &[("index", 7)]),
+                TestEvent("n2", "read-begun", &[("read", 3)]),
+                TestEvent("n1", "applied", &[("index", 8)]),
+            ] {
+                assert_eq!(reads.observe(&event), Ok(()));
+            }
+            let confirmed: &[_] = &[("read", 3), ("index", index)];
+            let confirmed = TestEvent("n2", "read-confirmed", Box::leak(confirmed.into()));
+            assert_eq!(reads.observe(&confirmed).is_ok(), is_current, "{index}");
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! A node: passes packets and time to the [`Server`], and says which records each of its outputs needs (thesis §3.8).
+
+use std::hash::{Hash, Hasher};
+use std::time::Duration;
+
+use crate::consensus::raft::{self, AddedBug, Body, HardState, Index, Life, Message, NodeId, Term};
+use crate::runtime::storage::Recovered;
+use crate::runtime::transport::Bounded;
+use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
+use crate::stores::store::storage::{Record, Save, Storage};
+use crate::system::{Address, Failure, Node};
+
+use super::defects::Bug;
+use super::message::{Ask, Packet};
+use super::server::{Output, RaftKvEvent, Server, Unfit};
+use super::startup::{Process, Startup};
+use super::{PORT, Settings};
+
+/// The files that tell version 1 not to use the disk. Disks may lose one.
+const NEEDS_VERSION_2: [&str; 2] = ["needs-version-2", "needs-version-2-copy"];
+
+/// Runs a node until its process dies.
+pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
+    serve_with(node, Config { settings, bug, added_bug: None }).await
+}
+
+pub(super) async fn serve_with(node: Node, config: Config) -> Result<(), Failure> {
+    let socket = Bounded(node.bind(PORT)?);
+    if config.settings.version == 1 && node.disk.list().iter().any(|name| NEEDS_VERSION_2.contains(&name.as_str())) {
+        return Err("this disk needs version 2".into());
+    }
+
+    let open = || Storage::open(node.disk.clone(), config.bug.and_then(Bug::in_store));
+    let (mut storage, found) = storage::open_or_discard(&node.disk, open).await?;
+    if Startup::is_founder(&found, node.has_new_disk, config.bug) {
+        storage.write(&[Record::State(0, None, 0)]).await?;
+        storage.sync().await?;
+    }
+
+    driver::run::<RaftNode>(node, socket, Recovered { storage, found }, config).await
+}
+
+pub(super) struct Config {
+    pub settings: Settings,
+    pub bug: Option<Bug>,
+    pub added_bug: Option<AddedBug>,
+}
+
+#[derive(Clone)]
+pub(super) struct RaftNode {
+    pub server: Server,
+    /// The machine's incarnation.
+    life: Life,
+    of_entries: Durability,
+    bug: Option<Bug>,
+    /// The last vote that this process has sent.
+    voted: Option<(Term, NodeId)>,
+    /// The index that this process last acknowledged.
+    acknowledged: Index,
+    out: Vec<Output>,
+}
+
+/// The other fields are constant, or only affect the trace.
+impl Hash for RaftNode {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.server.hash(hasher);
+    }
+}
+
+impl Protocol for RaftNode {
+    type Config = Config;
+    type Packet = Packet;
+    type Output = Output;
+    type Storage = Storage;
+
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> RaftNode {
+        let Boot { config: Config { settings, bug, added_bug }, found, chance } = boot;
+        let host = cx.host;
+        let process = Process { me: host.me, nodes: host.nodes(), is_replacement: host.has_new_disk };
+        let startup = Startup::new(found, process, settings, bug, || chance.next_u64()).numbered(host.start);
+        report_recovery(host, &startup);
+
+        let life = startup.start.state.life;
+        let mut out = Vec::new();
+        let mut server = Server::new(startup.start, settings, bug, cx.time, &mut out).with_added_bug(added_bug);
+        server.tune(host.terms.tuning);
+
+        let of_entries = match bug {
+            Some(Bug::AckBeforeSync) => Durability::LazyByDefect,
+            _ if settings.lazy_sync => Durability::Lazy,
+            _ => Durability::Forced,
+        };
+        RaftNode { server, life, of_entries, bug, voted: None, acknowledged: 0, out }
+    }
+
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        let out = &mut self.out;
+        match (packet, cx.host.node_at(&from)) {
+            (Packet::Node(message), Some(peer)) => self.server.message(peer, message, cx.time, out),
+            (Packet::Request(request), _) => self.server.request(from, request, cx.time, out),
+            // Version 1 cannot decode these messages.
+            (Packet::Ask(_, Ask::Flag(_)) | Packet::AskToAgree | Packet::Agrees(_), _) if cx.host.version == 1 => {}
+            (Packet::RequireAgreement, _) if cx.host.version == 1 => out.push(Output::Exit(Unfit::Cluster)),
+            (Packet::AskToAgree | Packet::RequireAgreement, Some(peer)) => out.push(Output::Agree(peer)),
+            (Packet::Agrees(life), Some(peer)) => self.server.agrees(peer, life),
+            (Packet::Ask(number, ask), _) => {
+                cx.send(&from, &Packet::Told(number, self.server.operate(number, &ask, out)))
+            }
+            _ => {}
+        }
+    }
+
+    fn deadline(&self) -> Duration {
+        self.server.raft().deadline()
+    }
+
+    fn tick(&mut self, cx: &mut Context<Self>) {
+        self.server.tick(cx.time, &mut self.out);
+    }
+
+    fn settle(&mut self, cx: &mut Context<Self>) {
+        self.server.settle(cx.time, &mut self.out);
+        self.submit(cx);
+    }
+
+    fn emit(&mut self, output: Output, cx: &mut Context<Self>) {
+        match output {
+            Output::Raft(raft::Output::Send(peer, message)) => {
+                self.report_vote(cx.host, peer, &message);
+                if let Body::Matched { index, .. } = message.body {
+                    self.report_acknowledged(index);
+                }
+                cx.send_to_node(peer, &Packet::Node(message));
+            }
+            Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
+            Output::AskToAgree(peer) => cx.send_to_node(peer, &Packet::AskToAgree),
+            Output::RequireAgreement(peer) => cx.send_to_node(peer, &Packet::RequireAgreement),
+            Output::Agree(peer) => cx.send_to_node(peer, &Packet::Agrees(self.life)),
+            Output::Raft(raft::Output::WriteEntry(index, chain, entry)) => {
+                tracing::info!(event = "appended", index, term = entry.term, chain);
+            }
+            Output::Raft(raft::Output::Tell(term, event)) => self.report_raft(cx.host, term, event),
+            Output::Tell(event) => report(event),
+            Output::Raft(_) | Output::Exit(_) => {}
+        }
+    }
+
+    fn resume(&mut self, durable: Option<Index>, cx: &mut Context<Self>) {
+        let Some(end) = durable else { return };
+        if self.server.raft().leads() {
+            self.report_acknowledged(end);
+        }
+
+        self.server.synced(end, cx.time, &mut self.out);
+        self.submit(cx);
+    }
+}
+
+impl RaftNode {
+    fn submit(&mut self, cx: &mut Context<Self>) {
+        // Followers write entries in parallel with the leader, which counts its own copy only once it is durable
+        // (thesis §10.2.1). Its term must be durable first.
+        let writes_state = self.out.iter().any(|output| matches!(output, Output::Raft(raft::Output::WriteState(_))));
+        let of_leader = if writes_state { Needs::Everything } else { Needs::Written };
+
+        for output in self.out.drain(..) {
+            match output {
+                Output::Raft(raft::Output::WriteState(state)) => {
+                    cx.write(Record::State(state.term, state.vote, state.life), Durability::Barrier);
+                }
+                Output::Raft(raft::Output::WriteTruncation(index)) => {
+                    // The held messages may speak of the removed entries.
+                    cx.drop_held();
+                    cx.write(Record::Truncate(index), self.of_entries);
+                }
+                Output::Raft(raft::Output::WriteEntry(_, _, ref entry)) => {
+                    cx.write(Record::Entry(entry.clone()), self.of_entries);
+                    cx.output(Needs::Nothing, output);
+                }
+                Output::Raft(raft::Output::WriteSnapshot(snapshot, base)) => cx.save(Save::Snapshot(snapshot, base)),
+                Output::Raft(raft::Output::Send(_, ref message)) => {
+                    cx.output(if message.body.is_from_leader() { of_leader } else { Needs::Everything }, output);
+                }
+                Output::Raft(raft::Output::Tell(..)) | Output::Tell(_) => cx.output(Needs::Nothing, output),
+                Output::Agree(_) => {
+                    refuse_version_1(self.bug, cx);
+                    cx.output(Needs::Batch, output);
+                }
+                // Replies show only committed entries.
+                Output::Reply(..) | Output::AskToAgree(_) | Output::RequireAgreement(_) => {
+                    cx.output(Needs::Batch, output)
+                }
+                Output::Exit(unfit) => cx.exit(unfit.to_string()),
+            }
+        }
+
+        if cx.has_writes() {
+            cx.track(self.server.raft().log().last_index());
+        }
+    }
+
+    /// Reports a vote when it leaves the node. A candidate that requests votes has voted for itself.
+    fn report_vote<C>(&mut self, host: &Host, peer: NodeId, message: &Message<C>) {
+        let candidate = match message.body {
+            Body::RequestVote { .. } => host.me,
+            Body::Vote { granted: true, .. } => peer,
+            _ => return,
+        };
+        if self.voted.replace((message.term, candidate)) != Some((message.term, candidate)) {
+            let candidate = host.name(candidate);
+            tracing::info!(event = "voted", term = message.term, candidate, life = self.life);
+        }
+    }
+
+    /// Reports the index up to which the node promises to keep its log: the leader counts its own copy, too.
+    fn report_acknowledged(&mut self, index: Index) {
+        if self.acknowledged != index {
+            self.acknowledged = index;
+            tracing::info!(event = "acknowledged", index, life = self.life);
+        }
+    }
+
+    fn report_raft(&self, host: &Host, term: Term, event: raft::RaftEvent) {
+        let name = |node: NodeId| host.name(node);
+        let members = self.server.raft().configuration();
+
+        match event {
+            raft::RaftEvent::Follows => tracing::info!(event = "role", role = "follower", term),
+            raft::RaftEvent::Stands | raft::RaftEvent::StandsAgain => {
+                let log = self.server.raft().log();
+                let (last_term, end) = (log.last_term(), log.last_index());
+                tracing::info!(event = "role", role = "candidate", term, last_term, end);
+                if event == raft::RaftEvent::StandsAgain {
+                    tracing::info!(event = "election-repeated", term);
+                }
+            }
+            raft::RaftEvent::VotesFor(candidate, (last_term, end)) => {
+                tracing::info!(event = "votes-for", term, candidate = name(candidate), last_term, end);
+            }
+            raft::RaftEvent::FindsLogBehind { candidate: (its_term, its_end), mine: (last_term, end) } => {
+                tracing::info!(event = "log-found-behind", term, its_term, its_end, last_term, end);
+            }
+            raft::RaftEvent::Leads(end) => {
+                tracing::info!(event = "role", role = "leader", term, end, voters = host.names(&members.voters));
+                tracing::info!(event = "elected", term);
+            }
+            raft::RaftEvent::StepsDown => tracing::info!(event = "leader-stepped-down", term),
+            raft::RaftEvent::TwoLeaders(other) => tracing::error!(event = "two-leaders", term, other = name(other)),
+            raft::RaftEvent::Truncates(from, count, commit) => {
+                tracing::info!(event = "log-truncated", from, count, commit);
+            }
+            raft::RaftEvent::ConfigurationTruncated { from, in_force } => {
+                tracing::info!(event = "configuration-truncated", from, in_force);
+            }
+            raft::RaftEvent::SnapshotInstalled { index, chain, follows, commit } => {
+                tracing::info!(event = "snapshot-installed", index, chain, follows, commit);
+            }
+            raft::RaftEvent::SnapshotStale => tracing::info!(event = "snapshot-stale"),
+            raft::RaftEvent::SnapshotSent(to) => tracing::info!(event = "snapshot-sent", to = name(to)),
+            raft::RaftEvent::Configuration(index) => {
+                let voters = host.names(&members.voters);
+                let learners = host.names(&members.learners);
+                tracing::info!(event = "configuration-changed", index, voters, learners);
+            }
+            raft::RaftEvent::JointConfiguration(index) => tracing::info!(event = "joint-configuration", index),
+            raft::RaftEvent::LearnerPromoted(node) => tracing::info!(event = "learner-promoted", learner = name(node)),
+            raft::RaftEvent::LeaderRemoved => tracing::info!(event = "leader-removed", term),
+            raft::RaftEvent::RemovedNodeCampaigns(node) => {
+                tracing::info!(event = "removed-node-campaigns", candidate = name(node));
+            }
+            raft::RaftEvent::Joined => tracing::info!(event = "joined-anew", term),
+            raft::RaftEvent::HandsOver(to) => tracing::info!(event = "leadership-handed-over", term, to = name(to)),
+            raft::RaftEvent::TransferFailed => tracing::info!(event = "transfer-failed", term),
+            raft::RaftEvent::DeposedInsideLease => tracing::info!(event = "deposed-inside-lease", term),
+            raft::RaftEvent::OlderTermOnMajority => tracing::info!(event = "older-term-on-majority", term),
+            raft::RaftEvent::ChangeLeftOpen => tracing::info!(event = "change-left-open", term),
+            raft::RaftEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        }
+    }
+}
+
+/// Marks the disk, so that version 1 does not start on files that it might misread.
+fn refuse_version_1(bug: Option<Bug>, cx: &mut Context<RaftNode>) {
+    if bug == Some(Bug::RollbackNotRefused) {
+        cx.output(Needs::Nothing, Output::Tell(RaftKvEvent::DefectBit));
+    } else {
+        cx.save(Save::Markers(&NEEDS_VERSION_2));
+    }
+}
+
+fn report_recovery(host: &Host, Startup { start, defect_bit, .. }: &Startup) {
+    if *defect_bit {
+        report(RaftKvEvent::DefectBit);
+    }
+
+    let HardState { term, vote, life } = start.state;
+    let end = start.log.last_index();
+    if end > 0 || term > 0 {
+        let base = start.log.base().index;
+        let chain = start.log.chain_at(end);
+        let vote = vote.map(|candidate| host.name(candidate));
+        tracing::info!(event = "recovered-from-disk", entries = end, term, base, chain, vote, life);
+    }
+}
+
+fn report(event: RaftKvEvent) {
+    match event {
+        RaftKvEvent::Applied(index, term, chain, None) => tracing::info!(event = "applied", index, term, chain),
+        RaftKvEvent::Applied(index, term, chain, Some((key, value))) => {
+            tracing::info!(event = "applied", index, term, chain, key, value);
+        }
+        RaftKvEvent::Restored(index) => tracing::info!(event = "restored", index),
+        RaftKvEvent::ReadLocally(key, Some(value), index) => tracing::info!(event = "read-locally", key, value, index),
+        RaftKvEvent::ReadLocally(key, None, index) => tracing::info!(event = "read-locally", key, index),
+        RaftKvEvent::ReadBegun(read) => tracing::info!(event = "read-begun", read),
+        RaftKvEvent::ReadConfirmed(read, index) => tracing::info!(event = "read-confirmed", read, index),
+        RaftKvEvent::AnsweredFromSession => tracing::info!(event = "retry-answered-from-session"),
+        RaftKvEvent::SessionsExpired(count) => tracing::info!(event = "sessions-expired", count),
+        RaftKvEvent::ReadLostItsLeader => tracing::info!(event = "read-lost-its-leader"),
+        RaftKvEvent::SnapshotTaken(index) => tracing::info!(event = "snapshot-taken", index),
+        RaftKvEvent::Refused => tracing::info!(event = "request-refused"),
+        RaftKvEvent::FeatureUsed => tracing::info!(event = "feature-used"),
+        RaftKvEvent::DefectBit => tracing::info!(event = "defect-bit"),
+    }
+}

@@ -1,0 +1,108 @@
+//! The start of a node from the state on its disk.
+
+use crate::consensus::raft::{HardState, NodeId, Start};
+
+use super::defects::Bug;
+use super::message::Command;
+use super::{Reads, Settings};
+use crate::stores::store::storage::Found;
+
+/// The start parameters that do not come from the disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Process {
+    /// The index of the node in the cluster.
+    pub me: NodeId,
+    /// The number of nodes with which the cluster was created.
+    pub nodes: NodeId,
+    /// True if the operator declares that the disk replaces a lost one.
+    pub is_replacement: bool,
+}
+
+/// The initial state of a process.
+#[derive(Clone, Debug)]
+pub struct Startup {
+    /// The initial state of the consensus module.
+    pub start: Start<Command>,
+    /// True for a new disk. The driver must write the hard state before the node participates, so that a later loss of
+    /// data is not mistaken for a new disk.
+    pub is_new: bool,
+    /// True if a planted defect changed the start.
+    pub defect_bit: bool,
+}
+
+impl Startup {
+    /// Derives the initial state. A node that has lost its disk may have voted and acknowledged entries before. It does
+    /// not participate until a leader admits it under a new incarnation, for which the old votes and acknowledgements
+    /// do not count.
+    pub fn new(
+        found: Found,
+        process: Process,
+        settings: Settings,
+        bug: Option<Bug>,
+        mut chance: impl FnMut() -> u64,
+    ) -> Startup {
+        let Process { me, nodes, is_replacement } = process;
+        let has_lost_its_disk = found.state.is_none() && (is_replacement || found.has_given_up);
+        let is_new = Startup::is_founder(&found, is_replacement, bug);
+        let is_joining = has_lost_its_disk && !is_new;
+        let life = if is_joining { chance().max(1) } else { 0 };
+        let start = Start {
+            me,
+            nodes,
+            state: found.state.unwrap_or(HardState { life, ..HardState::default() }),
+            snapshot: found.snapshot,
+            log: found.log,
+            is_joining,
+            lease: settings.reads == Reads::Lease,
+            // Only the new version looks for the members in the wrong place.
+            bug: bug.filter(|bug| settings.version > 1 || *bug != Bug::PromotionsForgotten).and_then(Bug::in_raft),
+            seed: chance(),
+        };
+        Startup { start, is_new, defect_bit: has_lost_its_disk && !is_joining }
+    }
+
+    /// See [`Startup::is_new`].
+    pub(super) fn is_founder(found: &Found, is_replacement: bool, bug: Option<Bug>) -> bool {
+        let had_data = is_replacement || found.has_given_up;
+        found.state.is_none() && (!had_data || bug == Some(Bug::AmnesiacVotes))
+    }
+
+    /// Orders a new incarnation after all earlier ones, by the number of this start of the node. An empty disk cannot
+    /// provide that order, and a leader needs it to tell a late request for admission from a new one.
+    pub fn numbered(mut self, start: u32) -> Startup {
+        if self.start.is_joining {
+            let random = self.start.state.life >> 32;
+            self.start.state.life = u64::from(start) << 32 | random;
+        }
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn begin(state: Option<HardState>, is_replacement: bool, bug: Option<Bug>) -> Startup {
+        let process = Process { me: 1, nodes: 3, is_replacement };
+        let found = Found { state, ..Found::default() };
+        Startup::new(found, process, Settings::reading(Reads::Log), bug, || 77)
+    }
+
+    #[test]
+    fn a_node_that_lost_its_disk_must_be_admitted_first() {
+        let kept = HardState { term: 4, vote: Some(2), life: 0 };
+        for (state, is_replacement, bug, is_joining, life, is_new) in [
+            (None, false, None, false, 0, true),
+            (None, true, None, true, 77, false),
+            (None, true, Some(Bug::AmnesiacVotes), false, 0, true),
+            (Some(kept), true, None, false, 0, false),
+        ] {
+            let Startup { start, is_new: new, defect_bit } = begin(state, is_replacement, bug);
+            assert_eq!(
+                (start.is_joining, start.state.life, new, defect_bit),
+                (is_joining, life, is_new, bug.is_some())
+            );
+            assert_eq!((start.state.term, start.state.vote), state.map_or((0, None), |kept| (kept.term, kept.vote)));
+        }
+    }
+}

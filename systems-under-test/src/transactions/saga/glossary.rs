@@ -1,0 +1,19 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::DISK;
+
+const EVENTS: &[(&str, &str)] = &[
+    ("step-done", "did step {step} of order {order}"),
+    ("step-compensated", "undid step {step} of order {order}"),
+    ("compensation-failed", "failed to undo step {step} of order {order}"),
+    ("turned-back", "began to undo order {order}"),
+];
+
+const INVARIANTS: &[Meaning] =
+    &[Meaning::new("sagas-whole", "Incomplete saga", "the order is neither done nor cancelled")];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)
+}

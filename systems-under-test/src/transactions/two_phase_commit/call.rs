@@ -1,0 +1,297 @@
+//! The client's side of a transaction: choosing a coordinator, resending requests, and mapping replies to outcomes.
+//!
+//! ```text
+//!   begin ──► Send (steps) ──found──► Send (more steps) ──► … ──► Send (commit) ──committed──► Done
+//!                │                                                    │
+//!                └── lost a conflict: Pause, then start over ◄────────┘
+//! ```
+//!
+//! This is a pure state machine: the time, the random choice of another node and the program are arguments. `client`
+//! drives it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use shakedown_workloads::Outcome;
+use shakedown_workloads::txn::{Found, Next, Program, Step as Action};
+
+use crate::clients::route::Route;
+use crate::runtime::tuning::Retries;
+
+use super::message::{Age, Ask, NodeId, Reason, Reply, Request, TransactionAnswer, TransactionId};
+use super::shard_of;
+
+/// The time after which an unanswered request is sent again.
+pub const ATTEMPT: Duration = Duration::from_millis(90);
+/// The time limit of a transaction, including all attempts.
+pub const PATIENCE: Duration = Duration::from_millis(1_200);
+/// The minimum time that a client waits for the outcome after asking to commit.
+const OUTCOME: Duration = Duration::from_millis(700);
+/// The pause before a transaction that lost a conflict is retried.
+pub(crate) const REST: Duration = Duration::from_millis(6);
+/// The time after which a silent coordinator is replaced, unless it was asked to commit. It's long enough for a wait
+/// for locks.
+pub const SILENCE: Duration = Duration::from_millis(360);
+
+/// The driver's next action.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Step<A> {
+    /// Send a request to a node. If no reply ends the wait, call [`Caller::timeout`] after [`ATTEMPT`].
+    Send(NodeId, Request),
+    /// Wait, then call [`Caller::timeout`].
+    Pause(Duration),
+    /// The transaction is over.
+    Done(Outcome<A>),
+}
+
+/// A client, which runs one transaction at a time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Caller {
+    /// Unique, also among clients that replace each other.
+    number: u64,
+    nodes: NodeId,
+    route: Route,
+    coordinator: NodeId,
+    /// The number of attempts so far, over all transactions.
+    sequence: u32,
+    call: Call,
+    pub(super) retries: Retries,
+}
+
+/// The state of the current transaction.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Call {
+    /// Retries keep the age of the first attempt, so that the transaction becomes the oldest eventually and wins its
+    /// conflicts.
+    age: Age,
+    /// The deadline of the transaction.
+    until: Duration,
+    found: Vec<Found>,
+    /// The shards involved so far.
+    shards: BTreeSet<NodeId>,
+    /// The outstanding request; `None` during a pause.
+    request: Option<Request>,
+    /// The time at which the request was first sent.
+    asked: Duration,
+}
+
+impl Caller {
+    /// Creates a client of a cluster with `nodes` nodes that starts with `coordinator`.
+    pub fn new(number: u64, nodes: NodeId, coordinator: NodeId) -> Caller {
+        Caller {
+            number,
+            nodes,
+            route: Route::default(),
+            coordinator,
+            sequence: 0,
+            call: Call::default(),
+            retries: Retries::default(),
+        }
+    }
+
+    /// Follows a route instead of choosing coordinators at random.
+    #[must_use]
+    pub fn with_route(self, route: Route) -> Caller {
+        Caller { coordinator: route.nearest().unwrap_or(self.coordinator), route, ..self }
+    }
+
+    /// Switches to another coordinator.
+    pub fn ask_at(&mut self, coordinator: NodeId) {
+        self.coordinator = coordinator;
+    }
+
+    /// Begins a transaction, after the previous one has ended. `wall` is the time of day, from which the transaction's
+    /// age is derived.
+    pub fn begin<P: Program>(&mut self, program: &P, now: Duration, wall: Duration) -> Step<P::Answer> {
+        let age = Age(wall.as_micros() as u64, self.number);
+        self.call = Call { age, until: now + self.retries.patience(PATIENCE), ..Call::default() };
+        self.attempt(program, now)
+    }
+
+    /// Handles a reply. Returns `None` if it doesn't answer the outstanding request.
+    pub fn reply<P: Program>(&mut self, program: &P, reply: Reply, now: Duration) -> Option<Step<P::Answer>> {
+        let asked = self.call.request.as_ref()?;
+        let is_answer = (reply.client, reply.sequence, reply.part) == (asked.client, asked.sequence, asked.part)
+            && reply.node == self.coordinator;
+        if !is_answer {
+            return None;
+        }
+        if asked.ask == Ask::Abort {
+            return Some(self.abandon(program));
+        }
+        let is_last = asked.ask == Ask::Commit;
+        let part = asked.part;
+        Some(match reply.answer {
+            TransactionAnswer::Found(more) => {
+                self.call.found.extend(more);
+                self.proceed(program, part + 1, reply.transaction, now)
+            }
+            TransactionAnswer::Committed => self.committed(program),
+            TransactionAnswer::Aborted(Reason::Conflict) if now < self.call.until => {
+                self.call.request = None;
+                Step::Pause(REST)
+            }
+            TransactionAnswer::Aborted(reason) => failed(reason),
+            // No shard has been asked to vote yet.
+            TransactionAnswer::Over(_) if !is_last => failed(Reason::Timeout),
+            TransactionAnswer::Over(Some(true)) => self.committed(program),
+            // A coordinator keeps no record of transactions that a single shard commits alone.
+            TransactionAnswer::Over(Some(false)) if self.call.shards.len() > 1 => failed(Reason::Timeout),
+            TransactionAnswer::Over(_) => Step::Done(Outcome::Info("its coordinator has forgotten it".to_owned())),
+        })
+    }
+
+    /// Handles the end of an attempt or a pause. `choice` is a random number that selects the next coordinator if one
+    /// is needed and the client has no route.
+    pub fn timeout<P: Program>(&mut self, program: &P, now: Duration, choice: u64) -> Step<P::Answer> {
+        let Call { until, asked, request, .. } = &self.call;
+        let Some(request) = request else { return self.attempt(program, now) };
+        let is_late = now >= *until;
+        let is_given_up = match request.ask {
+            Ask::Steps(_) => is_late || now >= *asked + SILENCE || self.retries.has_policy(),
+            // It may have committed, and only this coordinator knows.
+            Ask::Commit => is_late && (now >= *asked + OUTCOME || self.retries.has_policy()),
+            Ask::Abort => return self.abandon(program),
+        };
+        if !is_given_up {
+            return Step::Send(self.coordinator, request.clone());
+        }
+        let (is_last, is_first) = (request.ask == Ask::Commit, request.part == 0);
+        let step = 1 + choice % (u64::from(self.nodes).max(2) - 1);
+        let random = ((u64::from(self.coordinator) + step) % u64::from(self.nodes)) as NodeId;
+        self.coordinator = self.route.after(self.coordinator).unwrap_or(random);
+        match (is_last, is_first) {
+            (true, _) => Step::Done(Outcome::Info("its coordinator does not answer".to_owned())),
+            (false, true) if is_late => Step::Done(Outcome::Fail("no coordinator answers".to_owned())),
+            (false, true) => self.attempt(program, now),
+            (false, false) => failed(Reason::Timeout),
+        }
+    }
+
+    /// Starts the program from the beginning.
+    fn attempt<P: Program>(&mut self, program: &P, now: Duration) -> Step<P::Answer> {
+        self.sequence += 1;
+        self.call.found.clear();
+        self.call.shards.clear();
+        self.proceed(program, 0, None, now)
+    }
+
+    /// Requests the program's next part.
+    fn proceed<P: Program>(
+        &mut self,
+        program: &P,
+        part: u8,
+        transaction: Option<TransactionId>,
+        now: Duration,
+    ) -> Step<P::Answer> {
+        let ask = match program.next(&self.call.found) {
+            Next::Steps(steps) => {
+                self.call.shards.extend(steps.iter().map(|step: &Action| shard_of(step.key(), self.nodes)));
+                Ask::Steps(steps)
+            }
+            Next::Commit if part == 0 => return self.committed(program),
+            Next::Commit => Ask::Commit,
+            Next::Abort(_) if part == 0 => return self.abandon(program),
+            Next::Abort(_) => Ask::Abort,
+        };
+        let (client, sequence, age) = (self.number, self.sequence, self.call.age);
+        let request = Request { client, sequence, part, transaction, age, ask };
+        (self.call.asked, self.call.request) = (now, Some(request.clone()));
+        Step::Send(self.coordinator, request)
+    }
+
+    fn committed<P: Program>(&mut self, program: &P) -> Step<P::Answer> {
+        Step::Done(Outcome::Ok(program.answer(std::mem::take(&mut self.call.found))))
+    }
+
+    /// Reports a failure: the program itself asked for the abort.
+    fn abandon<P: Program>(&self, program: &P) -> Step<P::Answer> {
+        let Next::Abort(why) = program.next(&self.call.found) else { return failed(Reason::Asked) };
+        Step::Done(Outcome::Fail(why.to_owned()))
+    }
+}
+
+fn failed<A>(reason: Reason) -> Step<A> {
+    Step::Done(Outcome::Fail(reason.describe().to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use shakedown_workloads::txn::Transaction;
+
+    use super::*;
+
+    const NOW: Duration = Duration::from_secs(1);
+
+    fn sent<A: std::fmt::Debug>(step: Step<A>) -> (NodeId, Request) {
+        match step {
+            Step::Send(node, request) => (node, request),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn answer(node: NodeId, request: &Request, answer: TransactionAnswer) -> Reply {
+        let Request { client, sequence, part, .. } = *request;
+        let transaction = Some(TransactionId { coordinator: node, epoch: 1, number: 1 });
+        Reply { client, sequence, part, node, transaction, answer }
+    }
+
+    /// Returns a client of three nodes that has asked node 0 to commit these steps.
+    fn committing(steps: &[Action]) -> (Caller, Transaction, Request) {
+        let (mut caller, program) = (Caller::new(7, 3, 0), Transaction { steps: steps.to_vec() });
+        let (_, request) = sent(caller.begin(&program, NOW, NOW));
+        let found = TransactionAnswer::Found(vec![Found::Nothing; steps.len()]);
+        let step = caller.reply(&program, answer(0, &request, found), NOW).expect("it is the answer");
+        let (node, request) = sent(step);
+        assert_eq!((node, &request.ask, request.part), (0, &Ask::Commit, 1));
+        (caller, program, request)
+    }
+
+    #[test]
+    fn only_definite_aborts_are_failures() {
+        let (one, two) = ([Action::Write(1, 7)], [Action::Write(1, 7), Action::Write(2, 7)]);
+        for (steps, reply, is_failure) in [
+            (&two[..], TransactionAnswer::Over(Some(false)), true),
+            // A single shard commits alone, and the coordinator keeps no record of that.
+            (&one[..], TransactionAnswer::Over(Some(false)), false),
+            (&two[..], TransactionAnswer::Over(None), false),
+            (&two[..], TransactionAnswer::Aborted(Reason::VotedNo), true),
+        ] {
+            let (mut caller, program, request) = committing(steps);
+            let Some(Step::Done(outcome)) = caller.reply(&program, answer(0, &request, reply.clone()), NOW) else {
+                panic!("{reply:?} does not end it")
+            };
+            assert_eq!(matches!(outcome, Outcome::Fail(_)), is_failure, "{reply:?}");
+            assert_eq!(matches!(outcome, Outcome::Info(_)), !is_failure, "{reply:?}");
+        }
+    }
+
+    #[test]
+    fn a_commit_request_is_repeated_until_the_deadline() {
+        let (mut caller, program, request) = committing(&[Action::Write(1, 7)]);
+        assert_eq!(caller.timeout(&program, NOW + SILENCE, 0), Step::Send(0, request));
+        let end = caller.timeout(&program, NOW + PATIENCE, 0);
+        assert!(matches!(end, Step::Done(Outcome::Info(_))), "{end:?}");
+    }
+
+    #[test]
+    fn a_silent_coordinator_is_replaced_and_its_late_answer_ignored() {
+        let (mut caller, program) = (Caller::new(7, 3, 0), Transaction { steps: vec![Action::Read(1)] });
+        let (_, first) = sent(caller.begin(&program, NOW, NOW));
+        assert_eq!(sent(caller.timeout(&program, NOW + ATTEMPT, 0)), (0, first.clone()));
+        let (node, second) = sent(caller.timeout(&program, NOW + SILENCE, 0));
+        assert_eq!((node, second.age), (1, first.age));
+        let late = answer(0, &first, TransactionAnswer::Found(vec![Found::Number(1)]));
+        assert_eq!(caller.reply(&program, late, NOW + SILENCE), None);
+    }
+
+    #[test]
+    fn a_retry_after_a_conflict_keeps_its_age() {
+        let (mut caller, program, request) = committing(&[Action::Write(1, 7)]);
+        let conflict = answer(0, &request, TransactionAnswer::Aborted(Reason::Conflict));
+        assert_eq!(caller.reply(&program, conflict, NOW), Some(Step::Pause(REST)));
+        let (_, again) = sent(caller.timeout(&program, NOW + REST, 0));
+        assert_eq!((again.part, again.transaction, again.age), (0, None, request.age));
+        assert!(again.sequence > request.sequence);
+    }
+}

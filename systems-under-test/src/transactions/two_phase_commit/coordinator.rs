@@ -1,0 +1,380 @@
+//! A coordinator: it takes transactions from clients, sends their steps to the shards, collects votes, decides, and
+//! repeats the decision until it is acknowledged.
+//!
+//! ```text
+//!   Steps ──► executing ──► idle ──Commit──► voting ──► telling ──► forgotten
+//!                 │                            │           └── until all required acknowledgements have arrived
+//!                 └── conflict: starts over    └── a no, or no answer: abort
+//! ```
+//!
+//! The [presumption](super::presumption) determines what it may forget, and when (Mohan, Lindsay & Obermarck 1986). A
+//! transaction with one participant commits in one phase. In modes with consensus, the coordinator submits its decision
+//! once all have voted.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use litemap::LiteMap;
+use shakedown_workloads::txn::{Found, Step};
+use smallvec::SmallVec;
+
+use crate::consensus::node_set::NodeSet;
+
+use super::defects::Bug;
+use super::message::{Age, Body, Epoch, Horizon, NodeId, Reason, Timestamp, TransactionId, Vote};
+use super::output::{Commits, Context, CoordinatorState, Outcome, Record, TransactionEvent};
+use super::{Isolation, Protocol, Settings};
+
+mod clients;
+mod deciding;
+mod steps;
+mod voting;
+
+pub use clients::OPEN;
+use clients::Session;
+
+/// The time limit for the shards to execute a client's steps, including conflicts.
+pub const EXECUTION: Duration = Duration::from_millis(350);
+/// The time limit for all votes.
+pub const VOTES: Duration = Duration::from_millis(450);
+/// The interval for resending unanswered messages.
+pub(crate) const AGAIN: Duration = Duration::from_millis(60);
+/// The time limit for the client's next request.
+pub(crate) const IDLE: Duration = Duration::from_millis(500);
+
+/// A coordinator.
+#[derive(Clone, Debug, Hash)]
+pub struct Coordinator {
+    me: NodeId,
+    nodes: NodeId,
+    epoch: Epoch,
+    settings: Settings,
+    bug: Option<Bug>,
+    /// The last known epoch of each shard.
+    epochs: Vec<Epoch>,
+    /// For each shard, the epoch before which it has no open transaction of this coordinator.
+    settled: Vec<Epoch>,
+    /// The number of attempts started in this epoch.
+    number: u32,
+    open: LiteMap<TransactionId, Box<OpenTransaction>>,
+    /// By client number.
+    sessions: BTreeMap<u64, Session>,
+    committed: Commits,
+    /// Decisions to submit to consensus.
+    wishes: Vec<Wish>,
+}
+
+/// A decision to submit to consensus.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Wish {
+    /// The transaction.
+    pub id: TransactionId,
+    /// The participants.
+    pub participants: BTreeSet<NodeId>,
+    /// The proposed commit timestamp; `None` to abort.
+    pub commit: Option<Timestamp>,
+}
+
+/// The coordinator's state of an open transaction.
+#[derive(Clone, Debug, Hash)]
+struct OpenTransaction {
+    client: (u64, u32),
+    age: Age,
+    snapshot: Timestamp,
+    /// All steps requested so far, and their results.
+    steps: Vec<Step>,
+    found: Vec<Option<Found>>,
+    /// The number of results already sent to the client.
+    answered: usize,
+    /// Writes that are only sent with the request to vote.
+    deferred: Vec<Step>,
+    shards: LiteMap<NodeId, Shard>,
+    stage: Stage,
+    /// The deadline of the current stage.
+    until: Duration,
+    /// The time for resending unanswered messages.
+    again: Duration,
+}
+
+/// The coordinator's knowledge of a participant.
+#[derive(Clone, Debug, Hash)]
+struct Shard {
+    /// The epoch in which it took its locks.
+    epoch: Epoch,
+    /// The number of rounds of steps it has executed.
+    rounds: u8,
+    vote: Option<Vote>,
+    /// It knows that all voted yes (Skeen 1981).
+    has_pre_committed: bool,
+    /// The acceptors that have accepted its vote (Gray & Lamport 2006).
+    accepted_by: NodeSet,
+}
+
+/// Indices into the steps of a transaction.
+type Places = SmallVec<[usize; 4]>;
+
+#[derive(Clone, Debug, PartialEq, Hash)]
+enum Stage {
+    /// Shards that haven't finished their steps.
+    Executing(LiteMap<NodeId, Places>),
+    /// Lost a conflict, and will start over after a pause.
+    Resting,
+    /// Waiting for the client's next request.
+    Idle,
+    /// The only participant is committing in one phase.
+    Alone(NodeId),
+    /// Waiting for the votes of these shards.
+    Voting(NodeSet),
+    /// Waiting for these shards to confirm that they know all voted yes (Skeen 1981).
+    PreCommitting(BTreeSet<NodeId>, Timestamp),
+    /// Waiting for consensus on this proposal.
+    Consulting(Option<Timestamp>),
+    /// Waiting for these shards to acknowledge the decision. `unwritten` holds the record that a planted defect has not
+    /// written yet.
+    Telling { commit: Option<Timestamp>, missing: BTreeSet<NodeId>, unwritten: Option<Outcome> },
+}
+
+impl Coordinator {
+    /// Creates a coordinator from the state recovered from its disk. It sends its decisions again, and aborts
+    /// transactions that were undecided.
+    pub fn new(
+        (me, nodes, epoch): (NodeId, NodeId, Epoch),
+        settings: Settings,
+        bug: Option<Bug>,
+        state: CoordinatorState,
+        context: &mut Context,
+    ) -> Coordinator {
+        let mut coordinator = Coordinator {
+            me,
+            nodes,
+            epoch,
+            settings,
+            bug,
+            epochs: vec![0; usize::from(nodes)],
+            settled: vec![0; usize::from(nodes)],
+            number: 0,
+            open: LiteMap::new(),
+            sessions: BTreeMap::new(),
+            committed: state.committed,
+            wishes: Vec::new(),
+        };
+        let mut outcomes = state.outcomes;
+        for (id, participants) in state.collecting {
+            let outcome = Outcome { id, commit: None, participants };
+            context.write(Record::Outcome(outcome.clone()), false);
+            context.tell(TransactionEvent::Decided(id, false));
+            outcomes.push(outcome);
+        }
+        if !outcomes.is_empty() {
+            context.tell(TransactionEvent::RecoveredOutcomes(outcomes.len()));
+        }
+        for Outcome { id, commit, participants } in outcomes {
+            // The client's session ended with the previous process, so nobody waits for an answer.
+            let mut open = OpenTransaction::new((0, 0), Age::default(), 0, context.now);
+            open.shards = participants.iter().map(|shard| (*shard, Shard::new(0))).collect();
+            open.stage = Stage::Telling { commit, missing: participants, unwritten: None };
+            open.until = Duration::MAX;
+            coordinator.open.insert(id, open);
+        }
+        coordinator
+    }
+
+    /// Returns the state for a checkpoint.
+    pub fn state(&self) -> CoordinatorState {
+        let mut state = CoordinatorState { committed: self.committed.clone(), ..CoordinatorState::default() };
+        for (id, open) in &self.open {
+            let participants = || open.shards.keys().copied().collect();
+            match &open.stage {
+                Stage::Telling { commit, missing, unwritten: None }
+                    if self.settings.protocol.is_logged(commit.is_some()) =>
+                {
+                    state.outcomes.push(Outcome { id: *id, commit: *commit, participants: missing.clone() });
+                }
+                Stage::Voting(_) if self.settings.protocol.collects() => {
+                    state.collecting.insert(*id, participants());
+                }
+                _ => {}
+            }
+        }
+        state
+    }
+
+    /// Returns the decisions to submit to consensus.
+    pub fn take_wishes(&mut self) -> Vec<Wish> {
+        std::mem::take(&mut self.wishes)
+    }
+
+    /// Returns true if this node is waiting for consensus on a transaction that it coordinates.
+    pub fn is_consulting(&self, id: TransactionId) -> bool {
+        self.open.get(&id).is_some_and(|open| matches!(open.stage, Stage::Consulting(_)))
+    }
+
+    /// Returns the transactions of this coordinator that have ended everywhere.
+    pub fn horizon(&self) -> Horizon {
+        let first = TransactionId { coordinator: self.me, epoch: self.epoch, number: 0 };
+        let number = self.open.keys().find(|id| **id >= first).map_or(self.number + 1, |id| id.number);
+        let settled = self.settled.iter().copied().min().unwrap_or_default();
+        Horizon { epoch: self.epoch, number, settled }
+    }
+
+    /// Handles a message from a shard.
+    pub fn receive(&mut self, from: NodeId, id: TransactionId, body: Body, context: &mut Context) {
+        match body {
+            Body::Executed { epoch, round, found, settled } => {
+                let known = &mut self.settled[usize::from(from)];
+                *known = settled.max(*known);
+                self.executed(from, id, (epoch, round), found, context);
+            }
+            Body::Voted(vote) => self.voted(from, id, vote, context),
+            Body::CommittedAlone(committed) => self.committed_alone(from, id, committed, context),
+            Body::PreCommitted => self.pre_committed(from, id, context),
+            Body::State { progress, .. } => self.terminated(id, progress, context),
+            Body::Acknowledged => self.acknowledged(from, id, context),
+            Body::OtherEpoch(epoch) => self.other_epoch(from, id, epoch, context),
+            Body::Inquire { epoch } => self.tell_outcome(from, id, epoch, context),
+            _ => {}
+        }
+    }
+
+    /// Handles the restart of a shard, which has lost the transaction unless it was prepared.
+    fn other_epoch(&mut self, from: NodeId, id: TransactionId, epoch: Epoch, context: &mut Context) {
+        let known = &mut self.epochs[usize::from(from)];
+        *known = epoch.max(*known);
+        let Some(open) = self.open.get_mut(&id) else { return };
+        let Some(shard) = open.shards.get_mut(&from).filter(|shard| shard.epoch < epoch) else { return };
+        shard.epoch = epoch;
+        let has_done_nothing = shard.rounds == 0;
+        match open.stage {
+            Stage::Executing(_) if has_done_nothing => self.send_steps(id, Some(from), context),
+            Stage::Executing(_) => self.begin_again(id, context),
+            Stage::Idle => self.give_up(id, Reason::VotedNo, context),
+            Stage::Voting(_) if has_done_nothing => self.ask_for_votes(id, context),
+            // It may have voted before the restart. The acceptors know, so they decide.
+            Stage::Voting(_) if self.settings.protocol == Protocol::PaxosCommit => self.consult(id, None),
+            // It may have voted yes before the restart, so it needs the abort too.
+            Stage::Voting(_) => self.decide(id, Err(Reason::VotedNo), context),
+            // The restarted shard may still be prepared, so the message is sent again.
+            Stage::PreCommitting(..) => self.ask_for_votes(id, context),
+            Stage::Telling { .. } if self.bug == Some(Bug::ErrorTakenAsAck) => {
+                context.tell(TransactionEvent::DefectBit);
+                self.acknowledged(from, id, context);
+            }
+            Stage::Telling { .. } => self.tell_decision(id, context),
+            _ => {}
+        }
+    }
+
+    /// Returns the time by which [`Coordinator::tick`] must be called.
+    pub fn deadline(&self) -> Duration {
+        let due = |open: &OpenTransaction| {
+            if matches!(open.stage, Stage::Idle) { open.until } else { open.until.min(open.again) }
+        };
+        self.open.values().map(|open| due(open)).min().unwrap_or(Duration::MAX)
+    }
+
+    /// Handles expired timeouts.
+    pub fn tick(&mut self, context: &mut Context) {
+        let now = context.now;
+        let over: Vec<TransactionId> =
+            self.open.iter().filter(|(_, open)| now >= open.until).map(|(id, _)| *id).collect();
+        for id in over {
+            match self.open.get(&id).map(|open| &open.stage) {
+                Some(Stage::Executing(_) | Stage::Resting | Stage::Idle) => self.give_up(id, Reason::Timeout, context),
+                Some(_) => self.waited_too_long(id, context),
+                None => {}
+            }
+        }
+        let again: SmallVec<[TransactionId; 4]> =
+            self.open.iter().filter(|(_, open)| now >= open.again).map(|(id, _)| *id).collect();
+        for id in again {
+            self.say_again(id, context);
+        }
+    }
+
+    fn say_again(&mut self, id: TransactionId, context: &mut Context) {
+        let Some(open) = self.open.get_mut(&id) else { return };
+        open.again = context.now + AGAIN;
+        match &open.stage {
+            Stage::Resting => {
+                let Some(mut open) = self.open.remove(&id) else { return };
+                let steps = std::mem::take(&mut open.steps);
+                open.snapshot = context.clock();
+                self.continue_steps(id, open, steps, context);
+            }
+            Stage::Executing(_) => self.send_steps(id, None, context),
+            Stage::Alone(shard) => context.send(*shard, id, Body::CommitAlone),
+            Stage::Voting(_) | Stage::PreCommitting(..) => self.ask_for_votes(id, context),
+            Stage::Telling { .. } => self.tell_decision(id, context),
+            Stage::Idle | Stage::Consulting(_) => {}
+        }
+    }
+}
+
+/// Releases the locks of a transaction that no shard has voted on. A shard that misses the message times out.
+fn release(id: TransactionId, open: &OpenTransaction, context: &mut Context) {
+    for shard in open.shards.keys() {
+        context.send(*shard, id, Body::Release);
+    }
+}
+
+impl Shard {
+    fn new(epoch: Epoch) -> Shard {
+        Shard { epoch, rounds: 0, vote: None, has_pre_committed: false, accepted_by: NodeSet::default() }
+    }
+}
+
+impl OpenTransaction {
+    fn new(client: (u64, u32), age: Age, snapshot: Timestamp, now: Duration) -> Box<OpenTransaction> {
+        Box::new(OpenTransaction {
+            client,
+            age,
+            snapshot,
+            steps: Vec::new(),
+            found: Vec::new(),
+            answered: 0,
+            deferred: Vec::new(),
+            shards: LiteMap::new(),
+            stage: Stage::Resting,
+            until: now,
+            again: now,
+        })
+    }
+
+    /// Applies the transaction's own writes that haven't been sent yet to the values it read.
+    fn read_own_writes(&self, found: &mut [Found]) {
+        for (place, found) in (self.answered..).zip(found) {
+            let step = self.steps[place];
+            if step.is_read() {
+                let own = self.steps[..place].iter().filter(|own| own.key() == step.key() && !own.is_read());
+                own.for_each(|own| _ = own.apply(found));
+            }
+        }
+    }
+}
+
+impl CoordinatorState {
+    /// Applies a record written after the checkpoint. Records must come in order.
+    pub fn replay(&mut self, record: &Record) {
+        match record {
+            Record::Coordinator(state) => *self = state.clone(),
+            Record::Collecting(id, participants) => _ = self.collecting.insert(*id, participants.clone()),
+            Record::Outcome(outcome) => {
+                self.collecting.remove(&outcome.id);
+                if outcome.commit.is_some() {
+                    self.committed.add(outcome.id);
+                }
+                if !outcome.participants.is_empty() {
+                    self.outcomes.push(outcome.clone());
+                }
+            }
+            Record::Forget(id) => self.outcomes.retain(|outcome| outcome.id != *id),
+            _ => {}
+        }
+    }
+}
+
+/// Returns true if the transaction needs a vote. Read-only transactions need one too, because a shard that restarted
+/// has lost its read locks; only a snapshot stays consistent without them.
+fn needs_votes(settings: Settings, writes: bool) -> bool {
+    writes || settings.isolation != Isolation::Snapshots
+}

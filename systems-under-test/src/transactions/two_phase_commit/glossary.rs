@@ -1,0 +1,31 @@
+//! The words in which reports describe the events and invariants.
+
+use shakedown_system::{Glossary, Meaning};
+
+use crate::description::glossary::DISK;
+
+const EVENTS: &[(&str, &str)] = &[
+    ("all-voted", "had all votes on {transaction}"),
+    ("learnt-from-peer", "learned from another node how {transaction} had ended"),
+    ("recovered-ended", "found on its disk that {transaction} had ended with {outcome}"),
+    ("took-over", "took over {transaction} from its coordinator"),
+    ("gave-way", "aborted a transaction, to avoid a deadlock with an older one"),
+    ("came-after-end", "received steps of a transaction that had already ended"),
+    ("began-after-end", "took locks for {transaction}, which had already ended"),
+    ("lock-broken", "gave away the lock of key {key}, which {prepared} still needed"),
+];
+
+const INVARIANTS: &[Meaning] = &[
+    Meaning::new("locks-kept", "Lock released too early", "another transaction can read or change the data in between")
+        .with_rule("a lock must be held until its transaction has ended"),
+    Meaning::new(
+        "atomic-commitment",
+        "Atomic commitment violated",
+        "a transaction takes effect only in part, or keeps its locks for ever",
+    )
+    .with_rule("all participants of a transaction must end it, and in the same way"),
+];
+
+pub(super) fn glossary() -> Glossary {
+    Glossary::default().events(EVENTS).events(DISK).invariants(INVARIANTS)
+}

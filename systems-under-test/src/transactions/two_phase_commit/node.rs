@@ -1,0 +1,246 @@
+//! A node: passes packets and time to the [`Server`], and says which records each of its outputs needs.
+
+use std::time::Duration;
+
+use crate::consensus::raft;
+use crate::runtime::journal::Journal;
+use crate::runtime::stepped::unhashed::Unhashed;
+use crate::runtime::tuning::Retries;
+use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, epoch, storage};
+use crate::system::{Address, Failure, Node, limit};
+
+use super::defects::Bug;
+use super::message::{Packet, Reply, TransactionAnswer, TransactionId, Vote};
+use super::output::{Output, Record, TransactionEvent};
+use super::server::{Found, Identity, Server};
+use super::{PORT, Settings, TwoPhaseCommit};
+
+/// The number of records after which a checkpoint replaces them.
+const CHECKPOINT: usize = 160;
+/// The interval for reporting the number of messages and forced writes.
+const COUNT: Duration = Duration::from_millis(200);
+
+/// Runs a node until its process ends.
+pub async fn serve(node: Node, settings: Settings, bug: Option<Bug>) -> Result<(), Failure> {
+    serve_system(node, TwoPhaseCommit { settings, bug, has_fixed_ballot_limit: false }).await
+}
+
+pub(super) async fn serve_system(node: Node, system: TwoPhaseCommit) -> Result<(), Failure> {
+    let socket = node.bind(PORT)?;
+    let opened = storage::open(&node.disk, None).await?;
+    if system.settings.protocol == super::Protocol::ThreePhase
+        && let Some((_, records)) = opened.segments.last()
+    {
+        report_recovered(records);
+    }
+
+    let epoch = epoch::begin(&node.disk).await?;
+    driver::run::<ShardNode>(node, socket, opened.into(), Config { system, epoch }).await
+}
+
+pub(super) struct Config {
+    pub system: TwoPhaseCommit,
+    pub epoch: u32,
+}
+
+#[derive(Clone, Hash)]
+pub(super) struct ShardNode {
+    server: Server,
+    counts: Unhashed<Counts>,
+    out: Vec<Output>,
+}
+
+impl Protocol for ShardNode {
+    type Config = Config;
+    type Packet = Packet;
+    type Output = Output;
+    type Storage = Journal<Record>;
+
+    fn recover(boot: Boot<Self>, cx: &mut Context<Self>) -> ShardNode {
+        let Config { system, epoch } = boot.config;
+        let mut found = Found::default();
+        boot.found.iter().for_each(|record| found.replay(record, system.settings));
+
+        let identity = Identity { me: cx.host.me, nodes: cx.host.nodes(), epoch, seed: boot.chance.next_u64() };
+        let mut server =
+            Server::new(identity, system.settings, system.bug, found, cx.time.now).with_added_defect(&system);
+        server.tune(cx.host.terms.tuning);
+        ShardNode { server, counts: Unhashed(Counts::since(cx.time.now)), out: Vec::new() }
+    }
+
+    fn handle(&mut self, from: Address, packet: Packet, cx: &mut Context<Self>) {
+        self.server.advance(cx.time.now, cx.time.wall);
+        match (packet, cx.host.node_at(&from)) {
+            (Packet::Node(message), Some(peer)) => self.server.receive(peer, message),
+            (Packet::Raft(message), Some(peer)) => self.server.receive_raft(peer, message),
+            (Packet::Request(request), _) => {
+                self.server.expect_retries(Retries::current(&cx.host.terms));
+                self.server.request(from, request);
+            }
+            _ => {}
+        }
+    }
+
+    fn deadline(&self) -> Duration {
+        self.server.deadline()
+    }
+
+    fn settle(&mut self, cx: &mut Context<Self>) {
+        self.server.advance(cx.time.now, cx.time.wall);
+        self.resume(None, cx);
+    }
+
+    fn emit(&mut self, output: Output, cx: &mut Context<Self>) {
+        match output {
+            Output::Send(to, message) if to == cx.host.me => self.server.receive_own(message),
+            Output::Send(to, message) => {
+                self.counts.0.messages += u64::from(message.body.is_commitment());
+                cx.send_to_node(to, &Packet::Node(message));
+            }
+            Output::SendRaft(to, message) => {
+                // An entry costs a message and its answer. Heartbeats aren't counted, since they are sent without
+                // transactions too.
+                let has_entries = matches!(&message.body, raft::Body::Append { entries, .. } if !entries.is_empty());
+                self.counts.0.messages += if has_entries { 2 } else { 0 };
+                cx.send_to_node(to, &Packet::Raft(message));
+            }
+            Output::Reply(client, reply) => cx.send(&client, &Packet::Reply(reply)),
+            Output::Tell(event) => tell(cx.host, &event),
+            Output::Write(_) | Output::Force(_) => {}
+        }
+    }
+
+    fn resume(&mut self, durable: Option<raft::Index>, cx: &mut Context<Self>) {
+        if let Some(end) = durable {
+            self.server.synced_up_to(end);
+        }
+        self.server.step_into(&mut self.out);
+        if self.out.is_empty() {
+            self.counts.0.report_if_due(cx.time.now);
+        }
+
+        for output in self.out.drain(..) {
+            match output {
+                Output::Write(record) => cx.write(record, Durability::Unforced),
+                Output::Force(record) => {
+                    self.counts.0.forced += 1;
+                    cx.write(record, Durability::Forced);
+                    if let Some(end) = self.server.end_of_log() {
+                        cx.track(end);
+                    }
+                }
+                _ => cx.output(needs(&output), output),
+            }
+        }
+    }
+
+    fn wants_checkpoint(records: usize) -> bool {
+        records > limit("checkpoint", CHECKPOINT)
+    }
+
+    fn checkpoint(&mut self) -> Option<Vec<Record>> {
+        Some(self.server.checkpoint())
+    }
+}
+
+/// A shard may show or forget what an unsynced record of another transaction decides, so most messages wait for all.
+fn needs(output: &Output) -> Needs {
+    match output {
+        Output::Tell(event) if !event.is_durable() => Needs::Nothing,
+        Output::SendRaft(_, message) if message.body.is_from_leader() => Needs::Batch,
+        // The coordinator only passes on what the shards have sent.
+        Output::Reply(_, Reply { answer: TransactionAnswer::Found(_), .. }) => Needs::Batch,
+        _ => Needs::Everything,
+    }
+}
+
+/// The cost of commitment since the last report.
+#[derive(Clone)]
+struct Counts {
+    since: Duration,
+    messages: u64,
+    forced: u64,
+}
+
+impl Counts {
+    fn since(since: Duration) -> Counts {
+        Counts { since, messages: 0, forced: 0 }
+    }
+
+    fn report_if_due(&mut self, now: Duration) {
+        let Counts { since, messages, forced } = *self;
+        if now >= since + COUNT && messages + forced > 0 {
+            tracing::info!(event = "spent", messages, forced);
+            *self = Counts::since(now);
+        }
+    }
+}
+
+/// Reports the outcomes in the last segment, because the earlier process may have died before it could. In
+/// three-phase commit, a participant can decide alone, so no other node need have reported them.
+fn report_recovered(records: &[Record]) {
+    for record in records {
+        if let Record::Ended(id, commit) = record {
+            tracing::info!(event = "recovered-ended", transaction = id.code(), outcome = outcome(commit.is_some()));
+        }
+    }
+}
+
+fn outcome(commit: bool) -> &'static str {
+    if commit { "commit" } else { "abort" }
+}
+
+fn tell(host: &Host, event: &TransactionEvent) {
+    let code = TransactionId::code;
+    match *event {
+        TransactionEvent::Collects(id, ref participants) => {
+            tracing::info!(event = "collects", transaction = code(id), participants = host.names(participants));
+        }
+        TransactionEvent::Voted(id, vote) => {
+            let vote = match vote {
+                Vote::Yes(_) => "yes",
+                Vote::ReadOnly => "read-only",
+                Vote::No => "no",
+            };
+            tracing::info!(event = "voted", transaction = code(id), vote);
+        }
+        TransactionEvent::AllVoted(id) => tracing::info!(event = "all-voted", transaction = code(id)),
+        TransactionEvent::Ended(id, commit) => {
+            tracing::info!(event = "ended", transaction = code(id), outcome = outcome(commit));
+        }
+        TransactionEvent::Decided(id, commit) => {
+            tracing::info!(event = "decided", transaction = code(id), outcome = outcome(commit));
+        }
+        TransactionEvent::LockBroken(id, key) => tracing::info!(event = "lock-broken", prepared = code(id), key),
+        TransactionEvent::Alone(id) => tracing::info!(event = "committed-alone", transaction = code(id)),
+        TransactionEvent::TimedOut(id) => tracing::info!(event = "vote-missing", transaction = code(id)),
+        TransactionEvent::Aborted(reason) => tracing::info!(event = "aborted", why = reason.describe()),
+        TransactionEvent::InDoubt(id) => tracing::info!(event = "in-doubt", transaction = code(id)),
+        TransactionEvent::LearntFromPeer(id, peer) => {
+            let peer = host.name(peer);
+            tracing::info!(event = "learnt-from-peer", transaction = code(id), peer);
+        }
+        TransactionEvent::RecoveredPrepared(id) => {
+            tracing::info!(event = "recovered-prepared", transaction = code(id))
+        }
+        TransactionEvent::RecoveredOutcomes(count) => tracing::info!(event = "recovered-outcomes", count),
+        TransactionEvent::CameLate => tracing::info!(event = "came-after-end"),
+        TransactionEvent::BeganAgain(id) => tracing::info!(event = "began-after-end", transaction = code(id)),
+        TransactionEvent::Victim => tracing::info!(event = "gave-way"),
+        TransactionEvent::Abandoned => tracing::info!(event = "abandoned"),
+        TransactionEvent::Heuristic(id) => tracing::info!(event = "heuristic-abort", transaction = code(id)),
+        TransactionEvent::HeuristicDamage(id) => tracing::info!(event = "heuristic-damage", transaction = code(id)),
+        TransactionEvent::Terminated(id) => {
+            tracing::info!(event = "terminated-without-coordinator", transaction = code(id))
+        }
+        TransactionEvent::TookOver(id) => tracing::info!(event = "took-over", transaction = code(id)),
+        TransactionEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        TransactionEvent::Raft(term, raft::RaftEvent::Follows) => {
+            tracing::info!(event = "role", role = "follower", term)
+        }
+        TransactionEvent::Raft(term, raft::RaftEvent::Leads(_)) => {
+            tracing::info!(event = "role", role = "leader", term)
+        }
+        TransactionEvent::Raft(..) => {}
+    }
+}

@@ -1,0 +1,379 @@
+//! Paxos Commit: consensus on each participant's vote (Gray & Lamport, "Consensus on transaction commit", 2006).
+//!
+//! ```text
+//!   participant ──Accept (0, yes)──► all acceptors ──Accepted──► coordinator: commits when a majority has accepted every yes
+//!   a node that timed out ──Prepare (n)──► all acceptors ──Promise──► accepted votes, else no ──Accept (n)──► …
+//! ```
+//!
+//! Each vote is an instance of Paxos whose first ballot belongs to the participant. All nodes are acceptors, so any of
+//! them can end a transaction whose coordinator is gone, provided that a majority is up. Later ballots cover all votes
+//! of a transaction at once.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use litemap::LiteMap;
+
+use crate::consensus::backoff;
+use crate::consensus::node_set::NodeSet;
+
+use super::message::{Ballot, Body, Horizon, Horizons, NodeId, Paxos, Timestamp, TransactionId, Vote};
+use super::output::{Accepted, Context, Record, TransactionEvent};
+
+/// The ballot that belongs to the participants.
+pub const FIRST: Ballot = (0, 0);
+/// The time limit of a ballot, before a higher one is started. It grows with the node's number, so that nodes take
+/// turns, and when ballots keep failing although a majority answers.
+pub(crate) const ROUND: Duration = Duration::from_millis(80);
+/// The resulting time limit exceeds that of a client.
+const MAX_DOUBLINGS: u64 = 4;
+
+/// A node as an acceptor, and as the leader of ballots.
+#[derive(Clone, Debug, Hash)]
+pub struct Acceptor {
+    me: NodeId,
+    nodes: NodeId,
+    accepted: LiteMap<TransactionId, Accepted>,
+    horizons: Horizons,
+    rounds: BTreeMap<TransactionId, Round>,
+    /// A planted defect.
+    pub(super) has_fixed_limit: bool,
+}
+
+/// A ballot that this node leads.
+#[derive(Clone, Debug, Hash)]
+struct Round {
+    ballot: Ballot,
+    participants: BTreeSet<NodeId>,
+    /// By acceptor.
+    promises: LiteMap<NodeId, BTreeMap<NodeId, (Ballot, Vote)>>,
+    accepted_by: BTreeSet<NodeId>,
+    /// The highest round that an acceptor reported when it refused this ballot.
+    refused_for: u32,
+    until: Duration,
+    backoff: Backoff,
+}
+
+/// The evidence that the ballots for a transaction are too short. Silence is none: the acceptors may be down, and a
+/// longer limit would delay the recovery.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+struct Backoff {
+    /// The ballots that failed although a majority had answered.
+    failures: u64,
+    /// The acceptors that have answered any ballot since the last such failure.
+    answered: NodeSet,
+}
+
+impl Backoff {
+    fn after_timeout(self, majority: usize) -> Backoff {
+        if self.answered.len() < majority {
+            return self;
+        }
+        Backoff { failures: self.failures + 1, answered: NodeSet::default() }
+    }
+}
+
+impl Acceptor {
+    /// Creates an acceptor from the state recovered from its disk.
+    pub fn new(
+        (me, nodes): (NodeId, NodeId),
+        accepted: BTreeMap<TransactionId, Accepted>,
+        horizons: Horizons,
+    ) -> Acceptor {
+        Acceptor {
+            me,
+            nodes,
+            accepted: accepted.into_iter().collect(),
+            horizons,
+            rounds: BTreeMap::new(),
+            has_fixed_limit: false,
+        }
+    }
+
+    /// Returns the records for a checkpoint.
+    pub fn records(&self) -> impl Iterator<Item = Record> {
+        self.accepted.iter().map(|(id, accepted)| Record::Accepted(*id, accepted.clone()))
+    }
+
+    /// Starts a ballot to end a transaction, unless one is in progress.
+    pub fn resolve(&mut self, id: TransactionId, participants: BTreeSet<NodeId>, context: &mut Context) {
+        let last = self.rounds.get(&id);
+        if last.is_some_and(|round| context.now < round.until) {
+            return;
+        }
+        context.tell(TransactionEvent::TookOver(id));
+        let seen = self.accepted.get(&id).map_or(0, |accepted| accepted.promised.0);
+        let number = last.map_or(0, |round| round.ballot.0.max(round.refused_for)).max(seen) + 1;
+        let ballot = (number, self.me);
+
+        let backoff = last.map_or_else(Backoff::default, |round| round.backoff.after_timeout(self.majority()));
+        let until = context.now + self.time_limit(backoff, context);
+        let round = Round {
+            ballot,
+            participants,
+            promises: LiteMap::new(),
+            accepted_by: BTreeSet::new(),
+            refused_for: 0,
+            until,
+            backoff,
+        };
+        self.rounds.insert(id, round);
+        (0..self.nodes).for_each(|acceptor| context.send(acceptor, id, Body::Paxos(Paxos::Prepare(ballot))));
+    }
+
+    fn time_limit(&self, backoff: Backoff, context: &mut Context) -> Duration {
+        let mut factor = backoff::factor(backoff.failures, MAX_DOUBLINGS);
+        if self.has_fixed_limit && factor > 1 {
+            context.tell(TransactionEvent::DefectBit);
+            factor = 1;
+        }
+        ROUND * (factor + u32::from(self.me))
+    }
+
+    /// Starts new ballots for those that timed out, and drops the ones that are no longer wanted.
+    pub fn tick(&mut self, is_wanted: impl Fn(TransactionId) -> bool, context: &mut Context) {
+        self.rounds.retain(|id, _| is_wanted(*id));
+        let is_over = |round: &&Round| context.now >= round.until;
+        let over: Vec<(TransactionId, BTreeSet<NodeId>)> = self
+            .rounds
+            .iter()
+            .filter(|(_, round)| is_over(round))
+            .map(|(id, round)| (*id, round.participants.clone()))
+            .collect();
+        over.into_iter().for_each(|(id, participants)| self.resolve(id, participants, context));
+    }
+
+    /// Returns the time by which [`Acceptor::tick`] must be called.
+    pub fn deadline(&self) -> Duration {
+        self.rounds.values().map(|round| round.until).min().unwrap_or(Duration::MAX)
+    }
+
+    /// Handles a message. Returns the outcome once it is chosen: a commit timestamp, or `Some(None)` for an abort.
+    pub fn receive(
+        &mut self,
+        from: NodeId,
+        id: TransactionId,
+        paxos: Paxos,
+        context: &mut Context,
+    ) -> Option<Option<Timestamp>> {
+        if matches!(paxos, Paxos::Promise(..) | Paxos::Refused(_))
+            && let Some(round) = self.rounds.get_mut(&id)
+        {
+            round.backoff.answered.insert(from);
+        }
+
+        match paxos {
+            // The transaction has ended everywhere and its votes are forgotten, so there must be no new vote on it.
+            Paxos::Prepare(_) | Paxos::Accept { .. } if self.horizons.cover(id) => {}
+            Paxos::Prepare(ballot) => {
+                let accepted = self.accepted.entry(id).or_default();
+                if ballot > accepted.promised {
+                    accepted.promised = ballot;
+                    context.write(Record::Accepted(id, accepted.clone()), true);
+                    context.send(from, id, Body::Paxos(Paxos::Promise(ballot, accepted.votes.clone())));
+                } else if ballot < accepted.promised {
+                    context.send(from, id, Body::Paxos(Paxos::Refused(accepted.promised)));
+                }
+            }
+            Paxos::Accept { ballot, votes, horizon } => {
+                if self.horizons.advance(id.coordinator, horizon) {
+                    let mut keeps = self.horizons.keeps();
+                    self.accepted.retain(|id, _| keeps(id));
+                }
+                let accepted = self.accepted.entry(id).or_default();
+                if ballot < accepted.promised {
+                    return None;
+                }
+                let mut is_new = std::mem::replace(&mut accepted.promised, ballot) != ballot;
+                for (participant, vote) in &votes {
+                    is_new |= accepted.votes.insert(*participant, (ballot, *vote)) != Some((ballot, *vote));
+                }
+                if is_new {
+                    context.write(Record::Accepted(id, accepted.clone()), true);
+                }
+                let leader = if ballot == FIRST { id.coordinator } else { ballot.1 };
+                context.send(leader, id, Body::Paxos(Paxos::Accepted(ballot, votes)));
+            }
+            Paxos::Promise(ballot, votes) => self.promised(from, id, ballot, votes, context),
+            // Remembering the reported round lets a node that was away skip to it, instead of trying every round in
+            // between.
+            Paxos::Refused((number, _)) => {
+                let round = self.rounds.get_mut(&id)?;
+                round.refused_for = round.refused_for.max(number);
+            }
+            Paxos::Accepted(ballot, votes) => return self.accepted_by(from, id, ballot, &votes),
+        }
+        None
+    }
+
+    /// Counts an acceptance. Returns the outcome once a majority has accepted the votes.
+    fn accepted_by(
+        &mut self,
+        from: NodeId,
+        id: TransactionId,
+        ballot: Ballot,
+        votes: &BTreeMap<NodeId, Vote>,
+    ) -> Option<Option<Timestamp>> {
+        let majority = self.majority();
+        let round = self.rounds.get_mut(&id).filter(|round| round.ballot == ballot)?;
+        round.accepted_by.insert(from);
+        if round.accepted_by.len() < majority {
+            return None;
+        }
+        self.rounds.remove(&id);
+        let yes = |vote: &Vote| match vote {
+            Vote::Yes(at) => Some(*at),
+            Vote::ReadOnly | Vote::No => None,
+        };
+        let all: Option<Vec<Timestamp>> = votes.values().map(yes).collect();
+        Some(all.and_then(|times| times.into_iter().max()))
+    }
+
+    fn majority(&self) -> usize {
+        usize::from(self.nodes) / 2 + 1
+    }
+
+    /// Continues with phase 2 once a majority has promised. For each participant, the newest accepted vote may already
+    /// be chosen and must be kept. A vote that no acceptor has reported can't have been chosen, and becomes a no.
+    fn promised(
+        &mut self,
+        from: NodeId,
+        id: TransactionId,
+        ballot: Ballot,
+        votes: BTreeMap<NodeId, (Ballot, Vote)>,
+        context: &mut Context,
+    ) {
+        let majority = self.majority();
+        let Some(round) = self.rounds.get_mut(&id).filter(|round| round.ballot == ballot) else { return };
+        if round.promises.insert(from, votes).is_some() || round.promises.len() != majority {
+            return;
+        }
+        let newest = |participant: &NodeId| {
+            let accepted = round.promises.values().filter_map(|votes| votes.get(participant));
+            accepted.max_by_key(|(ballot, _)| *ballot).map_or(Vote::No, |(_, vote)| *vote)
+        };
+        let votes: BTreeMap<NodeId, Vote> =
+            round.participants.iter().map(|participant| (*participant, newest(participant))).collect();
+        for acceptor in 0..self.nodes {
+            let votes = votes.clone();
+            context.send(acceptor, id, Body::Paxos(Paxos::Accept { ballot, votes, horizon: Horizon::default() }));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::output::Output;
+    use super::*;
+
+    const ID: TransactionId = TransactionId { coordinator: 0, epoch: 1, number: 7 };
+
+    /// Delivers all messages between these nodes, and returns the outcomes that the leaders learn.
+    fn run(
+        nodes: &mut [Acceptor],
+        alive: &[usize],
+        mut messages: Vec<(NodeId, NodeId, Paxos)>,
+    ) -> Vec<Option<Timestamp>> {
+        let mut learnt = Vec::new();
+        while let Some((from, to, paxos)) = messages.pop() {
+            if !alive.contains(&usize::from(to)) {
+                continue;
+            }
+            let mut context = Context::default();
+            learnt.extend(nodes[usize::from(to)].receive(from, ID, paxos, &mut context));
+            messages.extend(sent(to, context));
+        }
+        learnt
+    }
+
+    fn sent(from: NodeId, context: Context) -> Vec<(NodeId, NodeId, Paxos)> {
+        let paxos = |output| match output {
+            Output::Send(to, message) => match message.body {
+                Body::Paxos(paxos) => Some((from, to, paxos)),
+                _ => None,
+            },
+            _ => None,
+        };
+        context.out.into_iter().filter_map(paxos).collect()
+    }
+
+    fn nodes() -> Vec<Acceptor> {
+        (0..3).map(|me| Acceptor::new((me, 3), BTreeMap::new(), Horizons::default())).collect()
+    }
+
+    fn yes_of(participant: NodeId, acceptors: &[NodeId]) -> Vec<(NodeId, NodeId, Paxos)> {
+        let accept = || Paxos::Accept {
+            ballot: FIRST,
+            votes: [(participant, Vote::Yes(5))].into(),
+            horizon: Horizon::default(),
+        };
+        acceptors.iter().map(|acceptor| (participant, *acceptor, accept())).collect()
+    }
+
+    fn take_over(nodes: &mut [Acceptor], who: usize) -> Vec<(NodeId, NodeId, Paxos)> {
+        let mut context = Context::default();
+        nodes[who].resolve(ID, [1, 2].into(), &mut context);
+        sent(who as NodeId, context)
+    }
+
+    #[test]
+    fn gray_lamport_4_2_accepted_votes_are_recovered_without_the_coordinator() {
+        let mut nodes = nodes();
+        run(&mut nodes, &[0, 1, 2], [yes_of(1, &[0, 1]), yes_of(2, &[0, 1])].concat());
+        let messages = take_over(&mut nodes, 2);
+        assert_eq!(run(&mut nodes, &[1, 2], messages), [Some(5)]);
+    }
+
+    #[test]
+    fn gray_lamport_4_2_a_vote_without_acceptors_becomes_a_permanent_no() {
+        let mut nodes = nodes();
+        run(&mut nodes, &[0, 1, 2], yes_of(1, &[0, 1, 2]));
+        let messages = take_over(&mut nodes, 1);
+        assert_eq!(run(&mut nodes, &[1, 2], messages), [None]);
+        run(&mut nodes, &[0, 1, 2], yes_of(2, &[0, 1, 2]));
+        let messages = take_over(&mut nodes, 2);
+        assert_eq!(run(&mut nodes, &[0, 1, 2], messages), [None], "the vote came too late");
+    }
+
+    #[test]
+    fn a_returning_node_skips_to_the_next_unused_round() {
+        let mut nodes = nodes();
+        run(&mut nodes, &[0, 1, 2], [yes_of(1, &[0, 1, 2]), yes_of(2, &[0, 1, 2])].concat());
+        run(&mut nodes, &[0, 1], vec![(0, 0, Paxos::Prepare((40, 0))), (0, 1, Paxos::Prepare((40, 0)))]);
+        let messages = take_over(&mut nodes, 2);
+        assert_eq!(run(&mut nodes, &[0, 1, 2], messages), [], "it is refused");
+        let mut context = Context::default();
+        context.now = Duration::from_secs(1);
+        nodes[2].tick(|_| true, &mut context);
+        let messages = sent(2, context);
+        assert_eq!(run(&mut nodes, &[0, 1, 2], messages), [Some(5)]);
+    }
+
+    #[test]
+    fn the_time_limit_grows_only_if_a_majority_answers() {
+        let tenth_limit = |acceptors: &[NodeId]| {
+            let mut leader = nodes().remove(0);
+            let mut context = Context::default();
+            leader.resolve(ID, [1, 2].into(), &mut context);
+            for number in 1..10 {
+                context.now = leader.deadline();
+                leader.tick(|_| true, &mut context);
+                for acceptor in acceptors {
+                    leader.receive(*acceptor, ID, Paxos::Promise((number, 0), BTreeMap::new()), &mut context);
+                }
+            }
+            leader.deadline() - context.now
+        };
+
+        assert_eq!(tenth_limit(&[0]), ROUND);
+        assert_eq!(tenth_limit(&[0, 1]), ROUND * 16);
+    }
+
+    #[test]
+    fn gray_lamport_there_is_no_decision_without_a_majority() {
+        let mut nodes = nodes();
+        run(&mut nodes, &[0, 1, 2], [yes_of(1, &[0, 1, 2]), yes_of(2, &[0, 1, 2])].concat());
+        let messages = take_over(&mut nodes, 2);
+        assert_eq!(run(&mut nodes, &[2], messages), []);
+    }
+}

@@ -1,0 +1,298 @@
+//! A whole node as a pure state machine: a shard, a coordinator, and a consensus module in the modes that need one.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use crate::consensus::raft;
+use crate::consensus::replicated_log::Kept;
+use crate::runtime::tuning::{Retries, Tuning};
+use crate::system::Address;
+
+use super::coordinator::{Coordinator, Wish};
+use super::defects::Bug;
+use super::message::{Body, Decision, Epoch, Horizon, Message, NodeId, Paxos, Request, Timestamp, TransactionId};
+use super::output::{Accepted, Context, CoordinatorState, Output, Record, ShardState};
+use super::participant::Participant;
+use super::paxos_commit::{Acceptor, FIRST};
+use super::replicated::Replicated;
+use super::{Protocol, Settings, TwoPhaseCommit};
+
+/// The identity of a node's process.
+#[derive(Clone, Copy, Debug, Hash)]
+pub struct Identity {
+    /// The node's index in the cluster.
+    pub me: NodeId,
+    /// The number of nodes.
+    pub nodes: NodeId,
+    /// The number of this process among all that have used its disk.
+    pub epoch: Epoch,
+    /// The random seed.
+    pub seed: u64,
+}
+
+/// The state recovered from the disk.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Found {
+    shard: ShardState,
+    coordinator: CoordinatorState,
+    accepted: BTreeMap<TransactionId, Accepted>,
+    log: Kept<Decision>,
+    clock: Timestamp,
+}
+
+impl Found {
+    /// Applies a record. Records must come in order.
+    pub fn replay(&mut self, record: &Record, settings: Settings) {
+        match record {
+            Record::Clock(clock) => self.clock = *clock,
+            Record::Accepted(id, accepted) => _ = self.accepted.insert(*id, accepted.clone()),
+            Record::Raft(record) => self.log.replay(record),
+            // A checkpoint starts with this record, and omits what the acceptor has forgotten.
+            Record::Shard(_) => self.accepted.clear(),
+            _ => {}
+        }
+        self.shard.replay(record, settings.keeps_versions());
+        self.coordinator.replay(record);
+    }
+}
+
+/// The consensus module that takes part in decisions.
+#[derive(Clone, Debug, Hash)]
+enum Consensus {
+    None,
+    Log(Box<Replicated>),
+    Votes(Acceptor),
+}
+
+/// A node. Equal hashes mean equal states; the hash ignores future election timeouts.
+#[derive(Clone, Debug, Hash)]
+pub struct Server {
+    me: NodeId,
+    context: Context,
+    /// Messages from this node to itself.
+    own: VecDeque<Message>,
+    participant: Participant,
+    coordinator: Coordinator,
+    consensus: Consensus,
+}
+
+impl Server {
+    /// Creates a node from the state recovered from its disk.
+    pub fn new(identity: Identity, settings: Settings, bug: Option<Bug>, found: Found, now: Duration) -> Server {
+        let Identity { me, nodes, epoch, seed } = identity;
+        let horizons = found.shard.horizons.clone();
+        let mut context = Context::new(now, settings.keeps_versions().then_some(found.clock));
+        Server {
+            me,
+            participant: Participant::new((me, nodes, epoch), settings, bug, found.shard, &mut context),
+            coordinator: Coordinator::new((me, nodes, epoch), settings, bug, found.coordinator, &mut context),
+            consensus: match settings.protocol {
+                Protocol::ReplicatedLog => Consensus::Log(Box::new(Replicated::new((me, nodes), found.log, seed, now))),
+                Protocol::PaxosCommit => Consensus::Votes(Acceptor::new((me, nodes), found.accepted, horizons)),
+                Protocol::TwoPhase(_) | Protocol::ThreePhase => Consensus::None,
+            },
+            context,
+            own: VecDeque::new(),
+        }
+    }
+
+    pub(crate) fn tune(&mut self, tuning: Tuning) {
+        self.context.tuning = tuning;
+        if let Consensus::Log(log) = &mut self.consensus {
+            log.tune(tuning);
+        }
+    }
+
+    pub(super) fn expect_retries(&mut self, retries: Retries) {
+        self.context.retries = retries;
+    }
+
+    /// Plants the defect of a system that no [`Bug`] names.
+    pub(super) fn with_added_defect(mut self, system: &TwoPhaseCommit) -> Server {
+        if let Consensus::Votes(acceptor) = &mut self.consensus {
+            acceptor.has_fixed_limit = system.has_fixed_ballot_limit;
+        }
+        self
+    }
+
+    /// Returns records that replace all earlier ones.
+    pub fn checkpoint(&mut self) -> Vec<Record> {
+        let shard = Record::Shard(self.participant.state(&mut self.context));
+        let mut records = vec![shard, Record::Coordinator(self.coordinator.state()), self.context.clock_record()];
+        match &self.consensus {
+            Consensus::None => {}
+            Consensus::Log(log) => records.extend(log.records().into_iter().map(Record::Raft)),
+            Consensus::Votes(acceptor) => records.extend(acceptor.records()),
+        }
+        records
+    }
+
+    /// Handles a message from a node.
+    pub fn receive(&mut self, from: NodeId, Message { id, clock, body }: Message) {
+        let context = &mut self.context;
+        context.hear(clock);
+        match (body, &mut self.consensus) {
+            (Body::Paxos(Paxos::Accepted(FIRST, votes)), _) => self.coordinator.accepted(from, id, votes, context),
+            (Body::Paxos(paxos), Consensus::Votes(acceptor)) => {
+                if let Some(commit) = acceptor.receive(from, id, paxos, context) {
+                    self.decided(id, commit);
+                }
+            }
+            (Body::Propose(decision), Consensus::Log(log)) => log.propose(from, decision, context),
+            (Body::Agreed(commit), Consensus::Log(log)) => {
+                log.grant(id);
+                self.decided(id, commit);
+            }
+            (Body::Paxos(_) | Body::Propose(_) | Body::Agreed(_), _) => {}
+            (
+                body @ (Body::Executed { .. }
+                | Body::Voted(_)
+                | Body::CommittedAlone(_)
+                | Body::PreCommitted
+                | Body::Acknowledged
+                | Body::OtherEpoch(_)
+                | Body::Inquire { .. }),
+                _,
+            ) => self.coordinator.receive(from, id, body, context),
+            (body @ Body::State { .. }, _) => {
+                // The request may have come from a participant, or from this node as the coordinator.
+                if id.coordinator == self.me {
+                    self.coordinator.receive(from, id, body.clone(), context);
+                }
+                self.participant.receive(from, id, body, context);
+            }
+            (body, _) => self.participant.receive(from, id, body, context),
+        }
+    }
+
+    /// Handles a message of the replicated log.
+    pub fn receive_raft(&mut self, from: NodeId, message: raft::Message<Decision>) {
+        if let Consensus::Log(log) = &mut self.consensus {
+            log.receive(from, message, &mut self.context);
+        }
+    }
+
+    /// Handles a client's request.
+    pub fn request(&mut self, from: Address, request: Request) {
+        self.coordinator.request(from, request, &mut self.context);
+    }
+
+    /// Sets the time: `now` is monotonic, `wall` is the time of day.
+    pub fn advance(&mut self, now: Duration, wall: Duration) {
+        self.context.advance(now, wall);
+    }
+
+    /// Processes everything that is due and returns the outputs. Call it after each batch of inputs until it returns
+    /// nothing: messages of the node to itself are processed in the next call, when the records that they rely on are
+    /// durable.
+    pub fn settle(&mut self) -> Vec<Output> {
+        let mut out = Vec::new();
+        self.settle_into(&mut out);
+        out
+    }
+
+    /// Like [`Server::settle`], but exchanges the outputs for an empty list, whose memory is used again.
+    pub fn settle_into(&mut self, out: &mut Vec<Output>) {
+        loop {
+            self.step_into(out);
+
+            let is_own = |output: &mut Output| matches!(output, Output::Send(to, _) if *to == self.me);
+            for output in out.extract_if(.., is_own) {
+                if let Output::Send(_, message) = output {
+                    self.own.push_back(message);
+                }
+            }
+            if self.own.is_empty() || !out.is_empty() {
+                return;
+            }
+        }
+    }
+
+    /// One round of [`Server::settle_into`]. The outputs include the node's messages to itself.
+    pub(super) fn step_into(&mut self, out: &mut Vec<Output>) {
+        while let Some(message) = self.own.pop_front() {
+            self.receive(self.me, message);
+        }
+        self.step();
+        std::mem::swap(&mut self.context.out, out);
+    }
+
+    /// Queues a message of the node to itself. Like any other, it may arrive only once its records are durable.
+    pub(super) fn receive_own(&mut self, message: Message) {
+        self.own.push_back(message);
+    }
+
+    /// Handles expired timeouts, and passes decisions to the consensus module.
+    fn step(&mut self) {
+        let now = self.context.now;
+        if now >= self.participant.deadline() {
+            self.participant.tick(&mut self.context);
+        }
+        if now >= self.coordinator.deadline() {
+            self.coordinator.tick(&mut self.context);
+        }
+        let mut wishes = self.coordinator.take_wishes();
+        let unresolved = self.participant.take_unresolved();
+        wishes.extend(unresolved.into_iter().map(|(id, participants)| Wish { id, participants, commit: None }));
+        let is_wanted = |id| self.participant.is_in_doubt(id) || self.coordinator.is_consulting(id);
+        match &mut self.consensus {
+            Consensus::None => {}
+            Consensus::Log(log) => {
+                for Wish { id, commit, .. } in wishes {
+                    let is_own = id.coordinator == self.me;
+                    let horizon = if is_own { self.coordinator.horizon() } else { Horizon::default() };
+                    log.wish(Decision { id, commit, horizon }, &mut self.context);
+                }
+                if now >= log.deadline() {
+                    log.tick(is_wanted, &mut self.context);
+                }
+                for (id, commit) in log.take_decided(&mut self.context) {
+                    self.decided(id, commit);
+                }
+            }
+            Consensus::Votes(acceptor) => {
+                for Wish { id, participants, .. } in wishes {
+                    acceptor.resolve(id, participants, &mut self.context);
+                }
+                if now >= acceptor.deadline() {
+                    acceptor.tick(is_wanted, &mut self.context);
+                }
+            }
+        }
+    }
+
+    /// Reports that all records written so far are durable.
+    pub fn synced(&mut self) {
+        if let Consensus::Log(log) = &mut self.consensus {
+            log.synced(&mut self.context);
+        }
+    }
+
+    /// The last index of the replicated log, if there is one.
+    pub(super) fn end_of_log(&self) -> Option<raft::Index> {
+        if let Consensus::Log(log) = &self.consensus { Some(log.end()) } else { None }
+    }
+
+    /// Like [`Server::synced`], while later entries of the log are not durable yet.
+    pub(super) fn synced_up_to(&mut self, end: raft::Index) {
+        if let Consensus::Log(log) = &mut self.consensus {
+            log.synced_up_to(end, &mut self.context);
+        }
+    }
+
+    /// Returns the time by which [`Server::settle`] must be called.
+    pub fn deadline(&self) -> Duration {
+        let consensus = match &self.consensus {
+            Consensus::None => Duration::MAX,
+            Consensus::Log(log) => log.deadline(),
+            Consensus::Votes(acceptor) => acceptor.deadline(),
+        };
+        self.participant.deadline().min(self.coordinator.deadline()).min(consensus)
+    }
+
+    /// Passes a decision made by consensus to both the coordinator and the shard.
+    fn decided(&mut self, id: TransactionId, commit: Option<Timestamp>) {
+        self.coordinator.chosen(id, commit, &mut self.context);
+        self.participant.resolved(id, commit, &mut self.context);
+    }
+}
