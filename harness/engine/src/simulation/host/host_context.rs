@@ -80,9 +80,11 @@ impl Recording {
     /// If this thread is already recording.
     pub fn begin(hosts: Vec<Arc<str>>) -> Recording {
         catch_panics();
-        static DISPATCH: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(Listener));
+        // While only one dispatcher exists, `tracing` lets the thread that first reaches a callsite decide for all threads.
+        // One that is not recording would disable the event in all runs. The spare dispatcher prevents that.
+        static DISPATCHERS: LazyLock<[Dispatch; 2]> = LazyLock::new(|| [Listener, Listener].map(Dispatch::new));
         LISTENER.with_borrow_mut(|listener| {
-            listener.get_or_insert_with(|| tracing::dispatcher::set_default(&DISPATCH));
+            listener.get_or_insert_with(|| tracing::dispatcher::set_default(&DISPATCHERS[0]));
         });
         RECORDER.with_borrow_mut(|recorder| {
             assert!(recorder.is_none(), "one run at a time on a thread");
