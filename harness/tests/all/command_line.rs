@@ -7,13 +7,18 @@ use std::process::{Command, Output};
 
 mod checked_pages;
 mod checks;
+pub(crate) mod ci_campaigns;
 mod compare;
+mod everyday;
 mod first_steps;
+mod histories;
 mod init;
+mod input;
 mod kept;
 mod own_files;
 #[cfg(unix)]
 mod own_models;
+mod request_logs;
 mod runs;
 mod stored;
 mod untrusted_files;

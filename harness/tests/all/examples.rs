@@ -49,7 +49,7 @@ fn a_replay_passes_after_the_bug_is_fixed() {
         return store.run();
     }
     store.check().expect_err("it answers too early");
-    crate::links::assert_reduction_is_linked(out.path());
+    crate::failure::links::assert_reduction_is_linked(out.path());
     let folders = std::fs::read_dir(out.path()).expect("the test has written its runs").flatten();
     let shrunk = folders.map(|folder| folder.path()).find(|path| path.to_string_lossy().ends_with("-shrunk"));
     let mut again = std::process::Command::new(std::env::current_exe().expect("it runs"));

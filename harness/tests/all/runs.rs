@@ -1,5 +1,13 @@
 //! Tests of a complete run, from the setup to the final reads and the verdict.
 
+mod campaign;
+mod determinism;
+mod ending;
+mod regions;
+mod search;
+mod simulation;
+mod traces;
+
 use std::collections::BTreeMap;
 
 use rand::Rng;

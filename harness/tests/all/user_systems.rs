@@ -1,6 +1,11 @@
 //! User-defined systems implement the same traits as the built-in ones, and their panics, failures and endless loops
 //! are reported as findings.
 
+mod custom_workloads;
+mod files;
+mod service_mistakes;
+mod shared_runtime;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -265,7 +265,7 @@ fn a_scenario_file_gives_the_result_of_its_flags_and_each_example_has_its_page()
         let replayed = shakedown(folder.path(), &["replay", run.to_str().unwrap()]);
         assert!(text(&replayed.stdout).contains("byte for byte"), "{}", text(&replayed.stderr));
     }
-    crate::links::assert_no_dead_links(&folder.path().join("results/compare"));
+    crate::failure::links::assert_no_dead_links(&folder.path().join("results/compare"));
 }
 
 #[test]

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 
 use fastrand::Rng;
 
-use crate::ci_campaigns::{output, text};
+use crate::command_line::ci_campaigns::{output, text};
 use logs::{Layout, Log};
 
 /// The number of files for one call of the command.

@@ -14,7 +14,7 @@ use shakedown_results::VerdictWord;
 use shakedown_results::explain::explanation::{Change, Experiment};
 
 /// Relative to the package, where tests run.
-const FILE: &str = "tests/all/experiments/kept.jsonl";
+const FILE: &str = "tests/all/failure/experiments/kept.jsonl";
 /// The number of seeds to search.
 const SEEDS: u64 = 2_000;
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::ci_campaigns::{output, text};
+use crate::command_line::ci_campaigns::{output, text};
 
 /// An access log with 100 requests per second for 40 seconds. From 10 s until `back`, none succeeds.
 fn access_log(back: u32) -> String {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::ci_campaigns::{output, text};
+use crate::command_line::ci_campaigns::{output, text};
 
 #[test]
 fn the_example_histories_contain_the_documented_anomalies() {
@@ -33,7 +33,7 @@ fn the_example_histories_contain_the_documented_anomalies() {
 #[test]
 fn functions_can_be_renamed() {
     let folder = tempfile::tempdir().unwrap();
-    let queue = include_str!("../docs/histories/queue.jsonl");
+    let queue = include_str!("../../docs/histories/queue.jsonl");
     std::fs::write(folder.path().join("q.jsonl"), queue.replace("enqueue", "put").replace("dequeue", "take")).unwrap();
     assert_eq!(output(folder.path(), &["check", "q.jsonl"]).status.code(), Some(2));
     let known = output(folder.path(), &["check", "--rename", "put=enqueue,take=dequeue", "q.jsonl"]);
@@ -62,7 +62,7 @@ fn the_output_says_how_an_initial_object_was_understood_and_what_nobody_read() {
 #[test]
 fn partial_files_and_run_directories_can_be_checked() {
     let folder = tempfile::tempdir().unwrap();
-    let whole = include_str!("../docs/histories/register.jsonl");
+    let whole = include_str!("../../docs/histories/register.jsonl");
     std::fs::create_dir(folder.path().join("run")).unwrap();
     std::fs::write(folder.path().join("run/history.jsonl"), &whole[..whole.len() - 20]).unwrap();
     let cut = output(folder.path(), &["check", "run"]);

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::process::Output;
 
 use super::written::{layouts, operations};
-use crate::ci_campaigns::{shakedown, text};
+use crate::command_line::ci_campaigns::{shakedown, text};
 
 const LOST_UPDATE: &str = "incr > result=1; incr > result=2; incr > result=2";
 

@@ -1,6 +1,6 @@
 //! Fields and lines that change a verdict, although their names are unknown or have two meanings.
 
-use crate::ci_campaigns::output;
+use crate::command_line::ci_campaigns::output;
 
 fn status(file: &str, options: &[&str]) -> i32 {
     let folder = tempfile::tempdir().expect("files can be written");

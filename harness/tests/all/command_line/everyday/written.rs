@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::verdicts;
-use crate::ci_campaigns::{output, text};
+use crate::command_line::ci_campaigns::{output, text};
 
 type Fields = Map<String, Value>;
 

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::ci_campaigns::{output, text};
+use crate::command_line::ci_campaigns::{output, text};
 
 const SUITE: &str = "seeds = \"3..8\"\n[[run]]\nsystem = \"raft-kv\"\nmode = \"log\"\nworkload = \"kv\"\n\
                      defect = \"append-truncates-always\"\ntime = \"2s\"\nclients = 4\n";

@@ -1,6 +1,6 @@
 //! Tests of how `shakedown check` understands files, and of what it says about the rest.
 
-use crate::ci_campaigns::{output, text};
+use crate::command_line::ci_campaigns::{output, text};
 
 /// The exit status and the output, without its line breaks for wrapping.
 fn check(file: &str, options: &[&str]) -> (i32, String) {

@@ -1,0 +1,7 @@
+//! Tests of the steps after a failure: its reduction, its explanation and its pages.
+
+mod capture;
+mod causes;
+mod experiments;
+pub(crate) mod links;
+mod shrink;
