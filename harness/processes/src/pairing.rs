@@ -304,6 +304,8 @@ impl<W: Served> RealPair<W> {
             further.record_in(&mut spec, &ran.execution.invoked_steps);
             let longer = Plan { clients: spec.clients.clone(), ..plan.clone() };
             plan = if plan.is_edited() { longer } else { longer.sealed() };
+            // With the old hash, the run would be named as an edited one.
+            spec.hash.clone_from(&plan.hash);
         }
 
         let record = judge(&spec, plan.content_hash(), mode, &workload, &mut ran);
