@@ -11,6 +11,7 @@ use crate::clients::route::Route;
 use crate::consensus::raft::NodeId;
 use crate::runtime::link::{Link, Parted};
 use crate::runtime::tuning::Retries;
+use crate::stores::store::client::map;
 use crate::system::{self, Address};
 
 use super::Holds;
@@ -245,11 +246,7 @@ impl IntoCall for CartOperation {
 
 /// Converts the value of an outcome to that of the workload.
 fn outcome<O: IntoCall>(outcome: Outcome<Vec<Value>>) -> Outcome<O::Value> {
-    match outcome {
-        Outcome::Ok(values) => Outcome::Ok(O::value(values)),
-        Outcome::Fail(why) => Outcome::Fail(why),
-        Outcome::Info(why) => Outcome::Info(why),
-    }
+    map(outcome, O::value)
 }
 
 macro_rules! serves {

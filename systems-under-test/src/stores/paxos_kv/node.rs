@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::consensus::paxos::{self, Ballot, Memory, Message, NodeId, PaxosEvent, Record, Slot, Start, Value};
+use crate::consensus::pbft::digest;
 use crate::runtime::journal::Journal;
 use crate::runtime::link::Link;
 use crate::runtime::{Boot, Context, Durability, Host, Needs, Protocol, driver, storage};
@@ -211,11 +212,6 @@ fn report_durable(host: &Host, record: &Record<Command>) {
 
 fn owner(host: &Host, ballot: Ballot) -> NodeId {
     (ballot as usize % host.cluster.len()) as NodeId
-}
-
-/// Distinguishes the values of a slot.
-fn digest(value: &Value<Command>) -> u32 {
-    crc32fast::hash(&postcard::to_stdvec(value).expect("every value can be encoded"))
 }
 
 fn report_recovery(host: &Host, memory: &Memory<Command>) {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use shakedown_workloads::{Registers, RegistersOperation};
 
+use crate::runtime::stepped::explored::unique_value;
 use crate::runtime::stepped::{Stepped, stepped_nodes};
 use crate::system::explored::{Clocks, Ended, Explored, Input, Messages};
 
@@ -31,7 +32,7 @@ impl Explored for QuorumCache {
     }
 
     fn operations(&self, client: u8, done: u8) -> Vec<RegistersOperation> {
-        let value = i64::from(client) * 10 + i64::from(done) + 1;
+        let value = unique_value(client, done);
         vec![
             RegistersOperation::Write { key: 0, value },
             RegistersOperation::Delete { key: 0 },

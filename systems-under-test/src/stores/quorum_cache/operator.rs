@@ -1,12 +1,11 @@
 //! Administrative commands of the store: membership changes of the ring.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::system::{Address, Client, Command, Failure};
+use crate::clients::asker::Asker;
+use crate::system::{Client, Command, Failure};
 
-use super::link::Link;
 use super::message::Packet;
 use super::ring::{NodeId, View};
 use super::{PORT, Settings};
@@ -30,9 +29,10 @@ pub async fn operate(client: Client, command: Command, settings: Settings) -> Re
         "reconfigure" => (0..client.cluster.len() as NodeId).filter(|node| !nodes.contains(node)).collect(),
         _ => BTreeSet::new(),
     };
-    let (link, until) = (Link::new(client.bind(0)?), client.clock.now() + PATIENCE);
+    let asker = Asker::new(&client, PORT);
+    let until = client.clock.now() + PATIENCE;
     let spare = usize::from(settings.writes) - 1;
-    let mut operator = Operator { link, client, until, number: 0, leaving, absent: BTreeSet::new(), spare };
+    let mut operator = Operator { asker, client, until, number: 0, leaving, absent: BTreeSet::new(), spare };
     let mut view = operator.spread(None).await?;
     if view.next.is_some() {
         view = operator.finish(view).await?;
@@ -60,7 +60,7 @@ pub async fn operate(client: Client, command: Command, settings: Settings) -> Re
 
 struct Operator {
     client: Client,
-    link: Link<Packet>,
+    asker: Asker,
     until: Duration,
     number: u64,
     /// Nodes that are being removed and may be dead.
@@ -157,26 +157,17 @@ impl Operator {
     /// Asks a node for its view, and whether it has handed over all data that belongs to others in it. Repeats the
     /// request a few times.
     async fn ask(&mut self, node: NodeId, view: Option<View>) -> Option<(View, bool)> {
-        let to = Address { host: Arc::clone(&self.client.cluster[usize::from(node)]), port: PORT };
-
         // All attempts have the same number, so that a response counts even if it takes longer than one attempt.
         self.number += 1;
+        let question = Packet::Operate(self.number, view);
+        let accept = |packet| match packet {
+            Packet::Told(number, view, is_ready) if number == self.number => Some((view, is_ready)),
+            _ => None,
+        };
+
         for _ in 0..ATTEMPTS {
-            self.link.send(&to, &Packet::Operate(self.number, view.clone()));
-            let (link, last) = (&mut self.link, self.number);
-            let told = async {
-                loop {
-                    if let Packet::Told(number, view, is_ready) = link.receive().await.1
-                        && number == last
-                    {
-                        return (view, is_ready);
-                    }
-                }
-            };
-            tokio::select! {
-                biased;
-                told = told => return Some(told),
-                () = self.client.clock.sleep(ATTEMPT) => {}
+            if let Some(told) = self.asker.ask(node.into(), &question, ATTEMPT, accept).await {
+                return Some(told);
             }
         }
         None

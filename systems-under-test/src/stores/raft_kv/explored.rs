@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use shakedown_workloads::{Append, AppendOperation};
 
-use crate::consensus::raft::{self, Index, Term};
+use crate::consensus::raft::{self, Term};
+use crate::runtime::stepped::explored::pairs;
 use crate::runtime::stepped::{Stepped, stepped_nodes};
 use crate::stores::store::client::TrustsEachNode;
 use crate::stores::store::explored::store_clients;
@@ -75,17 +76,15 @@ impl Explored for RaftKv {
                 return Some(format!("n{} and n{} both lead in term {}", other + 1, at + 1, raft.term()));
             }
         }
-        for (at, one) in nodes.iter().enumerate() {
-            for (offset, other) in nodes[at + 1..].iter().enumerate() {
-                let (one, other) = (one.raft(), other.raft());
-                let both: Index = one.commit().min(other.commit());
-                let (mine, theirs) = (one.log().chain_at(both), other.log().chain_at(both));
-                if mine.is_some() && theirs.is_some() && mine != theirs {
-                    let (one, other) = (at + 1, at + offset + 2);
-                    return Some(format!("n{one} and n{other} have committed different entries up to {both}"));
-                }
+
+        for [(one, mine), (other, theirs)] in pairs(nodes) {
+            let both = mine.raft().commit().min(theirs.raft().commit());
+            let [mine, theirs] = [mine, theirs].map(|node| node.raft().log().chain_at(both));
+            if mine.is_some() && theirs.is_some() && mine != theirs {
+                return Some(format!("n{one} and n{other} have committed different entries up to {both}"));
             }
         }
+
         leaders.into_values().find_map(|leader| incomplete_log(nodes, leader))
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use shakedown_workloads::ListAppend;
 use shakedown_workloads::txn::{Step as Action, Transaction};
 
+use crate::runtime::stepped::explored::unique_value;
 use crate::runtime::stepped::{Observer, Stepped, stepped_nodes};
 use crate::system::explored::{Clocks, Ended, Explored, Input, Messages, Party};
 
@@ -80,7 +81,7 @@ impl Explored for TwoPhaseCommit {
 
     /// Keys 0 and 1 are on different shards.
     fn operations(&self, client: u8, done: u8) -> Vec<Transaction> {
-        let value = i64::from(client) * 10 + i64::from(done) + 1;
+        let value = unique_value(client, done);
         let steps = [
             vec![Action::Append(0, value), Action::Append(1, value)],
             vec![Action::Read(0), Action::Append(1, value)],
