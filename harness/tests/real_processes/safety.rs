@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 
-use crate::project::{Project, RUN, run_in_turn};
+use crate::project::{Project, RUN, on_one_line, run_in_turn};
 
 #[test]
 #[ignore = "needs Python"]
@@ -90,6 +90,7 @@ fn a_server_that_libfaketime_breaks_is_not_blamed() {
     let project = project.edit("store/store.toml", "fault_ms =", "ready_ms = 8000\nfault_ms =");
 
     let output = run_in_turn(&mut project.command(&format!("{RUN} --faults clock-jump")));
+    // If the sidecar ends before the server is ready, the run is aborted and has no record.
     assert!(matches!(output.status.code(), Some(2 | 3)), "{output:?}");
-    assert!(project.record()["undecided"].as_str().unwrap().starts_with("libfaketime breaks this server"));
+    assert!(on_one_line(&output).contains(": libfaketime breaks this server"), "{output:?}");
 }
