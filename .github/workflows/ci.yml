@@ -12,10 +12,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stages: [tests, lint, main manual browser cases, promises unsafe, servers, long]
+        stages: [tests, lint, main manual browser cases, promises unsafe, servers, long, --changed]
     name: ${{ matrix.stages }}
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update

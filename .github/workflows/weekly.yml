@@ -1,4 +1,4 @@
-# Runs the stages that take too long for every push, and tries newer compilers.
+# Runs the slow stages even if their subjects are unchanged, and tries newer compilers.
 name: weekly
 on:
   schedule:

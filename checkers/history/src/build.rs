@@ -219,7 +219,7 @@ impl HistoryBuilder {
     #[doc(hidden)]
     pub fn push_nemesis(&mut self, event: NemesisEvent) -> Result<EventPosition, BrokenRule> {
         let position = self.claim_position()?;
-        debug_assert_eq!(event.position, position, "the nemesis acts at the next position");
+        assert_eq!(event.position, position, "the nemesis acts at the next position");
         self.history.nemesis.push(event);
         self.history.events += 1;
         Ok(position)

@@ -15,7 +15,7 @@ use crate::corpora::corpora;
 
 #[test]
 #[ignore = "needs ../shared/corpora"]
-fn plume_text_has_the_same_verdicts() {
+fn needs_corpora_plume_text_has_the_same_verdicts() {
     let folder = corpora().join("causal");
     let (mut files, mut verdicts) = (0, 0);
     for part in ["planted", "recorded"] {

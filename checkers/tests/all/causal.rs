@@ -107,7 +107,7 @@ fn two_minds() -> Vec<Op> {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn levels_match_their_definitions_and_implications() {
     let mut reached = std::collections::BTreeMap::<(&str, bool), u64>::new();
     let mut separated = std::collections::BTreeSet::<(Level, Level)>::new();
@@ -317,7 +317,7 @@ fn exhausted_budgets_are_explained_and_violations_stay() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn very_large_transactions_are_supported() {
     let micro =
         |function: &str, at: i64| Value::List(Box::new([Value::text(function), Value::Int(at), Value::Int(at)]));

@@ -119,7 +119,7 @@ impl Drop for Shown {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn damaged_texts_of_all_formats_are_read_or_refused() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let (first, inputs) = (number("SHAKEDOWN_FIRST").unwrap_or(0), number("SHAKEDOWN_INPUTS").unwrap_or(20_000_u64));

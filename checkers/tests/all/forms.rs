@@ -94,7 +94,7 @@ fn cases() -> Vec<Case> {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_form_has_the_same_verdict() {
     let (mut wrong, mut seen) = (BTreeMap::new(), 0);
     for case in cases() {

@@ -113,7 +113,7 @@ fn recorded() -> Vec<PathBuf> {
 
 #[test]
 #[ignore = "needs ../shared/corpora"]
-fn recorded_histories_are_consistent() {
+fn needs_corpora_recorded_histories_are_consistent() {
     let mut count = 0;
     // Limit only configurations, so that the result does not depend on the machine.
     let budget = Budget { bytes: Some(1 << 28), ..Budget::of_configurations(200_000) };

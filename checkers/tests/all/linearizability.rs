@@ -227,7 +227,7 @@ proptest! {
     }
 
     #[test]
-    #[cfg_attr(not(long_tests), ignore = "long")]
+    #[ignore = "long"]
     fn removing_a_read_keeps_a_valid_history_valid(steps in steps(40), which in any::<prop::sample::Index>()) {
         let history = history(&steps, true, false);
         let reads: Vec<_> = history.operations().filter(|o| o.function() == "read").map(|o| o.id()).collect();
@@ -239,7 +239,7 @@ proptest! {
     }
 
     #[test]
-    #[cfg_attr(not(long_tests), ignore = "long")]
+    #[ignore = "long"]
     fn an_exhausted_budget_gives_unknown(steps in steps(30)) {
         let history = history(&steps, false, false);
         let full = check(&history, ModelName::CasRegister);

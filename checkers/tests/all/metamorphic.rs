@@ -248,7 +248,7 @@ fn is_the_conjunction_of_its_keys(history: &History, told: impl Fn() -> String) 
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_verdict_on_many_keys_combines_those_on_each() {
     let (mut several, mut none) = (0, 0);
     each(|seed, mixture, ops, _| {

@@ -282,7 +282,7 @@ const FEW: Mixture = Mixture { fail: 3, writes: 30, ..Mixture::of(10_000, 10) };
 const MANY: Mixture = Mixture { processes: 30, ..FEW };
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn found_among_concurrent_operations_with_distinct_values() {
     let mixtures = [
         FEW,
@@ -326,7 +326,7 @@ fn found_at_an_idle_moment_with_cas_and_thirty_clients() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn found_at_an_idle_moment_with_a_thousand_values() {
     let few = Mixture { values: Some(1_000), ..FEW };
     let mixtures = [

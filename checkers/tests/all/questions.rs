@@ -45,7 +45,7 @@ const REGISTERS: Subject = Subject::Transactions(Workload::RwRegister);
 
 /// If aborted data may be read, a transaction of unknown outcome may have happened.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn at_read_uncommitted_unknown_outcomes_count_as_aborted() {
     let levels = [Level::ReadUncommitted, Level::StrongSessionReadUncommitted, Level::StrongReadUncommitted];
     let mut broken = 0;

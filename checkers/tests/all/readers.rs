@@ -102,7 +102,7 @@ fn text_that_resembles_another_format_is_a_value() {
 
 #[test]
 #[ignore = "needs ../shared/corpora"]
-fn the_recorded_corpora_are_read_without_error() {
+fn needs_corpora_the_recorded_corpora_are_read_without_error() {
     let corpora = corpora();
     let mut files = Vec::new();
     for folder in ["causal", "elle", "elle-cli", "etcd", "generated", "knossos", "kv"] {
@@ -119,7 +119,7 @@ fn the_recorded_corpora_are_read_without_error() {
 /// Each line of this file contains a separate history.
 #[test]
 #[ignore = "needs ../shared/corpora"]
-fn elle_test_histories_are_read_except_two_with_concurrent_processes() {
+fn needs_corpora_elle_test_histories_are_read_except_two_with_concurrent_processes() {
     let corpora = corpora();
     let text = std::fs::read_to_string(corpora.join("elle-unit/elle-unit-corpus.jsonl")).unwrap();
     let (mut alone, mut refused) = (0, 0);

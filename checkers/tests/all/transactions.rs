@@ -467,7 +467,7 @@ fn two_readers_with_opposite_orders_are_a_long_fork() {
 
 /// With two threads, the schedule of a long history is built before it is known whether the reads have anomalies.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn long_histories_get_the_same_verdict_with_one_thread_and_with_two() {
     let transaction = |outcome: &str, value: &str| {
         let event = |kind| format!("{{\"process\":0,\"type\":\"{kind}\",\"f\":\"txn\",\"value\":{value}}}\n");

@@ -1,13 +1,15 @@
 //! The size of the randomised tests.
 
 /// `cargo long-tests` runs the tests of `tests/all` at their full size, so `cargo test` only takes a sample.
-const IS_SAMPLE: bool = !cfg!(long_tests) && matches!(env!("CARGO_CRATE_NAME").as_bytes(), b"all");
+fn is_sample() -> bool {
+    env!("CARGO_CRATE_NAME") == "all" && std::env::args().all(|argument| argument != "--include-ignored")
+}
 
 /// The number of histories for one test: `SHAKEDOWN_HISTORIES`, or else the test's own default.
 pub fn histories(default: u64) -> u64 {
     match std::env::var("SHAKEDOWN_HISTORIES") {
         Ok(count) => count.parse().expect("SHAKEDOWN_HISTORIES is a number"),
-        Err(_) if IS_SAMPLE => default.div_ceil(10),
+        Err(_) if is_sample() => default.div_ceil(10),
         Err(_) => default,
     }
 }

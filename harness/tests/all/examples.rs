@@ -22,7 +22,7 @@ use shakedown::stand_ins::ObjectStore;
 use tcp_store::TcpStore;
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_store_that_answers_before_it_syncs_loses_writes_in_a_power_failure() {
     let out = tempfile::tempdir().expect("files can be written");
     let store = |syncs| test(TcpStore { syncs }).nodes(1).workload(Kv::default()).claim(Linearizable);
@@ -39,7 +39,7 @@ fn a_store_that_answers_before_it_syncs_loses_writes_in_a_power_failure() {
 const IS_FIXED: &str = "SHAKEDOWN_TEST_IS_FIXED";
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_replay_passes_after_the_bug_is_fixed() {
     let out = tempfile::tempdir().expect("files can be written");
     let syncs = std::env::var_os(IS_FIXED).is_some();
@@ -61,7 +61,7 @@ fn a_replay_passes_after_the_bug_is_fixed() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn nodes_that_pass_on_only_their_own_news_stay_different() {
     let out = tempfile::tempdir().expect("files can be written");
     let gossip = |passes_on| test(Gossip { passes_on }).workload(Set).claim(Eventual).faults(&["partition", "delay"]);
@@ -73,7 +73,7 @@ fn nodes_that_pass_on_only_their_own_news_stay_different() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn an_unconditional_write_to_an_object_store_loses_updates() {
     let out = tempfile::tempdir().expect("files can be written");
     let prices = |is_conditional| {
@@ -89,7 +89,7 @@ fn an_unconditional_write_to_an_object_store_loses_updates() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn formats_that_change_too_soon_break_a_mixed_cluster() {
     let out = tempfile::tempdir().expect("files can be written");
     // Some seeds show the other mistake, which needs a rollback but no mixed cluster.
@@ -107,7 +107,7 @@ fn formats_that_change_too_soon_break_a_mixed_cluster() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_test_can_choose_one_strategy_for_its_versions() {
     let out = tempfile::tempdir().expect("files can be written");
     let failure = upgrade(Release::TwoTooSoon).rollout(Rollout::Rolling).out(out.path()).check();

@@ -59,7 +59,7 @@ fn took_effect(record: &FaultRecord) -> bool {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn each_fault_takes_effect_and_ends_and_raft_kv_keeps_its_claims() {
     let raft_kv = raft_kv();
     for kind in kinds() {
@@ -84,7 +84,7 @@ fn each_fault_takes_effect_and_ends_and_raft_kv_keeps_its_claims() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn any_two_faults_can_overlap() {
     let raft_kv = raft_kv();
     let plan = quiet(&*raft_kv, "log", 3);

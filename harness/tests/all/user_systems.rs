@@ -205,7 +205,7 @@ fn a_panic_in_a_node_is_reported_with_its_source_location() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn an_endless_loop_in_a_node_is_reported() {
     let judged = run(&*pair_of(Fragile { loops: true }, CLAIMS, Kv::default()), &[], 1);
     let panic = judged.record.anomalies.iter().find(|anomaly| anomaly.name == "panic").expect("it was stopped");
@@ -304,7 +304,7 @@ fn spawn_elsewhere(tasks: usize) {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn runs_with_spawned_tasks_are_deterministic() {
     let mut resets = 0;
     for seed in 0..12 {

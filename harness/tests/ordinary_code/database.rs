@@ -154,7 +154,7 @@ macro_rules! on_both_servers {
             #[cfg(feature = "postgres")]
             #[test]
             #[ignore = "needs PostgreSQL"]
-            fn real() {
+            fn needs_postgres() {
                 $crate::database::check(shakedown::stand_ins::Postgres::named("db"), $script);
             }
         }
@@ -242,7 +242,7 @@ fn typed_clients_get_and_send_values() {
 #[cfg(feature = "postgres")]
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn typed_clients_get_the_same_values_from_the_real_server() {
+fn needs_postgres_typed_clients_get_the_same_values() {
     check_types(shakedown::stand_ins::Postgres::named("db"));
 }
 
@@ -482,7 +482,7 @@ impl Invoke<Kv> for Clerk {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_change_without_a_lock_loses_updates() {
     let out = concat!(env!("CARGO_TARGET_TMPDIR"), "/stock");
     let test = |locks| {

@@ -140,7 +140,7 @@ async fn expect(server: &str, script: &str) -> Result<(), Failure> {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_clause_is_refused_when_it_would_matter() {
     let script =
         "1 create table a (id int primary key, n int unique deferrable); create table b (a int references a) => 0

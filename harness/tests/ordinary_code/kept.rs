@@ -93,7 +93,7 @@ fn expect(passes: bool, project: &Path, variables: &[(&str, &str)]) -> String {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_kept_failure_survives_a_change_of_timing_and_passes_after_the_fix() -> std::io::Result<()> {
     if let Ok(version) = env::var(VERSION) {
         test_tickets(version);

@@ -10,7 +10,6 @@ mod database;
 #[cfg(feature = "database")]
 mod database_clauses;
 // The test that `shakedown init` writes.
-#[cfg(long_tests)]
 mod first_test;
 mod harsh;
 mod kept;
@@ -86,7 +85,7 @@ fn a_blocking_sleep_takes_simulated_time_only() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_busy_wait_ends() {
     repeats(|| {
         let wait = || {
@@ -150,7 +149,7 @@ fn unwritten() -> std::path::PathBuf {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn files_of_the_standard_library_are_simulated() {
     repeats(use_files);
     repeats(|| std::thread::spawn(use_files).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
@@ -180,7 +179,7 @@ fn files_of_the_standard_library_lose_unsynced_data_with_the_power() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn threads_repeat() {
     repeats(|| {
         let (send, results) = std::sync::mpsc::channel();
@@ -195,7 +194,7 @@ fn threads_repeat() {
 
 /// Simulations run in parallel, and all locks of parking_lot share their queues.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn threads_with_locks_of_parking_lot_repeat() {
     repeats(|| {
         let shared = Arc::new((parking_lot::Mutex::new(Vec::new()), parking_lot::Condvar::new()));
@@ -370,7 +369,7 @@ fn results_of_threads_repeat() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn random_schedules_find_a_race_between_tasks() {
     let test = test_of_register(Between::Write).claim(Linearizable).faults(&[]).seeds(0..40);
     let test = test.clients(4).operations(100).time(Duration::from_secs(1));

@@ -150,7 +150,7 @@ fn answered(test: Test<Register, Kv>) -> usize {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn tokio_net_is_as_fast_as_the_simulated_types() {
     let tokio = answered(test_of(Over::Tokio).mild());
     let simulated = answered(test_of(Over::Shakedown).mild());
@@ -158,7 +158,7 @@ fn tokio_net_is_as_fast_as_the_simulated_types() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn listeners_of_the_standard_library_and_datagrams_work() {
     let answered = answered(test_of(Over::Std));
     assert!(answered > 300, "{answered} operations");

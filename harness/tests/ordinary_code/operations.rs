@@ -123,7 +123,7 @@ fn a_model_tells_a_right_counter_from_a_wrong_one() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_proof_has_only_the_calls_that_the_error_needs() {
     let rule = adds().always("no total is 30 or more", |calls| match calls.ok().any(|(_, total)| *total >= 30) {
         true => Err("too much".to_owned()),
@@ -142,7 +142,7 @@ fn what_never_happens_fails_the_test() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn faults_are_aimed_at_what_sometimes_happens() {
     let test = |workload| counting(Counter::Fragile, workload).faults(&["crash"]).time(Duration::from_secs(3));
     test(adds()).run();

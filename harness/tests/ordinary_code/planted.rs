@@ -51,7 +51,7 @@ fn replace_file() -> String {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_power_loss_tears_a_file_that_was_not_synced() {
     test_of(replace_file).nodes(1).faults(&["kill"]).run();
     let failure = test_of(replace_file).nodes(1).faults(&["power-loss"]).seeds(0..40).check().expect_err("it is torn");

@@ -233,7 +233,7 @@ fn a_static_that_outlives_its_run_is_named() {
 
 #[cfg(feature = "database")]
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_service_that_never_starts_is_reported_with_its_own_error() {
     struct Stuck;
     impl System for Stuck {

@@ -30,7 +30,7 @@ fn the_guide_quotes_the_example() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn without_the_lock_a_show_is_oversold() {
     let report = report(short(false, sales()).check());
     assert!(report.contains("no-show-is-oversold is broken") && report.contains("of 10 seats"), "{report}");
@@ -38,14 +38,14 @@ fn without_the_lock_a_show_is_oversold() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn without_the_lock_the_replicas_are_not_one_office() {
     let report = report(short(false, one_office()).check());
     assert!(report.contains("the-replicas-act-as-one-office is broken"), "{report}");
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn with_the_lock_all_rules_hold() {
     short(true, one_office()).run();
     let summary = mails_once(short(true, all_orders_are_stored())).check().unwrap().to_string();

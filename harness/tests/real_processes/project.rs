@@ -80,9 +80,7 @@ impl Project {
     }
 
     pub fn command(&self, arguments: &str) -> Command {
-        // CI names an optimised build.
-        let program = std::env::var_os("SHAKEDOWN_TESTED").unwrap_or_else(|| env!("CARGO_BIN_EXE_shakedown").into());
-        let mut command = Command::new(program);
+        let mut command = Command::new(env!("CARGO_BIN_EXE_shakedown"));
         command.args(arguments.split(' ')).current_dir(self.path("")).env("TMPDIR", self.path("tmp"));
         command.env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR")).env("SHAKEDOWN_NAMESPACES", self.namespaces);
         command.env("SHAKEDOWN_ASSUME_MACHINE", self.machine);

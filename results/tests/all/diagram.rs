@@ -162,7 +162,7 @@ fn late_messages_unfinished_syncs_and_log_lines_are_shown() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_long_run_fits_twelve_lines_and_counts_the_rest() {
     let nodes: Vec<String> = (3..15).map(|number| format!("n{number}")).collect();
     let detail = "界".repeat(50);

@@ -121,7 +121,7 @@ impl Completed {
 
 /// All properties are in one test, so that the plans are replayed once even if each test has its own process.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_kept_examples_decide_the_matrix() {
     let pairings = pairings();
     let matrix: Vec<Completed> = rows(&pairings).into_iter().map(|row| Completed::new(&pairings, row)).collect();
@@ -205,7 +205,7 @@ fn textbook_cells_break_under_plain_faults(matrix: &[Completed]) {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn quorums_of_any_size_break_what_their_numbers_permit() {
     let sizes = [(2, 1, 1), (3, 1, 2), (3, 2, 1), (5, 1, 1), (5, 2, 3), (5, 3, 3), (5, 2, 4), (5, 1, 5), (7, 3, 3)];
     for (n, r, w) in sizes.into_iter().chain([(9, 5, 5), (9, 1, 8), (2, 1, 2)]) {

@@ -191,7 +191,7 @@ impl Shared {
 
     fn finish(&self, client: u32, phase: Phase) {
         let before = self.finished[client as usize].replace(Some(phase));
-        debug_assert!(before < Some(phase), "a client finishes its phases in order");
+        assert!(before < Some(phase), "a client finishes its phases in order");
     }
 
     /// Records an action of the nemesis in the history.

@@ -159,7 +159,7 @@ fn the_invariant_is_guessed_for_snapshot_reads() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_check_without_enough_time_or_memory_is_undecided_and_suggests_an_option() {
     let folder = folder();
     fs::write(folder.path().join("h"), writes_and_reads(50_000, false)).unwrap();

@@ -36,7 +36,7 @@ fn lines(path: &Path) -> usize {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_killed_campaign_resumes_and_merged_parts_equal_the_whole() {
     let folder = tempfile::tempdir().unwrap();
     let whole = output(folder.path(), &campaign("whole", &[]));
@@ -205,7 +205,7 @@ fn ci_warns_of_files_that_a_runner_lacks() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn hunt_results_are_json_lines_that_can_be_scored() {
     let folder = tempfile::tempdir().unwrap();
     let hunt = ["hunt", "raft-kv", "--defects", "append-truncates-always,sessions-not-in-snapshot", "--budget", "30"];
@@ -218,7 +218,7 @@ fn hunt_results_are_json_lines_that_can_be_scored() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn merge_requires_a_state_of_any_shard() {
     let folder = tempfile::tempdir().unwrap();
     for (out, shard) in [("a", "1/2"), ("b", "2/2")] {
@@ -242,7 +242,7 @@ fn first_sarif_place(folder: &Path, campaign: &str) -> (Option<String>, String) 
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn sarif_points_at_the_plan_of_a_run_or_else_at_the_journal() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -266,7 +266,7 @@ fn sarif_points_at_the_plan_of_a_run_or_else_at_the_journal() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn an_empty_sarif_report_is_explained() {
     let folder = tempfile::tempdir().unwrap();
     output(folder.path(), &campaign("runs", &["--keep", "none"]));

@@ -73,7 +73,7 @@ impl Network {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_raft_write_takes_a_trip_to_the_leader_and_one_to_its_majority() {
     for network in &NETWORKS {
         let nodes = network.nodes();
@@ -92,7 +92,7 @@ fn a_raft_write_takes_a_trip_to_the_leader_and_one_to_its_majority() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn an_abd_read_takes_one_quorum_trip_and_longer_if_it_writes_back() {
     for network in &NETWORKS {
         let mode = format!("quorum-cache/abd-n{} {} --lose none", network.nodes(), network.options());
@@ -113,7 +113,7 @@ fn an_abd_read_takes_one_quorum_trip_and_longer_if_it_writes_back() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_side_without_a_quorum_serves_no_write_and_reads_only_during_its_lease() {
     for network in &NETWORKS {
         let cut = network.regions[0].0;
@@ -135,7 +135,7 @@ fn a_side_without_a_quorum_serves_no_write_and_reads_only_during_its_lease() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn r_and_w_decide_what_survives_a_dead_node() {
     for (nodes, copies, reads, writes) in [(5, 3, 1, 3), (5, 3, 3, 1), (5, 5, 2, 4), (3, 3, 2, 3), (7, 4, 4, 2)] {
         let mode = format!("quorum-cache/n{copies}-r{reads}-w{writes}");
@@ -149,7 +149,7 @@ fn r_and_w_decide_what_survives_a_dead_node() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn both_sides_of_a_partition_get_the_same_load_whether_they_answer_or_not() {
     let study = study("raft-kv/log quorum-cache/r1-w1 quorum-cache/sloppy --lose partition --seeds 3..8 --rate 400");
     let [raft, available, sloppy] = &study.modes[..] else { panic!("three modes were named") };
@@ -164,7 +164,7 @@ fn both_sides_of_a_partition_get_the_same_load_whether_they_answer_or_not() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_quorum_keeps_a_lock_available_without_its_server() {
     let study = study("lock-service/lease-fenced lock-service/quorum-lock --lose node:lock-server");
     let [server, quorum] = [0, 1].map(|mode| availability(study.modes[mode].situations[1].all.writes));
@@ -173,7 +173,7 @@ fn a_quorum_keeps_a_lock_available_without_its_server() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn lost_writes_and_blocking_are_measured() {
     let replicas = study("primary-replica/async primary-replica/quorum-epoch --lose partition --rate 400");
     let [lost, kept] = [0, 1].map(|mode| replicas.modes[mode].situations[1].lost_writes.unwrap().most);
@@ -199,7 +199,7 @@ fn figures(study: &Study) -> Vec<(Option<Figure>, f64)> {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn more_time_or_more_plans_move_no_figure_beyond_its_spread() {
     let question =
         format!("raft-kv/follower-local quorum-cache/r2-w2 {} --lose region:eu --rate 40", NETWORKS[0].options());
@@ -215,7 +215,7 @@ fn more_time_or_more_plans_move_no_figure_beyond_its_spread() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_region_alone_stands_for_each_and_a_stronger_promise_meets_a_need() {
     let study = study(
         "raft-kv/log,primary-replica/async --regions a=3,b=2,c=0 --rtt a-b=10ms --rtt a-c=10ms,b-c=10ms --lose region --need loss-bounded",
@@ -234,7 +234,7 @@ fn a_rollout_reports_the_service_before_it() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn figures_of_few_requests_are_left_out_and_the_note_gets_them() {
     let question = "quorum-cache/r2-w2 --lose node --reads 95% --rate 100";
     let few = study(question);
@@ -246,7 +246,7 @@ fn figures_of_few_requests_are_left_out_and_the_note_gets_them() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_scenario_file_gives_the_result_of_its_flags_and_each_example_has_its_page() {
     let folder = folder();
     let file = "\u{feff}compare = ['raft-kv/lease', 'quorum-cache/n3-r1-w2']\r\nneed = 'linearizable'\r\nreads = 0.9\r\n\

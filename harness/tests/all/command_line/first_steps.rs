@@ -34,7 +34,7 @@ fn a_pass_ends_with_the_next_steps_and_becomes_the_latest_run() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn after_a_failing_campaign_the_latest_run_is_the_one_that_it_showed() {
     let folder = folder();
     let shown = expect(folder.path(), "run --defect read-without-quorum --keep all", 1);

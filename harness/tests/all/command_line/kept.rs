@@ -50,7 +50,7 @@ impl Project {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_kept_failure_fails_with_other_latencies_until_it_is_fixed() {
     let project = Project::new();
     project.expect(0, &project.keep);
@@ -77,7 +77,7 @@ fn a_kept_failure_fails_with_other_latencies_until_it_is_fixed() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_file_that_no_longer_fits_rules_out_a_pass() {
     let project = Project::new();
     project.expect(0, &project.keep);
@@ -99,7 +99,7 @@ fn a_file_that_no_longer_fits_rules_out_a_pass() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn an_accepted_failure_passes_until_something_new_appears() {
     let project = Project::new();
     project.expect(0, &format!("{} --accept ticket-7", project.keep));
@@ -114,7 +114,7 @@ fn an_accepted_failure_passes_until_something_new_appears() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn an_earlier_failure_is_gone_only_if_its_plans_pass() {
     let project = Project::new();
     let against = |run: &str, earlier: &str| project.expect(0, &format!("{run} {CALM} --against {earlier}"));

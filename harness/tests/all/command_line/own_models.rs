@@ -132,7 +132,7 @@ fn a_broken_model_is_an_error_with_its_step() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "waits ten seconds")]
+#[ignore = "waits ten seconds"]
 fn a_model_that_hangs_is_ended() {
     assert_says(r#"*'"state":1'*) sleep 600;;"#, "01", 2, &["no answer for 10 s", r#""state":1"#]);
 }

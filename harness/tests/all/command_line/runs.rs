@@ -99,7 +99,7 @@ fn the_default_suite_keeps_one_passing_run_for_each_system() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_failure_is_stored_beside_a_file_with_its_name() {
     let folder = folder();
     let name = found(text(&shakedown(folder.path(), &[&PLANTED[..], &["--keep", "none"]].concat()).stdout));
@@ -155,7 +155,7 @@ fn found(stdout: &str) -> String {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_planted_defect_gives_status_1_a_witness_and_a_replay_command() {
     let folder = folder();
     let output = shakedown(folder.path(), &PLANTED);
@@ -173,7 +173,7 @@ fn a_planted_defect_gives_status_1_a_witness_and_a_replay_command() {
 
 /// Without `--verbose`, a failure is printed once and fits on a small terminal.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_failure_is_printed_once_on_one_screen() {
     let folder = folder();
     let output = shakedown(folder.path(), &PLANTED[..9]);
@@ -191,7 +191,7 @@ fn a_failure_is_printed_once_on_one_screen() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn json_output_is_the_same_with_any_number_of_jobs() {
     let folder = folder();
     let lines = |jobs| {

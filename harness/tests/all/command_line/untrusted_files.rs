@@ -16,7 +16,7 @@ fn plan_in(folder: &Path) -> Value {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_plan_past_a_limit_is_refused() {
     let folder = folder();
     let plan = plan_in(folder.path());

@@ -41,7 +41,7 @@ fn has(labels: &BTreeSet<String>, start: &str) -> bool {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn recording_changes_no_run_and_labels_all_built_in_messages() {
     for pairing in pairings() {
         let (run, traffic) = record(&*pairing, &Scenario { stop_ms: 2_000, ..scenario(&*pairing, &[]) });
@@ -55,7 +55,7 @@ fn recording_changes_no_run_and_labels_all_built_in_messages() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn messages_show_the_faults_that_they_met() {
     let pairings = pairings();
     let raft = &**pairings.iter().find(|pairing| pairing.system().name == "raft-kv").unwrap();

@@ -65,7 +65,7 @@ fn check(kept: &Kept, all: &[Box<dyn Pairing>]) -> Result<(), String> {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_experiments_of_every_planted_defect_replay() {
     let all = pairings();
     if let Ok(wanted) = std::env::var("SHAKEDOWN_RENEW") {

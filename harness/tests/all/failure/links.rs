@@ -79,7 +79,7 @@ fn in_ci(folder: &Path, arguments: &str) -> (String, String) {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn ci_gets_the_reduced_failure_also_after_resume_and_merge() {
     let folder = folder_with_suite();
     let run = "run --suite suite.toml --out runs";
@@ -120,7 +120,7 @@ fn ci_gets_the_reduced_failure_also_after_resume_and_merge() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn shrink_links_to_a_numbered_directory_and_keeps_an_edited_page() {
     let folder = folder_with_suite();
     let shakedown = |arguments: &str| output(folder.path(), &Vec::from_iter(arguments.split(' ')));

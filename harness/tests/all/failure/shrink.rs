@@ -7,7 +7,7 @@ use shakedown_results::VerdictWord;
 use crate::defect_search::serving;
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn shrinking_gives_the_same_minimal_plan_with_any_number_of_threads() {
     let kv = serving("raft-kv", "kv");
     let scenario = Scenario {

@@ -114,7 +114,7 @@ fn a_campaign_stops_after_enough_failures_or_an_interrupt() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_long_trace_is_written_while_it_grows_and_gives_the_same_run() {
     let pairings = pairings();
     let pairing = pairings.iter().find(|pairing| (&*pairing.system().name, pairing.workload()) == ("raft-kv", "kv"));

@@ -28,7 +28,7 @@ fn bytes(judged: &JudgedRun) -> [Vec<u8>; 3] {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_same_plan_gives_the_same_history_and_trace() {
     let mut events = 0;
     // Each combination of mode and workload runs once, with its own seed.
@@ -97,7 +97,7 @@ where
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_shared_runtime_changes_no_run() {
     compare_runtimes::<RaftKv, _>(&Kv::default());
     compare_runtimes::<PaxosKv, _>(&Kv::default());
@@ -113,7 +113,7 @@ fn a_shared_runtime_changes_no_run() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn claims_hold_with_one_operation_or_none() {
     for pairing in pairings() {
         for mode in &pairing.system().modes {
@@ -129,7 +129,7 @@ fn claims_hold_with_one_operation_or_none() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn parallel_runs_do_not_affect_each_other() {
     let hash = |seed| {
         let pairing = &pairings()[0];
@@ -156,7 +156,7 @@ fn a_plan_read_from_json_gives_the_same_run() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn removing_operations_does_not_change_the_faults() {
     let pairing = &pairings()[0];
     let scenario = scenario(&**pairing, "log");

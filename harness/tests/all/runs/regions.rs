@@ -117,7 +117,7 @@ impl Invoke<Kv> for EchoClient {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn an_echo_takes_the_round_trip_between_the_regions() {
     // A row for the client in each region, a column for each of `HOSTS`. Within a region, each way takes 1 to 3 ms.
     let expected = [[4.0, 80.0, 211.0, 4.0], [80.0, 4.0, 150.0, 80.0], [211.0, 150.0, 4.0, 211.0]];
@@ -230,7 +230,7 @@ fn shakedown(folder: &Path, arguments: &str) -> (i32, String) {
 const TWO_REGIONS: &str = "--regions eu=2,us=1 --rtt eu-us=40ms";
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_defect_is_found_reduced_and_replayed_in_regions() {
     let folder = tempfile::tempdir().unwrap();
     let arguments = format!("run raft-kv --defect ack-before-sync --time 2s --stop-after 1 --out runs {TWO_REGIONS}");

@@ -20,7 +20,7 @@ fn run_with(pairing: &dyn Pairing, mut plan: Plan, change: impl Fn(&mut Simulati
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn both_networks_give_the_same_run_of_every_system() {
     let mut systems = pairings();
     systems.dedup_by(|one, other| one.system().name == other.system().name);
@@ -62,7 +62,7 @@ fn a_crash_can_split_a_broadcast_at_any_point() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn seven_nodes_tolerate_two_liars() {
     let pairing = serving("bft-kv", "kv");
     let faults = Some(vec!["twin"]);

@@ -23,7 +23,7 @@ fn pinned(system: &'static str, mode: &str, nodes: u32, faults: Vec<Fault>) -> P
 
 /// Two nodes of four can give each side of a split cluster a quorum. So can one node of three, if a majority is enough.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn agreement_survives_f_twins_and_breaks_with_one_more() {
     let one_of_four = || vec![twin(&["n1"], &["n3"], &["n4"])];
     for mode in ["ordered", "direct-reads"] {
@@ -57,7 +57,7 @@ fn documented_plans_show_how_many_twins_break_a_system() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     for (workload, seeds) in [("kv", 0..20), ("append", 20..24), ("bank", 24..28)] {
@@ -93,7 +93,7 @@ fn apart(id: u32, at_ms: u64, nodes: &[&str]) -> Fault {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     let ordered = |faults| pinned(NAME, "ordered", 4, faults);
     let direct = |faults| pinned(NAME, "direct-reads", 4, faults);

@@ -65,7 +65,7 @@ fn measure(quorums: Quorums, seed: u64) -> Vec<(Read, bool)> {
 /// The figures depend on fields that clients add to their `answered` events. Without those fields, nothing would be
 /// measured.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn stale_reads_are_counted_where_there_are_some_and_only_there() {
     for (mode, workload, is_stale) in
         [("r1-w1", "registers", true), ("abd", "registers", false), ("abd", "registers-with-deletes", false)]
@@ -114,7 +114,7 @@ fn runs() -> u64 {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn measured_staleness_agrees_with_the_prediction_from_latencies() {
     let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
     for (reads, writes) in [(1, 1), (2, 1), (1, 2)] {

@@ -16,7 +16,7 @@ fn scope(summary: &str) -> &'static Scope {
 
 /// All but `compensates-empty` once existed in built-in systems, and no random run had found them.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn defects_that_need_an_exact_order_are_found() {
     for (system, mode, defect, summary) in [
         ("raft-kv", "read-index", "read-ids-reused", "one late message and one restart"),
@@ -42,7 +42,7 @@ fn defects_that_need_an_exact_order_are_found() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_small_scope_is_explored_completely_without_violations() {
     let scope = scope("one late message that outlives a long wait");
     for (system, mode) in [
@@ -65,7 +65,7 @@ fn a_small_scope_is_explored_completely_without_violations() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn late_messages_do_not_harm_a_machine_that_replaced_another() {
     for scope in SCOPES.iter().filter(|scope| scope.bounds.must_catch_up) {
         let coverage = explore("raft-kv", "log", None, scope, 1_000_000);

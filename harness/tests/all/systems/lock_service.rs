@@ -32,7 +32,7 @@ fn broken(pinned: &Pinned, seeds: u64) -> BTreeSet<String> {
 
 /// Kleppmann 2016: after a pause, a former holder writes content that it prepared before its successor took over.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn only_some_modes_stop_a_holder_that_wakes_up_after_its_lease() {
     for mode in &serving(NAME, "set").system().modes {
         let mode: &'static str = mode.name.clone().leak();
@@ -50,7 +50,7 @@ fn only_some_modes_stop_a_holder_that_wakes_up_after_its_lease() {
 
 /// After a partition, the side with two of the three votes soon has a holder.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn one_side_lives_after_a_partition() {
     for mode in ["quorum-lock", "witness", "arbiter", "redlock"] {
         // One of the two holds the lock.
@@ -92,7 +92,7 @@ fn only_an_arbiter_forgets_tokens() {
 /// `n1` holds the lock while `n2` is down, and is paused while it works. `n2` returns and can get the same token, because
 /// the arbiter does not know it. Then the resource cannot tell the two apart.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn two_holders_with_the_same_token_overwrite_each_other() {
     let longer = |mode| {
         let paused = FaultKind::Pause(Pause { nodes: names(&["n1"]) });
@@ -163,7 +163,7 @@ fn only_a_quorum_survives_the_lock_server() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_keeps_its_claims_with_a_lock_server_of_its_own() {
     let pairing = serving(NAME, "set");
     for mode in &pairing.system().modes {
@@ -180,7 +180,7 @@ fn every_mode_keeps_its_claims_with_a_lock_server_of_its_own() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     let between = Bridge { bridge: names(&["n3"]), sides: [names(&["n1"]), names(&["n2"])] };
     let alone = Partition { sides: vec![names(&["holder"])] };

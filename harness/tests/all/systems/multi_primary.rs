@@ -18,7 +18,7 @@ use crate::defect_search::{ALL, Pinned, Planted, at, find_all, find_pinned, name
 const NAME: &str = "multi-primary";
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     for (workload, seeds) in [
@@ -57,7 +57,7 @@ fn delay() -> Vec<Fault> {
 
 /// Each of these plans shows an anomaly that its mode permits. None of them needs a fault.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn modes_show_the_anomalies_they_allow() {
     let rows = [
         ("lww", "set", "writes-kept"),
@@ -100,7 +100,7 @@ fn merged_counters_sell_the_last_item_twice() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     // With many keys, the last conflict of some key is between a write and a delete.
     let deletes = Registers::with_deletes().with_parameters(&json!({ "keys": 32 })).expect("the parameters are valid");

@@ -5,7 +5,7 @@ use shakedown::plan::Plan;
 use shakedown::scenario::Scenario;
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn formatting_keeps_the_plan() {
     for pairing in pairings() {
         let system = pairing.system();

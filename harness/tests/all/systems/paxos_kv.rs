@@ -16,7 +16,7 @@ use crate::defect_search::{Pinned, at, documented, find_pinned, names, on, run, 
 const NAME: &str = "paxos-kv";
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     let kv = serving(NAME, "kv");
@@ -56,7 +56,7 @@ fn served(judged: &JudgedRun, span: Range<u64>) -> usize {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn with_partial_connectivity_only_quorum_connected_makes_progress() {
     // The nodes have 0.9 s to elect another leader.
     let served_late = |mode, seed| {
@@ -78,7 +78,7 @@ fn kill(nodes: &[&str]) -> FaultKind {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     let halves = Partition {
         sides: vec![

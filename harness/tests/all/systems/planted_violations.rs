@@ -369,7 +369,7 @@ const PLANTED: &[Planting] = &[
 ];
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_claim_of_every_mode_is_broken_by_a_planted_violation() {
     let mut wrong: Vec<String> = Vec::new();
     // Claims about overload need a fault and a long load. The tests in `service_tiers.rs` break them.

@@ -16,7 +16,7 @@ use crate::defect_search::{Pinned, at, find_pinned, names, on, run, serving};
 const NAME: &str = "primary-replica";
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     let kv = serving(NAME, "kv");
@@ -102,7 +102,7 @@ fn async_is_linearizable_until_a_failover() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     // Half of the clients reach only the primary, which is deposed while they still wait.
     let sides = vec![names(&["n1", HALVES[0]]), names(&["n2", "n3", "n4", HALVES[1]])];

@@ -40,7 +40,7 @@ fn a_planted_defect_is_found_and_the_run_without_it_passes() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     for (workload, seeds) in
@@ -76,7 +76,7 @@ fn every_mode_satisfies_its_claims() {
 /// Each defect with the faults that it needs, the guarantee that it breaks, and the number of seeds within which it
 /// must be found.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     type Row = (&'static str, &'static str, &'static str, &'static [&'static str], &'static str, u64);
     let rows: [Row; 9] = [
@@ -125,7 +125,7 @@ fn one_home() -> Vec<Fault> {
 
 /// Defects that need faults at exact times, each with a plan that provides them.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn rare_defects_are_found_by_pinned_plans_and_runs_without_them_pass() {
     let n3_dies = |at_ms| vec![at(0, at_ms, 2_000, FaultKind::Kill(Kill { nodes: names(&["n3"]) }))];
     let with_deletes = |keys| on_keys(Registers::with_deletes(), keys);
@@ -224,7 +224,7 @@ fn an_answer_counts_only_in_its_own_ring() {
 
 /// Two nodes acknowledge writes that the third misses, and then the third is the only one left.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_last_remaining_node_has_all_acknowledged_writes() {
     let unheard = OneWay { from: names(&["n1", "n3"]), to: names(&["n2"]) };
     let alone = Reconfigure { members: names(&["n2"]) };
@@ -269,7 +269,7 @@ fn an_operator_removes_a_dead_node() {
 /// Each mode under faults that break a guarantee it doesn't give. The checker must report the anomaly, and the run must
 /// pass.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn modes_show_the_anomalies_they_allow() {
     let delay = || vec![at(0, 200, 2_700, FaultKind::Delay(Delay { at_most_ms: 60 }))];
     let skew = || vec![at(0, 200, 2_700, FaultKind::ClockJump(ClockJump { nodes: names(&["n1"]), by_ms: -1_000 }))];

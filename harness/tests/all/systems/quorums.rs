@@ -30,7 +30,7 @@ fn each_new_name_adds_one_pairing_beside_those_of_its_system() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_claims_that_follow_from_the_numbers_hold() {
     for mode in ["n5-r2-w4", "n5-r3-w3", "n5-r2-w2", "n2-r1-w2", "n1-r1-w1", "abd-n4", "abd-n5"] {
         let scenario = Scenario { stop_ms: 2_500, ..Scenario::new(NAME, mode) };
@@ -41,7 +41,7 @@ fn the_claims_that_follow_from_the_numbers_hold() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn r_and_w_decide_what_survives_dead_nodes() {
     for (mode, reads, writes) in [("n5-r2-w4", 2, 4), ("n5-r5-w1", 5, 1), ("abd-n5", 3, 3)] {
         for dead in 1..=3 {

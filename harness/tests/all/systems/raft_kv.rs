@@ -31,7 +31,7 @@ fn a_planted_defect_is_found_and_the_run_without_it_passes() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     let kv = serving(NAME, "kv");
@@ -54,7 +54,7 @@ fn every_mode_satisfies_its_claims() {
 
 /// Anomalies that a mode allows appear with ordinary seeds, or under faults for which it makes no claims.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn modes_show_the_anomalies_they_allow() {
     let ordinary = || None;
     type Row = (&'static str, &'static str, Option<Vec<&'static str>>, &'static str, bool, u64);
@@ -83,7 +83,7 @@ fn modes_show_the_anomalies_they_allow() {
 /// Each defect with the faults that it needs, the guarantee that it breaks, and the seeds that must find it. For
 /// defects that few seeds find, the range starts just before the first.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     type Row = (&'static str, &'static str, &'static [&'static str], &'static str, Range<u64>);
     let rows: [Row; 20] = [

@@ -12,7 +12,7 @@ use shakedown_results::VerdictWord;
 use crate::defect_search::{ALL, Pinned, Planted, at, find_all, names, run, serving};
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn raft_kv_keeps_its_claims_in_every_mixture_of_versions() {
     let kv = serving("raft-kv", "kv");
     let mut effects: BTreeMap<String, u64> = BTreeMap::new();
@@ -34,7 +34,7 @@ fn raft_kv_keeps_its_claims_in_every_mixture_of_versions() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_old_version_starts_on_damaged_files_of_the_new_one_or_refuses_them() {
     let kv = serving("raft-kv", "kv");
     for kind in ["wipe", "rot", "lost-entry", "misread"] {
@@ -72,7 +72,7 @@ fn a_replaced_machine_with_the_old_version_is_not_admitted_once_new_features_are
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_gateway_withdraws_a_bad_canary() {
     let requests = serving("service-tiers", "requests");
     let scenario = Scenario { nodes: Some(5), faults: Some(Vec::new()), ..Scenario::new("service-tiers", "no-retry") }
@@ -87,7 +87,7 @@ fn the_gateway_withdraws_a_bad_canary() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_bad_version_stays_longest_where_nothing_withdraws_it() {
     let requests = serving("service-tiers", "requests");
     let same = SamePlans(&*requests);
@@ -111,7 +111,7 @@ fn a_bad_version_stays_longest_where_nothing_withdraws_it() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn defects_of_upgrades_are_found_and_runs_without_them_pass() {
     let rows = [
         ("raft-kv", "flag-reused", "log", "kv", "features-known", 0..60),

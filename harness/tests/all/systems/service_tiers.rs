@@ -26,7 +26,7 @@ fn kill() -> FaultKind {
 
 /// Retries keep the service overloaded after the fault has ended, also with pauses between them (Bronson et al. 2021).
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn only_modes_that_limit_retries_or_dead_work_recover() {
     for mode in &serving(NAME, "requests").system().modes {
         let mode: &'static str = mode.name.clone().leak();
@@ -42,7 +42,7 @@ fn only_modes_that_limit_retries_or_dead_work_recover() {
 
 /// All nodes stay up: the additional work alone causes the overload.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_burst_and_an_emptied_cache_overload_a_healthy_service() {
     let burst = FaultKind::Burst(Burst { times: 4 });
     let empty_cache = FaultKind::EmptyCache(EmptyCache { nodes: names(&["n2"]) });
@@ -57,7 +57,7 @@ fn a_burst_and_an_emptied_cache_overload_a_healthy_service() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     let slow = || FaultKind::SlowNode(SlowNode { nodes: names(&["n2"]), still_ms: 25 });
     let database = || FaultKind::Pause(Pause { nodes: names(&["n3"]) });

@@ -39,7 +39,7 @@ fn a_planted_defect_is_found_and_the_run_without_it_passes() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn every_mode_satisfies_its_claims() {
     let mut reach: BTreeMap<String, u64> = BTreeMap::new();
     // Some runs complete few operations, because all links are slow throughout.
@@ -67,7 +67,7 @@ fn every_mode_satisfies_its_claims() {
 
 /// Anomalies that a mode allows appear without any fault, under their names from the literature.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn modes_show_the_anomalies_they_allow() {
     let rows = [
         // Two transactions each read what the other writes (Berenson et al. 1995).
@@ -101,7 +101,7 @@ fn cut_off(node: &str) -> FaultKind {
 /// A participant that doesn't wait for its coordinator may decide differently (AC1). Heuristic decisions cause this
 /// directly, and three-phase commit when an isolated node is taken for dead (Skeen 1981).
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn participants_that_decide_alone_may_break_atomicity() {
     let cuts = || vec![at(0, 500, 500, cut_off("n3")), at(1, 1_300, 500, cut_off("n2"))];
     for (mode, is_claimed) in [("heuristic", false), ("three-phase", true)] {
@@ -119,7 +119,7 @@ fn participants_that_decide_alone_may_break_atomicity() {
 /// A coordinator with a slow disk is killed after all have voted and before it decides. If it alone decides, the
 /// participants hold their locks until it returns. Modes with consensus continue without it.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn participants_block_until_their_coordinator_returns() {
     let dies = || {
         vec![
@@ -164,7 +164,7 @@ fn rare_defects_are_found_by_pinned_plans_and_runs_without_them_pass() {
 /// Each defect with the faults that it needs, the guarantee that it breaks, and the number of seeds within which it
 /// must be found.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn planted_defects_are_found_and_runs_without_them_pass() {
     let rows: [(&str, &str, &[&'static str], &str, u64); 12] = [
         ("abort-after-yes", "presumed-abort", &["partition", "one-way"], "atomic-commitment", 40),
@@ -250,7 +250,7 @@ fn consensus_modes_need_three_nodes() {
 
 /// After a power loss, all nodes start with full disks and exit. Once there is space again, their data must be intact.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_full_disk_at_startup_loses_no_data() {
     let all = || names(&["n1", "n2", "n3"]);
     let faults = || {
@@ -271,7 +271,7 @@ fn a_full_disk_at_startup_loses_no_data() {
 /// Sagas complete all of their steps or compensate them, and a step that was compensated before it arrived is never
 /// done.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn sagas_complete_or_compensate_and_their_defects_are_found() {
     for mode in &serving("saga", "saga").system().modes {
         let records = run(&*serving("saga", "saga"), &Scenario::new("saga", &mode.name), 0..4, false);

@@ -213,7 +213,7 @@ impl Invoke<Lists> for ShardClient {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn two_shards_without_a_leader_are_strictly_serializable() {
     let out = tempfile::tempdir().expect("files can be written");
     let shards = |forgets_last| {
@@ -230,7 +230,7 @@ fn two_shards_without_a_leader_are_strictly_serializable() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_custom_claim_is_checked_by_a_custom_model() {
     let out = tempfile::tempdir().expect("files can be written");
     let test =
@@ -402,7 +402,7 @@ impl Invoke<Locking> for LockClient {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_lock_service_is_checked_by_a_rule() {
     let out = tempfile::tempdir().expect("files can be written");
     let lock = || test(LockService).nodes(1).workload(Locking).claim(MUTUAL_EXCLUSION).out(out.path());

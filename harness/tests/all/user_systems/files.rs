@@ -129,7 +129,7 @@ fn store(saves: Saves) -> Test<FileStore, Kv> {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_store_that_syncs_its_files_keeps_every_write() {
     for saves in [Saves::InLog, Saves::ByRename] {
         let summary =
@@ -139,7 +139,7 @@ fn a_store_that_syncs_its_files_keeps_every_write() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_store_that_does_not_sync_or_overwrites_in_place_loses_data() {
     let out = tempfile::tempdir().expect("files can be written");
     let failure = store(Saves::InUnsyncedLog).out(out.path()).check().expect_err("it answers too early");

@@ -132,7 +132,7 @@ fn a_panic_over_a_full_disk_is_not_the_fault_of_the_service() {
 
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_blocking_socket_reaches_no_real_network() {
     let judged = run(First::ConnectsInAThread);
     let line = judged.trace().into_iter().find(|line| line.event == "connected").expect("a request arrived");

@@ -116,7 +116,7 @@ fn a_service_over_tcp_gets_the_faults_of_tcp() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_loop_that_misses_the_end_of_a_stream_is_endless() {
     let node = |_| async {
         tokio::spawn(async {
@@ -136,7 +136,7 @@ fn a_loop_that_misses_the_end_of_a_stream_is_endless() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_reduction_keeps_the_backend_of_a_proxy() {
     let starts_only_once = |node: Node| async move {
         if &*node.name == "n2" {
@@ -153,7 +153,7 @@ fn a_reduction_keeps_the_backend_of_a_proxy() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_reduction_keeps_the_node_without_which_all_answers_are_wrong() {
     let forgets_its_backend = |node: Node| async move {
         if &*node.name == "n2" {

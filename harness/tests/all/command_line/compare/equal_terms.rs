@@ -34,7 +34,7 @@ impl Layout {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_lost_zone_costs_quorums_only_the_keys_with_too_many_copies_in_it() {
     for seed in 0..8 {
         let Layout { sizes, options } = Layout::draw(&mut Rng::with_seed(seed));
@@ -61,7 +61,7 @@ fn a_lost_zone_costs_quorums_only_the_keys_with_too_many_copies_in_it() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_lost_zone_stops_a_log_for_an_election_for_good_or_not_at_all() {
     const FAILURE_MS: f64 = 5_000.0;
     const DEADLINE_MS: f64 = 400.0;
@@ -102,7 +102,7 @@ fn a_lost_zone_stops_a_log_for_an_election_for_good_or_not_at_all() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn raft_and_paxos_are_equally_fast_from_light_to_heavy_load() {
     for network in ["--sync 2ms", "--regions a=2,b=2,c=1 --rtt a-b=20ms,a-c=30ms,b-c=40ms --leader a"] {
         for (rate, time) in [(50, "20s"), (1_000, "2s"), (20_000, "500ms")] {
@@ -122,7 +122,7 @@ fn raft_and_paxos_are_equally_fast_from_light_to_heavy_load() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn writes_wait_for_a_sync_and_reads_of_other_keys_do_not() {
     let modes = "raft-kv/lease multi-primary/lww multi-primary/certify quorum-cache/r2-w2";
     let study = study(&format!("{modes} --sync 20ms --rate 500 --keys 10000 --time 1s --lose none --seeds 1"));
@@ -135,7 +135,7 @@ fn writes_wait_for_a_sync_and_reads_of_other_keys_do_not() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn all_clients_wait_equally_long_for_a_dead_node() {
     let modes = "raft-kv/follower-local quorum-cache/r1-w1 multi-primary/lww clocks/vector";
     let question = format!(
@@ -151,7 +151,7 @@ fn all_clients_wait_equally_long_for_a_dead_node() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_lead_that_depends_on_a_timeout_makes_no_winner() {
     let question = "raft-kv/lease quorum-cache/abd --need linearizable --nodes 3 --seeds 3";
     assert!(output(&format!("{question} --lose none")).contains("Best: raft-kv/lease"));
@@ -165,7 +165,7 @@ fn a_lead_that_depends_on_a_timeout_makes_no_winner() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn transactions_block_and_sagas_show_half_done_orders() {
     let study = study("two-phase-commit/presumed-abort saga/backward --lose node --need serializable");
     let [commit, saga] = [0, 1].map(|mode| &study.modes[mode]);
@@ -183,7 +183,7 @@ fn transactions_block_and_sagas_show_half_done_orders() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_sweep_finds_the_share_of_reads_at_which_the_winner_changes() {
     let question = "quorum-cache/r1-w3 quorum-cache/r3-w1 --nodes 3 --lose none --seeds 2 --sweep reads=90%,10%";
     let line: Json = serde_json::from_str(&output(&format!("{question} --format json"))).unwrap();
@@ -193,7 +193,7 @@ fn a_sweep_finds_the_share_of_reads_at_which_the_winner_changes() {
 }
 
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn the_way_of_reading_does_not_change_the_availability_of_writes() {
     let regions = "--regions a=2,b=2,c=1 --rtt a-b=80ms,a-c=210ms,b-c=150ms --leader a";
     let study = study(&format!("raft-kv/log raft-kv/lease {regions} --reads 95% --rate 100 --lose region:a"));

@@ -38,7 +38,7 @@ fn isolated() -> FaultKind {
 /// A lease is only safe if clock rates are nearly equal. A leader whose clock runs at a third of the normal rate serves
 /// stale reads (thesis §6.4.1).
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_lease_depends_on_clock_rates() {
     let drift = |rate| {
         let slow = FaultKind::ClockDrift(ClockDrift { nodes: leader(), rate });
@@ -51,7 +51,7 @@ fn a_lease_depends_on_clock_rates() {
 /// A node that lost its disk has forgotten its votes. If it crashes again before it has rejoined, it must still not
 /// vote.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_wiped_node_that_crashes_while_rejoining_asks_again() {
     let faults = vec![
         at(0, 600, 100, FaultKind::Wipe(Wipe { nodes: names(&["n1"]) })),
@@ -75,7 +75,7 @@ fn a_cluster_recovers_when_all_nodes_crash_at_their_first_start() {
 
 /// A cluster of two has no majority without either node, so the plans must not wipe a disk.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn a_cluster_of_two_recovers_from_all_planned_faults() {
     let scenario = Scenario { nodes: Some(2), stop_ms: 2_000, ..Scenario::new(NAME, "log") };
     for record in run(&*serving(NAME, "kv"), &scenario, 0..30, false) {
@@ -85,7 +85,7 @@ fn a_cluster_of_two_recovers_from_all_planned_faults() {
 
 /// Defects that need several faults at exact times, each with a plan that provides them.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn rare_defects_are_found_by_pinned_plans_and_runs_without_them_pass() {
     let n = |name| names(&[name]);
     let pause = |lasts_ms| at(0, 600, lasts_ms, FaultKind::Pause(Pause { nodes: leader() }));
@@ -430,7 +430,7 @@ fn a_node_that_could_not_be_added_without_a_majority_is_added_after_the_healing(
 /// The isolated leader answers "not yet" until it steps down. Copies of these answers must not keep the operator from
 /// asking its successor.
 #[test]
-#[cfg_attr(not(long_tests), ignore = "long")]
+#[ignore = "long"]
 fn duplicated_answers_do_not_mislead_the_operator() {
     let duplicate = at(0, 0, 4_000, FaultKind::Duplicate(Duplicate { probability: 0.95 }));
     for seed in 0..4 {
