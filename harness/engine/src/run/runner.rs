@@ -3,6 +3,7 @@
 mod actions;
 mod content;
 mod digest;
+mod engine;
 mod execution;
 mod exits;
 mod hosts;
@@ -30,7 +31,7 @@ use shakedown_system::System;
 use shakedown_workloads::{Invoke, Workload};
 
 use crate::faults::{CLIENTS, Need, Runner};
-use crate::plan::spec::{Details, EngineSpec, RunSpec};
+use crate::plan::spec::{Details, RunSpec};
 use crate::plan::{Plan, PlanError, invalid_at};
 use crate::run::clients::{Holds, Phase, Shared, Step, steps_of};
 use crate::run::ending::{Ended, FinalState};
@@ -38,7 +39,6 @@ use crate::run::nemesis::Nemesis;
 use crate::run::untyped::{self, Begin, Cluster};
 use crate::simulation::chance::Seed;
 use crate::simulation::disk::files::mount::{Mounted, mount};
-use crate::simulation::engines::harsh::Runtimes;
 use crate::simulation::engines::{self, Engine, StepError};
 pub use crate::simulation::host::host_context::TraceEvent;
 use crate::simulation::host::host_context::{self, FieldValue, Recording};
@@ -53,6 +53,7 @@ use crate::simulation::trace::spans;
 use crate::simulation::trace::tap::Depth;
 use crate::simulation::trace::usage::{self, Usage};
 use digest::Digest;
+use engine::EngineChoice;
 use execution::{ExitFacts, landmarks};
 use hosts::Machine;
 use observers::Observers;
@@ -148,10 +149,11 @@ fn execute(
     supervisor: &Supervisor,
     options: Options<'_>,
 ) -> Result<Execution, PlanError> {
-    check_simulated(spec, &**cluster)?;
+    let engine = EngineChoice::of(spec, cluster.shares_runtime())?;
+    check_faults(spec, &**cluster)?;
 
     let planned = load.operations.iter().map(Vec::len).sum();
-    let (mut run, driver) = Run::start(spec, load, cluster, supervisor, options);
+    let (mut run, driver) = Run::start(spec, engine, load, cluster, supervisor, options);
     run.reserve_for(planned);
     if let Some(depth) = options.depth {
         run.record_content(depth);
@@ -165,20 +167,8 @@ fn execute(
     Ok(run.finish(phases, ended, &**cluster))
 }
 
-/// Refuses what the simulation cannot do.
-fn check_simulated(spec: &RunSpec, cluster: &dyn Cluster) -> Result<(), PlanError> {
-    if spec.engine == EngineSpec::Udp && !cluster.shares_runtime() {
-        let problem = "the network `turmoil` is for systems that set `Properties::shares_runtime`; this one has a \
-                       turmoil host for each node already";
-        return Err(invalid_at("parameters", problem.to_owned()));
-    }
-
-    if spec.harsh().is_some() && (cluster.shares_runtime() || !shakedown_machine::is_simulating()) {
-        let problem = "the harsh simulation needs 64-bit Linux with glibc, and a test of a system that does not set \
-                       `Properties::shares_runtime`";
-        return Err(invalid_at("parameters", problem.to_owned()));
-    }
-
+/// Refuses the faults that the simulation cannot inject.
+fn check_faults(spec: &RunSpec, cluster: &dyn Cluster) -> Result<(), PlanError> {
     for (at, fault) in spec.faults.iter().enumerate() {
         let kind = fault.kind();
         let problem = if !kind.runs_in(Runner::Simulation) {
@@ -221,7 +211,6 @@ struct Run {
     nodes: Vec<String>,
     seed: u64,
     details: Details,
-    closes_at_power_loss: bool,
     clients: usize,
     /// True if the system may stop answering and still be correct.
     may_block: bool,
@@ -248,6 +237,7 @@ impl Run {
     /// Sets up the hosts. A shared host comes with the driver of its steps.
     fn start(
         spec: &RunSpec,
+        engine: EngineChoice<'_>,
         load: Load,
         cluster: &Rc<dyn Cluster>,
         supervisor: &Supervisor,
@@ -271,17 +261,12 @@ impl Run {
         let mut all = processes.of_nodes(spec, &machines);
         all.extend(processes.of_clients(spec, load.operations, &load.begin, &shared));
         let all = processes.started_by(supervisor, own_nodes, all);
-
-        let chooser = hosts::chooser(spec, &names, own_nodes);
-        let (engine, driver) = match &chooser {
-            Some(chooser) => (Box::new(Runtimes::new(spec.seed, all, own_nodes, chooser)) as _, None),
-            None => hosts::mild_engine(spec, cluster.shares_runtime(), all, &mailboxes),
-        };
+        let (engine, driver) = engine.start(spec, all, own_nodes, &mailboxes);
 
         let run = Box::new(Run {
             recording,
             shared,
-            facts: shared::share(disks, engine.addresses(), chooser),
+            facts: shared::share(disks, engine.addresses(), engine.chooser()),
             own_nodes,
             restarts: Vec::new(),
             supervised: if supervisor.restarts { own_nodes } else { 0 },
@@ -298,7 +283,6 @@ impl Run {
             nodes: spec.nodes.clone(),
             seed: spec.seed,
             details: spec.details,
-            closes_at_power_loss: spec.harsh().is_some_and(|harsh| harsh.closes_at_power_loss),
             clients: spec.clients.len(),
             may_block: cluster.may_block(),
             step: 0,

@@ -27,6 +27,7 @@ use turmoil::Builder;
 use super::host::{Exit, Host, Instance, LinkRules, ProcessExit, host_context, time};
 use super::network::fabric::Fabric;
 use super::network::mailboxes::Mailboxes;
+use super::scheduling::choices::Chooser;
 use super::trace::{spans, usage};
 
 pub use mild::Turmoil;
@@ -40,6 +41,11 @@ const STEP: Duration = Duration::from_millis(1);
 pub trait Engine {
     /// The name and the address of each host that can connect to others.
     fn addresses(&self) -> Vec<(Arc<str>, IpAddr)>;
+
+    /// The source of yields, preemptions and split writes, if the engine makes such choices.
+    fn chooser(&self) -> Option<Arc<Chooser>> {
+        None
+    }
 
     /// Simulates one millisecond on every host.
     fn poll_step(&mut self, context: &mut Context<'_>) -> Poll<Result<(), StepError>>;

@@ -100,7 +100,7 @@ impl Run {
             self.mailboxes.drop_sent(node);
         }
 
-        if loss != DiskLoss::Nothing && !self.closes_at_power_loss {
+        if loss != DiskLoss::Nothing {
             let connections = self.engine.cut_power(node);
             self.nemesis.count_effect(fault, CONNECTIONS_LOST, connections);
         }

@@ -8,15 +8,12 @@ use shakedown_system::Clock;
 
 use crate::faults::{CLIENTS, HALVES};
 use crate::plan::Region;
-use crate::plan::spec::{EngineSpec, RunSpec};
-use crate::simulation::chance::{Seed, mix};
+use crate::plan::spec::RunSpec;
+use crate::simulation::chance::Seed;
 use crate::simulation::disk::SimulatedDisk;
-use crate::simulation::engines::{Driver, Engine, Process, SharedHost, Turmoil, UdpHosts};
 use crate::simulation::host::second_process::SecondProcess;
 use crate::simulation::host::time;
 use crate::simulation::network::fabric::Fabric;
-use crate::simulation::network::mailboxes::Mailboxes;
-use crate::simulation::scheduling::choices::Chooser;
 
 /// The names of all hosts: the nodes, then the hosts of the clients.
 pub fn names(spec: &RunSpec) -> Arc<[Arc<str>]> {
@@ -26,32 +23,6 @@ pub fn names(spec: &RunSpec) -> Arc<[Arc<str>]> {
         regions => regions.iter().map(Region::clients).collect(),
     };
     spec.nodes.iter().chain(&of_clients).map(|name| Arc::from(name.as_str())).collect()
-}
-
-/// Creates the source of a harsh run's choices. A plan with other latencies makes other choices too.
-pub(super) fn chooser(spec: &RunSpec, hosts: &Arc<[Arc<str>]>, own_nodes: usize) -> Option<Arc<Chooser>> {
-    let harsh = spec.harsh()?;
-    let from_start = spec.branch.filter(|branch| branch.at_ms == 0);
-    let seed = mix(&[Seed(spec.seed).below("choices").0, from_start.map_or(0, |branch| branch.seed)]);
-    Some(Arc::new(Chooser::new(seed, hosts, own_nodes, &harsh.chances, &harsh.choices)))
-}
-
-/// Creates the engine of the mild simulation. A shared host comes with the driver of its steps.
-pub(super) fn mild_engine(
-    spec: &RunSpec,
-    shares_runtime: bool,
-    processes: Vec<(Arc<str>, Process)>,
-    mailboxes: &Arc<Mailboxes>,
-) -> (Box<dyn Engine>, Option<Driver>) {
-    match spec.engine {
-        EngineSpec::Udp => (Box::new(UdpHosts::new(spec.seed, processes, mailboxes)), None),
-        _ if shares_runtime => {
-            let (engine, driver) =
-                SharedHost::new(spec.seed, processes.into_iter().map(|(_, process)| process).collect());
-            (Box::new(engine), Some(driver))
-        }
-        _ => (Box::new(Turmoil::new(spec.seed, processes)), None),
-    }
 }
 
 /// Creates the disks of all hosts.

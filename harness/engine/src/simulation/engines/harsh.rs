@@ -25,6 +25,9 @@ pub struct Runtimes {
     seed: Seed,
     hosts: Vec<Slot>,
     network: Network,
+    chooser: Arc<Chooser>,
+    /// True if a power loss closes connections as a kill does.
+    closes_at_power_loss: bool,
     turns: u64,
 }
 
@@ -48,12 +51,25 @@ impl Slot {
 
 impl Runtimes {
     /// Creates the hosts, which start in this order. The service's own nodes come first.
-    pub fn new(seed: u64, programs: Vec<(Arc<str>, Process)>, own_nodes: usize, chooser: &Arc<Chooser>) -> Runtimes {
+    pub fn new(
+        seed: u64,
+        programs: Vec<(Arc<str>, Process)>,
+        own_nodes: usize,
+        chooser: &Arc<Chooser>,
+        closes_at_power_loss: bool,
+    ) -> Runtimes {
         let network = Network::new(seed, programs.len());
         kernel::install(Some(Kernel::new(network.addresses(), own_nodes, Arc::clone(chooser))));
         shakedown_machine::kernel::on_thread_ready(preemption::after);
 
-        let mut engine = Runtimes { seed: Seed(seed), hosts: Vec::new(), network, turns: 0 };
+        let mut engine = Runtimes {
+            seed: Seed(seed),
+            hosts: Vec::new(),
+            network,
+            chooser: Arc::clone(chooser),
+            closes_at_power_loss,
+            turns: 0,
+        };
         for (host, (name, program)) in programs.into_iter().enumerate() {
             let yields = Yields::of(host, chooser);
             engine.hosts.push(Slot { name, program, yields, starts: 0, running: None, is_suspended: false });
@@ -90,6 +106,10 @@ impl Drop for Runtimes {
 impl Engine for Runtimes {
     fn addresses(&self) -> Vec<(Arc<str>, IpAddr)> {
         self.hosts.iter().map(|slot| Arc::clone(&slot.name)).zip(self.network.addresses().iter().copied()).collect()
+    }
+
+    fn chooser(&self) -> Option<Arc<Chooser>> {
+        Some(Arc::clone(&self.chooser))
     }
 
     fn poll_step(&mut self, _: &mut Context<'_>) -> Poll<Result<(), StepError>> {
@@ -144,6 +164,9 @@ impl Engine for Runtimes {
     }
 
     fn cut_power(&mut self, host: Host) -> u64 {
+        if self.closes_at_power_loss {
+            return 0;
+        }
         kernel::with(|kernel| kernel.power_off(host)).unwrap_or(0)
     }
 
