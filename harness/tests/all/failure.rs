@@ -2,6 +2,6 @@
 
 mod capture;
 mod causes;
-mod experiments;
+pub mod experiments;
 pub(crate) mod links;
 mod shrink;

@@ -82,7 +82,7 @@ fn the_tuning_of_a_plan_reaches_its_nodes() {
 
 #[test]
 fn a_reduction_turns_off_a_switch_that_the_failure_does_not_need() {
-    let (pairing, mut plan) = crate::experiments::plan_of("abort-after-yes");
+    let (pairing, mut plan) = crate::failure::experiments::plan_of("abort-after-yes");
     plan.parameters["shakedown:search"] = json!({"tuning": ["large-tables"]});
     let failing = pairing.run(plan).expect("the plan is valid");
 
