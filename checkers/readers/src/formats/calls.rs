@@ -236,7 +236,7 @@ impl Calls {
         self.decide_unit(account)?;
 
         omitted::account(&mut self.records, &mut self.parser);
-        let padding = Padding::of(&self.records, &self.parser);
+        let padding = Padding::of(&self.records, &self.parser, self.has_bare_values);
         let mut pairs = Pairs::default();
         let mut calls = Vec::with_capacity(self.records.len());
         for mut record in std::mem::take(&mut self.records) {

@@ -442,7 +442,12 @@ impl Reading<'_> {
                 Detail::Answer(_) if answer.event_type() != EventType::Ok => true,
                 Detail::Answer("previous") => false,
                 Detail::Condition("if_absent" | "if_present") => is_empty || truth_in(&part.value) == Some(false),
-                IF_VALUE => is_empty && self.padding.is_shared(part.field),
+                IF_VALUE if is_empty => {
+                    let field = &self.fields[part.field as usize];
+                    let is_confirmed = *field.name == *IF_VALUE.name()
+                        && self.renaming.within(&self.function.name, &field.path).is_some();
+                    self.padding.is_shared(part.field) && !is_confirmed
+                }
                 _ => is_empty,
             };
             !(says_nothing || is_store && self.details.add_renamed(detail, part.value.clone(), self.renaming))

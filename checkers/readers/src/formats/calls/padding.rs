@@ -45,7 +45,8 @@ pub(super) struct Padding {
 }
 
 impl Padding {
-    pub fn of(records: &[Record], parser: &Parser) -> Padding {
+    /// A row of a table can't omit a field, so a blank cell states nothing.
+    pub fn of(records: &[Record], parser: &Parser, is_table: bool) -> Padding {
         let mut uses: Vec<FxHashMap<usize, Use>> = vec![FxHashMap::default(); parser.catalogue.fields.len()];
         for Record { function, parts, .. } in records {
             for part in parts {
@@ -83,6 +84,7 @@ impl Padding {
                 let is_named = |path: &str| parser.renaming.within(name, path).is_some();
                 let is_explained = is_named(&parser.catalogue.fields[field as usize].path)
                     || one.role == Role::Of(Column::Result) && is_named("result");
+                let is_blank = is_table && one.is_always_nil;
                 match one.role {
                     _ if is_explained => {}
                     VERSION
@@ -95,8 +97,8 @@ impl Padding {
                             && StoreFunction::named(name) == Some(StoreFunction::Delete) => {}
                     Role::Detail(EXISTED) if !one.is_always_nil && is_left_empty => {}
                     role if shared.pads(role, name) => match shared.stake_if_judged(role, name) {
-                        Some(stake) => _ = padding.judged.insert((field, one.function), stake),
-                        None => _ = padding.unused.insert((field, one.function)),
+                        Some(stake) if !is_blank => _ = padding.judged.insert((field, one.function), stake),
+                        _ => _ = padding.unused.insert((field, one.function)),
                     },
                     Role::Of(Column::Success) if shared.may_pad_success(name) => {
                         _ = padding.doubtful.insert((field, one.function))

@@ -118,7 +118,6 @@ fn a_zero_that_may_be_padding_is_a_question_if_it_decides_the_verdict() {
     for (field, history) in [
         ("put:existed", "put value=a > existed=false; put value=b > existed=false; get > result=b existed=true"),
         ("delete:existed", "put value=a > existed=false; get > result=a existed=true; delete > existed=false"),
-        ("put:previous", "put value=a > previous=null; put value=b > previous=null; delete > previous=b"),
         ("put:applied", "put value=a > applied=false; cas if_value=a value=b > applied=true"),
         ("put:if_value", "put value=1 if_value=0 >; put value=2 if_value=0 >; cas if_value=2 value=3 >"),
         (
@@ -137,6 +136,7 @@ fn a_zero_that_may_be_padding_is_a_question_if_it_decides_the_verdict() {
 fn strict_refuses_padding_that_could_be_a_condition_or_an_answer() {
     for history in [
         "put value=a > found=false; put value=b > found=false; get > result=b found=true",
+        "put value=a if_value=null >; put value=b if_value=null >; delete if_value=b >",
         "put value=a > prev=null; put value=b > prev=null; delete > prev=b",
         "put value=1 expected=0 >; put value=2 expected=0 >; cas expected=2 value=3 >",
     ] {
@@ -144,4 +144,20 @@ fn strict_refuses_padding_that_could_be_a_condition_or_an_answer() {
         assert_eq!(verdicts(&[], &[&file]), ["valid"], "{history}");
         assert_eq!(verdicts(&["--strict"], &[&file]), ["refused"], "{history}");
     }
+}
+
+#[test]
+fn a_null_is_an_answer_but_a_blank_column_is_not() {
+    let history =
+        "put value=a > previous=null; put value=b > previous=null; delete > previous=b".replace('>', "key=x >");
+
+    assert_eq!(in_layouts(&history, &[]), ["refused", "refused", "valid", "invalid"]);
+    assert_eq!(in_json(&history, &["--rename", "put:previous=ignored"]), ["valid"; 2]);
+}
+
+#[test]
+fn a_confirmed_null_condition_asks_for_a_missing_key() {
+    let history =
+        "put value=a if_value=null >; put value=b if_value=null >; delete if_value=b >".replace('>', "key=x >");
+    assert_eq!(in_json(&history, &["--rename", "put:if_value=if_value"]), ["invalid"; 2]);
 }

@@ -6,7 +6,7 @@ use shakedown_history::internal::{StoreFunction, is_zero};
 use super::Reading;
 use crate::formats::calls::role::{Place, Role};
 use crate::formats::column::{Column, has_result};
-use crate::formats::detail::{APPLIED, Detail, EXISTED, RESULT};
+use crate::formats::detail::{APPLIED, Detail, EXISTED, IF_VALUE, RESULT};
 use crate::question::{IGNORED, NO_END, OpenQuestion, Stake};
 use crate::renaming::Target;
 
@@ -38,6 +38,10 @@ impl Reading<'_> {
                 && let Some(for_invalid) = self.padding.stake_if_judged(part.field, self.record.function)
             {
                 if is_unset(detail, &part.value) {
+                    // It could also ask for a missing key.
+                    if detail == IF_VALUE {
+                        self.survey.dismiss(&subject(), line);
+                    }
                     return false;
                 }
 
@@ -96,6 +100,11 @@ impl Reading<'_> {
                             .at_stake(Stake::Tried, Stake::None),
                     );
                     self.survey.dismiss(&subject(), line);
+                }
+                (Role::Of(Column::Result), Value::Int(0), _)
+                    if self.function.of_store == Some(StoreFunction::Delete) =>
+                {
+                    self.survey.dismiss(&subject(), line)
                 }
                 (Role::None, ..) => {}
                 (_, Value::Bool(false), _) | (Role::Detail(Detail::Answer(_)), Value::Int(0), _) => {
