@@ -24,10 +24,10 @@ pub struct TestFailure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FailureKind {
-    /// A run broke a claim or an invariant, a process panicked or ended, or the service did not recover.
+    /// A run broke a claim or an invariant, a node or a client panicked, a node ended, or the service did not recover.
     Bug,
-    /// The test can't work as it is written: a setting or a file is wrong, the service needs something that is not
-    /// simulated, or no operation succeeds.
+    /// The test can't work as it is written: a setting or a file is wrong, a call was refused as not
+    /// simulated, or no operation succeeds even without faults.
     Setup,
     /// Two runs of one plan differ, so their verdicts mean nothing.
     Nondeterministic,
@@ -81,7 +81,7 @@ impl FailureKind {
         let names: Vec<&str> = broken.map(|anomaly| anomaly.name.as_str()).collect();
 
         // A wrong port, or a node that can't start, shows as one of these.
-        let outages = [NO_SETUP, NO_RECOVERY, Exit::Failure.name()];
+        let outages = [NO_SETUP, NO_RECOVERY, Exit::Failure.name(), Exit::Panic.name()];
         let is_unreachable = !ever_answers && names.iter().all(|name| outages.contains(name));
 
         if is_unreachable || names.contains(&NOT_SIMULATED) {
