@@ -53,7 +53,7 @@ fn a_replay_passes_after_the_bug_is_fixed() {
     let folders = std::fs::read_dir(out.path()).expect("the test has written its runs").flatten();
     let shrunk = folders.map(|folder| folder.path()).find(|path| path.to_string_lossy().ends_with("-shrunk"));
     let mut again = std::process::Command::new(std::env::current_exe().expect("it runs"));
-    again.args(["examples::a_replay_passes_after_the_bug_is_fixed", "--exact", "--nocapture"]);
+    again.args(["examples::a_replay_passes_after_the_bug_is_fixed", "--exact", "--include-ignored", "--nocapture"]);
     again.env(IS_FIXED, "1").env("SHAKEDOWN_REPLAY", shrunk.expect("the failure was reduced"));
     let output = again.output().expect("the program can be started");
     let errors = String::from_utf8_lossy(&output.stderr);
