@@ -49,7 +49,6 @@ pub mod stand_ins {
     pub use shakedown_stand_ins::*;
 }
 
-#[doc(hidden)]
 pub use compat::*;
 #[doc(inline)]
 pub use shakedown_engine::{FailureKind, Summary, Test, TestFailure, test};

@@ -19,7 +19,7 @@ pub struct Deployment {
     /// The regions. Clients are spread over them round-robin.
     pub regions: Vec<Region>,
     /// The mean round-trip time of each pair of regions, in milliseconds. Within a region that is not paired with
-    /// itself, [`Plan::latency_ms`] applies.
+    /// itself, [`Plan::latency_ms`](super::Plan::latency_ms) applies.
     pub rtt_ms: Vec<(String, String, u64)>,
     /// All clocks run slower by this factor, which lengthens every timeout and lease.
     pub timeout_factor: u32,

@@ -1,4 +1,4 @@
-//! A node: passes packets and time to the [`Server`]. A holder's messages leave at once, and answers after the sync.
+//! A node: passes packets and time to the `Server`. A holder's messages leave at once, and answers after the sync.
 
 use std::sync::Arc;
 use std::time::Duration;
