@@ -322,9 +322,10 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
 
     fn synced_length(&self, segment: u32) -> u64 {
         let Ok(notes) = self.disk.read(&note_name(segment)) else { return 0 };
-        let whole = |note: &&[u8]| note.len() == 12 && checksum(&note[..8]).to_le_bytes() == note[8..];
+        let whole = |note: &&[u8]| checksum(&note[..8]).to_le_bytes() == note[8..];
         let length = |note: &[u8]| u64::from_le_bytes(note[..8].try_into().unwrap_or_default());
-        notes.chunks(12).filter(whole).map(length).max().unwrap_or(0)
+        // After a torn note, the next one can begin at any byte.
+        notes.windows(12).filter(whole).map(length).max().unwrap_or(0)
     }
 
     fn current(&self) -> u32 {

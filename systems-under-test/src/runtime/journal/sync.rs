@@ -53,6 +53,10 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
 
         let synced = running.ends.get_mut().expect("it is never locked").await;
         self.running = None;
+        if synced.is_err() && self.length > length {
+            // A failed sync may leave a hole. With later records behind it, recovery would take it for corruption.
+            self.disk.truncate(&self.names.segment, length)?;
+        }
         synced?;
 
         self.durable = written;
