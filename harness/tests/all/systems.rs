@@ -4,6 +4,7 @@ mod bft_kv;
 mod bounded_staleness;
 mod clocks;
 mod explore;
+mod journal;
 mod lock_service;
 mod multi_primary;
 mod pairings;
