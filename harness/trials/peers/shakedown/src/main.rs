@@ -3,10 +3,11 @@
 use cluster::{CLIENTS, NODES, OPERATIONS, report, seeds};
 use cpu_time::ProcessTime;
 use shakedown::catalogue::pairings;
-use shakedown::{runner, Family, Kv, Workload};
+use shakedown::runner;
 use shakedown::scenario::Scenario;
+use shakedown::{Family, Kv, Workload};
 use shakedown_systems::RaftKv;
-use shakedown_systems::stores::raft_kv::{Reads, Settings};
+use shakedown_systems::raft_kv::{Reads, Settings};
 
 fn main() {
     let pairings = pairings();
