@@ -101,10 +101,6 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         self.step(|protocol, cx| protocol.emit(output, cx));
     }
 
-    fn has_group_commit(&self) -> bool {
-        self.host.terms.tuning.has(Switch::GroupCommit)
-    }
-
     fn take_input(&mut self) {
         while let Some((from, packet)) = self.transport.try_receive() {
             self.step(|protocol, cx| protocol.handle(from, packet, cx));
@@ -120,7 +116,6 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     async fn carry_out(&mut self) -> Result<(), Failure> {
         while !self.effects.is_empty() || self.held.has_due(self.storage.journal().durable()) {
             let durability = self.write_batch().await?;
-            self.emit_written();
 
             if durability == Durability::LazyByDefect {
                 tracing::info!(event = "defect-bit");
@@ -130,13 +125,14 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
                 Durability::Lazy | Durability::LazyByDefect => {
                     _ = self.lazy_sync.get_or_insert(self.time.now + LAZY_SYNC)
                 }
-                Durability::Forced | Durability::Barrier => {
-                    self.held.force(self.storage.journal().written());
-                    self.request_sync(durability).await?;
-                }
+                Durability::Forced | Durability::Barrier => self.held.force(self.storage.journal().written()),
             }
 
-            let position = self.emit_durable();
+            let mut position = self.emit_due();
+            if durability >= Durability::Forced {
+                self.request_sync(durability).await?;
+                position = position.max(self.emit_due());
+            }
             self.step(|protocol, cx| protocol.resume(position, cx));
         }
         Ok(())
@@ -151,7 +147,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
             match effect {
                 Effect::Write(record, durability) => {
                     strictest = strictest.max(durability);
-                    if durability == Durability::Forced && self.has_group_commit() {
+                    if durability >= Durability::Forced {
                         self.held.add_key(P::key_of(&record));
                     }
                     self.records.push(record);
@@ -192,24 +188,16 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
     /// Asks for a sync of all that is written. With group commit, the sync runs during [`Driver::wait`].
     async fn request_sync(&mut self, durability: Durability) -> io::Result<()> {
         self.requested = self.storage.journal().written();
-        if durability == Durability::Barrier || !self.has_group_commit() {
+        if durability == Durability::Barrier || !self.host.terms.tuning.has(Switch::GroupCommit) {
             self.storage.journal().sync().await?;
             self.time = time_on(&self.clock);
         }
         Ok(())
     }
 
-    fn emit_written(&mut self) {
-        let mut waiting = std::mem::take(&mut self.waiting);
-        for (_, item) in waiting.extract_if(.., |(needs, _)| *needs == Needs::Written) {
-            self.release(item);
-        }
-        self.waiting = waiting;
-    }
-
-    /// Emits the outputs whose records are durable, older ones first, and holds the others. Returns the greatest
-    /// position that has become durable.
-    fn emit_durable(&mut self) -> Option<u64> {
+    /// Emits the outputs whose needs are met, older ones first, and holds the others. Returns the greatest position
+    /// that has become durable.
+    fn emit_due(&mut self) -> Option<u64> {
         let durable = self.storage.journal().durable();
         let mut position = None;
         for item in self.held.take_due(durable) {

@@ -84,9 +84,6 @@ pub enum Needs {
     Nothing,
     /// The records are written, but not synced.
     Written,
-    /// No record need be durable, but the output leaves with the rest of its batch. Only a node without group commit syncs
-    /// before that.
-    Batch,
     /// The records of this key are durable, and so are those without a key.
     Key(u64),
     /// Like [`Needs::Key`], for all keys up to this one.

@@ -1,5 +1,5 @@
-//! The outputs that wait for a sync while their node handles further packets. Writes to the journal are numbered, and
-//! `durable` is the number of the last one that is synced.
+//! The outputs that wait for a sync. Writes to the journal are numbered, and `durable` is the number of the last one
+//! that is synced.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ impl<T> Held<T> {
     /// Returns an output that may leave, and holds any other.
     pub fn pass(&mut self, needs: Needs, output: T, durable: u64) -> Option<T> {
         let awaited = match needs {
-            Needs::Nothing | Needs::Written | Needs::Batch => None,
+            Needs::Nothing | Needs::Written => None,
             Needs::Key(key) => self.unsynced.get(&Some(key)).max(self.unsynced.get(&None)),
             Needs::KeysUpTo(key) => self.unsynced.range(..=Some(key)).map(|(_, write)| write).max(),
             Needs::Everything => Some(&self.forced),

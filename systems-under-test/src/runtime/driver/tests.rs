@@ -154,9 +154,9 @@ const WRITES_AND_READS: [Request; 6] = [
 ];
 
 #[tokio::test(start_paused = true)]
-async fn without_group_commit_a_node_waits_for_its_disk() {
+async fn without_group_commit_packets_wait_for_the_disk_but_outputs_only_for_their_records() {
     let timeline = serve(&[], &WRITES_AND_READS).await;
-    assert_eq!(timeline.answers, [11, 1, 11, 21, 21, 21]);
+    assert_eq!(timeline.answers, [11, 1, 11, 11, 21, 21]);
     assert_eq!(timeline.syncs, [11, 21]);
 }
 

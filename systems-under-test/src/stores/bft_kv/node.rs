@@ -110,7 +110,7 @@ impl Protocol for BftNode {
             match output {
                 Output::Write(record) if !compacts => cx.write(record, Durability::Forced),
                 Output::Write(_) | Output::Compact => {}
-                Output::Send(_, pbft::Message::Relay(_)) => cx.output(Needs::Batch, Action::Protocol(output)),
+                Output::Send(_, pbft::Message::Relay(_)) => cx.output(Needs::Nothing, Action::Protocol(output)),
                 Output::Tell(PbftEvent::Executed(..)) => cx.output(executed, Action::Protocol(output)),
                 _ => cx.output(Needs::Everything, Action::Protocol(output)),
             }

@@ -135,9 +135,9 @@ impl<P: Primary> PrimaryNode<P> {
                 Output::Tell(event) => report(event),
                 Output::Reply(..) if end_of_log.is_none() => cx.output(of_replies, output),
                 // With a log, replies show only committed entries.
-                Output::Reply(..) | Output::Send(_, Message::Propose(_)) => cx.output(Needs::Batch, output),
+                Output::Reply(..) | Output::Send(_, Message::Propose(_)) => cx.output(Needs::Nothing, output),
                 Output::Send(_, Message::Log(ref message)) if message.body.is_from_leader() => {
-                    cx.output(Needs::Batch, output)
+                    cx.output(Needs::Nothing, output)
                 }
                 Output::Send(..) => cx.output(Needs::Everything, output),
             }

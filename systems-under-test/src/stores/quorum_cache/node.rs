@@ -140,7 +140,7 @@ impl CacheNode {
             match output {
                 Output::Write(record) => cx.write(record, Durability::Forced),
                 Output::Tell(_) => cx.output(Needs::Nothing, output),
-                _ if may_go_first(&output) => cx.output(Needs::Batch, output),
+                _ if may_go_first(&output) => cx.output(Needs::Nothing, output),
                 _ => cx.output(needs, output),
             }
         }

@@ -184,11 +184,11 @@ impl RaftNode {
                 Output::Raft(raft::Output::Tell(..)) | Output::Tell(_) => cx.output(Needs::Nothing, output),
                 Output::Agree(_) => {
                     refuse_version_1(self.bug, cx);
-                    cx.output(Needs::Batch, output);
+                    cx.output(Needs::Nothing, output);
                 }
                 // Replies show only committed entries.
                 Output::Reply(..) | Output::AskToAgree(_) | Output::RequireAgreement(_) => {
-                    cx.output(Needs::Batch, output)
+                    cx.output(Needs::Nothing, output)
                 }
                 Output::Exit(unfit) => cx.exit(unfit.to_string()),
             }

@@ -27,7 +27,7 @@ const MAX_WAITING: usize = crate::runtime::MAX_PENDING;
 pub enum Output {
     /// An action of the consensus module.
     Raft(raft::Output<Command>),
-    /// Send a reply to a client once all earlier writes are durable.
+    /// Send a reply to a client.
     Reply(Address, Reply),
     /// Ask a node to agree to the features of version 2.
     AskToAgree(NodeId),

@@ -135,7 +135,7 @@ impl Protocol for OrderNode {
                     cx.output(Needs::Everything, Action::Send(shard, Packet::Ask(message)));
                 }
                 Output::Reply(client, packet @ Packet::Opened(..)) => {
-                    cx.output(Needs::Batch, Action::Send(client, packet))
+                    cx.output(Needs::Nothing, Action::Send(client, packet))
                 }
                 Output::Reply(client, packet) => cx.output(Needs::Everything, Action::Send(client, packet)),
                 Output::Tell(event) => cx.output(Needs::Everything, Action::Tell(event)),

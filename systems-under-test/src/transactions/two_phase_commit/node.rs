@@ -147,9 +147,9 @@ impl Protocol for ShardNode {
 fn needs(output: &Output) -> Needs {
     match output {
         Output::Tell(event) if !event.is_durable() => Needs::Nothing,
-        Output::SendRaft(_, message) if message.body.is_from_leader() => Needs::Batch,
+        Output::SendRaft(_, message) if message.body.is_from_leader() => Needs::Nothing,
         // The coordinator only passes on what the shards have sent.
-        Output::Reply(_, Reply { answer: TransactionAnswer::Found(_), .. }) => Needs::Batch,
+        Output::Reply(_, Reply { answer: TransactionAnswer::Found(_), .. }) => Needs::Nothing,
         _ => Needs::Everything,
     }
 }
