@@ -468,6 +468,23 @@ mod tests {
     }
 
     #[test]
+    fn a_cut_record_is_corruption_although_an_earlier_note_of_the_synced_length_was_torn() {
+        let disk = Disk::new(Arc::new(Memory::default()));
+        let segment = journal::segment_name(1);
+        run(async {
+            let mut log = Journal::<u64>::open(disk.clone(), None).await.unwrap().journal;
+            log.roll(&[]).await.unwrap();
+            disk.append("ok-00000001", &[7; 5]).unwrap();
+            log.write(&[u64::MAX]).unwrap();
+            log.sync().await.unwrap();
+        });
+        disk.truncate(&segment, disk.read(&segment).unwrap().len() as u64 - 1).unwrap();
+
+        let opened = run(Journal::<u64>::open(disk, None));
+        assert!(matches!(opened, Err(journal::Corruption::Hole { .. })));
+    }
+
+    #[test]
     fn discarded_data_is_remembered_across_restarts() {
         let disk = Disk::new(Arc::new(Memory::default()));
         run(async {
