@@ -10,7 +10,7 @@
 
 use std::ops::Range;
 
-use shakedown_engine::plan::{Deployment, EqualTerms, NextNode, Policy, Region, Regions};
+use shakedown_engine::plan::{Deployment, EqualTerms, Policy, Region, Regions};
 use shakedown_results::comparison::LoadRecord;
 use shakedown_system::Design;
 
@@ -28,10 +28,9 @@ const WARMING_REQUESTS: f64 = 2.0;
 /// The syncs that timeouts allow for. A transaction waits for several, each of which may queue behind another.
 const SYNCS: u64 = 4;
 
-/// The default policy before the network's factor applies. It is that of `raft-kv`.
-const DETECT_MS: u64 = 150;
-const TIMEOUT_MS: u64 = 120;
-const RETRIES: u32 = 6;
+/// The default times before the network's factor applies.
+const DETECT_MS: u64 = Policy::USUAL.detect_ms;
+const TIMEOUT_MS: u64 = Policy::USUAL.timeout_ms;
 
 /// The ports of a host of clients.
 const PORTS: f64 = 56_000.0;
@@ -93,12 +92,7 @@ impl Setting {
             leader: None,
             sync_ms: sync_ms.unwrap_or([0, 1]),
             network_factor: factor,
-            policy: Policy {
-                timeout_ms: TIMEOUT_MS * factor,
-                retries: RETRIES,
-                next_node: NextNode::Nearest,
-                detect_ms: DETECT_MS * factor,
-            },
+            policy: Policy { timeout_ms: TIMEOUT_MS * factor, detect_ms: DETECT_MS * factor, ..Policy::USUAL },
             deadline_ms: DEADLINE_MS + (ROUND_TRIPS * (rtt_ms + slowest_sync) + 50) / 100 * 100,
             time_ms: TIME_MS * factor,
             failure_ms: FAILURE_MS * factor,

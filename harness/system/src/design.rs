@@ -21,7 +21,7 @@ pub struct Design {
     pub detects_after: Option<Duration>,
     /// The choices of the implementation that a comparison cannot make equal, and shows instead.
     pub constants: &'static [Constant],
-    /// The switches that the system obeys. A comparison turns them on, so the search draws them too.
+    /// The switches that the system obeys. The search draws them, together with those that concern all clients.
     pub switches: &'static [Switch],
 }
 

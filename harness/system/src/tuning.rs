@@ -1,5 +1,5 @@
-//! The choices of the built-in systems that a plan can change. A comparison turns all of them on, so that the systems run
-//! under equal terms, and the search draws them.
+//! The choices of the built-in systems that a plan can change. A comparison sets them alike for all systems, and the
+//! search draws them.
 
 use std::time::Duration;
 
@@ -21,10 +21,17 @@ pub enum Switch {
     SharedRoutes,
     /// The compensations of sagas do not fail.
     ReliableCompensations,
+    /// Copies are spread over zones: the regions, or else the even and the odd nodes.
+    Zones,
+    /// Clients have the default [`ClientPolicy`] of a comparison, and ask the nodes in a fixed order.
+    EqualClients,
+    /// With [`Switch::EqualClients`], each session shuffles the nodes after its first one.
+    ShuffledNodes,
 }
 
 impl Switch {
-    pub const ALL: [Switch; 6] = [
+    /// The switches that are on in every comparison. Its own terms take the place of the others.
+    pub const COMPARED: [Switch; 6] = [
         Switch::GroupCommit,
         Switch::WideWindows,
         Switch::LargeTables,
@@ -41,7 +48,7 @@ const LARGE_TABLE: usize = 1 << 24;
 
 /// The switches that are on; by default, none. Each method for a size takes the system's own value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Tuning(u8);
+pub struct Tuning(u16);
 
 impl Tuning {
     pub fn of(switches: &[Switch]) -> Tuning {
@@ -87,6 +94,6 @@ pub struct Terms {
     pub tuning: Tuning,
     /// The zone of each node. Empty if all are in one place.
     pub zones: Vec<usize>,
-    /// Returns the policy of a comparison while its load lasts. A short timeout must not fail the final reads.
+    /// Returns the policy of the clients while the load lasts. A short timeout must not fail the final reads.
     pub policy: Option<Box<dyn Fn() -> Option<ClientPolicy> + Send + Sync>>,
 }

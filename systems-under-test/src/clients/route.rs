@@ -1,6 +1,6 @@
-//! The order in which a client tries nodes if the plan has regions: nearest first.
+//! The order in which a client tries nodes if the plan has regions or equal clients: nearest first.
 //!
-//! Without regions the route is empty and its methods return `None`, so each client falls back to its own choice.
+//! Otherwise the route is empty and its methods return `None`, so each client falls back to its own choice.
 
 use crate::runtime::tuning::Retries;
 use crate::system::Client;
@@ -39,7 +39,7 @@ impl Route {
         self
     }
 
-    /// True if the plan has no regions.
+    /// True if the plan fixes no order.
     pub fn is_empty(&self) -> bool {
         self.nodes.is_empty()
     }

@@ -1,4 +1,4 @@
-//! The tuning of a run, and the timeouts that a comparison gives to all clients alike.
+//! The tuning of a run, and the timeouts that it gives to all clients alike.
 
 use std::time::Duration;
 

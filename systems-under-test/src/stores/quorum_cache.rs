@@ -315,7 +315,7 @@ impl System for QuorumCache {
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Quorums { write: self.settings.writes.into() })
             .with_constants(crate::description::constants::QUORUM_CACHE)
-            .with_switches(&[Switch::GroupCommit, Switch::LargeTables, Switch::FullReads])
+            .with_switches(&[Switch::GroupCommit, Switch::LargeTables, Switch::FullReads, Switch::Zones])
     }
 
     fn properties(&self) -> Properties {

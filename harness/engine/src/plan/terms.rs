@@ -33,6 +33,10 @@ pub struct Policy {
 }
 
 impl Policy {
+    /// The policy of `raft-kv`, which is the default of a comparison on a fast network.
+    #[doc(hidden)]
+    pub const USUAL: Policy = Policy { timeout_ms: 120, retries: 6, next_node: NextNode::Nearest, detect_ms: 150 };
+
     /// The time limit of an operation.
     pub fn patience_ms(&self) -> u64 {
         self.timeout_ms * u64::from(self.retries + 1)

@@ -172,14 +172,14 @@ impl Generator<'_> {
         plan.search.tuning = self.draw_tuning();
     }
 
-    /// A quarter of the runs are tuned. Half of those have all switches on, as a comparison has.
+    /// A quarter of the runs are tuned. Half of those have all switches on, as a comparison can have.
     fn draw_tuning(&self) -> Vec<Switch> {
         let chance = &mut self.seed.stream("tuning");
-        if !chance.random_bool(0.25) {
+        if self.profile.switches.is_empty() || !chance.random_bool(0.25) {
             return Vec::new();
         }
 
-        let mut switches = self.profile.switches.to_vec();
+        let mut switches = [self.profile.switches, &[Switch::EqualClients, Switch::ShuffledNodes]].concat();
         if chance.random_bool(0.5) {
             switches.retain(|_| chance.random_bool(0.5));
         }

@@ -10,7 +10,7 @@ use shakedown::scenario::Scenario;
 use shakedown::shrink::{Effort, shrink};
 use shakedown_results::VerdictWord;
 
-use crate::defect_search::{names, on, served, serving};
+use crate::defect_search::{at, names, on, served, serving};
 
 fn plan_with(search: Json, faults: Vec<Fault>) -> Plan {
     let calm = Scenario {
@@ -55,14 +55,15 @@ fn tuning_of(plan: &Plan) -> &Json {
 #[test]
 fn some_seeds_draw_the_switches_that_a_system_obeys() {
     let pairing = serving("clocks", "registers");
-    let tunings = |faults| {
+    let switches = |faults| {
         let scenario = Scenario { faults, operations: Some(1), ..Scenario::new("clocks", "hybrid") };
         let plans = (0..40).map(|seed| pairing.draw(&scenario, seed).expect("the plan is valid"));
-        plans.map(|plan| tuning_of(&plan).to_string()).collect::<BTreeSet<_>>()
+        let tunings = plans.filter_map(|plan| tuning_of(&plan).as_array().cloned());
+        json!(tunings.flatten().map(|switch| switch.as_str().map(str::to_owned)).collect::<BTreeSet<_>>())
     };
 
-    assert_eq!(tunings(None), [r#"["group-commit"]"#.to_owned(), "null".to_owned()].into());
-    assert_eq!(tunings(Some(Vec::new())), ["null".to_owned()].into());
+    assert_eq!(switches(None), json!(["equal-clients", "group-commit", "shuffled-nodes"]));
+    assert_eq!(switches(Some(Vec::new())), json!([]));
 }
 
 #[test]
@@ -81,9 +82,27 @@ fn the_tuning_of_a_plan_reaches_its_nodes() {
 }
 
 #[test]
+fn zones_and_the_switches_of_clients_change_the_course_of_a_run() {
+    let pairing = serving("quorum-cache", "registers");
+    let calm =
+        Scenario { faults: Some(Vec::new()), nodes: Some(5), stop_ms: 1_000, ..Scenario::new("quorum-cache", "abd") };
+    let completions = |tuning: &[&str]| {
+        let mut plan = pairing.draw(&calm, 0).expect("the plan is valid");
+        plan.parameters["shakedown:search"] = json!({"tuning": tuning});
+        plan.faults = vec![at(0, 300, 500, FaultKind::PowerLoss(PowerLoss { nodes: names(&["n1"]) }))];
+        let run = pairing.run(plan).expect("the plan is valid");
+        assert_eq!(run.record.verdict, VerdictWord::Valid, "{tuning:?}");
+        run.execution.history.operations().map(|call| call.completed_at()).collect::<Vec<_>>()
+    };
+
+    let tunings: [&[&str]; 4] = [&[], &["zones"], &["equal-clients"], &["equal-clients", "shuffled-nodes"]];
+    assert_eq!(BTreeSet::from(tunings.map(completions)).len(), tunings.len());
+}
+
+#[test]
 fn a_reduction_turns_off_a_switch_that_the_failure_does_not_need() {
     let (pairing, mut plan) = crate::failure::experiments::plan_of("abort-after-yes");
-    plan.parameters["shakedown:search"] = json!({"tuning": ["large-tables"]});
+    plan.parameters["shakedown:search"] = json!({"tuning": ["large-tables", "zones"]});
     let failing = pairing.run(plan).expect("the plan is valid");
 
     let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 1, interrupted: None }).expect("it fails");

@@ -84,7 +84,7 @@ impl Invoke<Registers> for Client {
             self.node = (chance.next_u64() % self.context.cluster.len() as u64) as usize;
         }
 
-        // Only the clients of a comparison retry. A write without an answer has the outcome `info`, and is not repeated.
+        // Only clients with a policy retry. A write without an answer has the outcome `info`, and is not repeated.
         let until = self.context.clock.monotonic() + Retries::current(self.context.terms()).patience(Duration::ZERO);
         let is_read = matches!(operation, RegistersOperation::Read { .. });
         loop {

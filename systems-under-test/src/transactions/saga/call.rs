@@ -78,7 +78,7 @@ impl Caller {
         if !matches!(request, Request::Place { .. }) {
             self.question += 1;
         }
-        // In a comparison, all requests of an operation share one time limit.
+        // With a policy, all requests of an operation share one time limit.
         if self.request.is_none() || !self.retries.has_policy() {
             self.until = now + self.retries.patience(PATIENCE);
         }

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use shakedown_system::tuning::Terms;
+use shakedown_system::tuning::{Switch, Terms};
 use shakedown_system::{Client, Clock, Disk, Local, Node, SeededRng};
 
 use super::Supervisor;
@@ -73,12 +73,7 @@ impl Processes {
     ) -> Vec<Process> {
         let stand_ins = self.cluster.stand_ins();
         let own_nodes = spec.own_nodes(&stand_ins);
-        let clients = 0..spec.clients.len() as u32;
-        let home = spec.harsh().and_then(|harsh| harsh.home.as_deref());
-        let common_route = home.and_then(|home| self.route_from(home, own_nodes.len()));
-        let routes: Rc<[Route]> = clients
-            .map(|client| spec.deployment.route(own_nodes, client).map(Arc::from).or(common_route.clone()))
-            .collect();
+        let routes: Rc<[Route]> = (0..spec.clients.len()).map(|client| self.route(spec, own_nodes, client)).collect();
 
         // An operator polls in each step, so it runs only if a fault may need it.
         let needs_operator = spec.has_fault_that_needs(Need::Operator) || spec.has_fault_that_needs(Need::Versions);
@@ -100,6 +95,19 @@ impl Processes {
             processes.push(Box::new(move || clients.start()));
         }
         processes
+    }
+
+    fn route(&self, spec: &RunSpec, own_nodes: &[String], client: usize) -> Route {
+        if let Some(route) = spec.deployment.route(own_nodes, client as u32) {
+            return Some(route.into());
+        }
+
+        let home = match spec.harsh().and_then(|harsh| harsh.home.as_ref()) {
+            Some(common) => common,
+            None if self.terms.tuning.has(Switch::EqualClients) => own_nodes.iter().cycle().nth(client)?,
+            None => return None,
+        };
+        self.route_from(home, own_nodes.len())
     }
 
     fn route_from(&self, home: &str, own_nodes: usize) -> Route {
@@ -209,7 +217,7 @@ impl NodeHost {
     }
 }
 
-/// The order in which a client asks the nodes, if there are regions.
+/// The order in which a client asks the nodes, if the plan fixes it.
 type Route = Option<Arc<[usize]>>;
 
 struct ClientHost {

@@ -5,30 +5,41 @@ use std::time::Duration;
 use shakedown_system::tuning::{ClientPolicy, Switch, Terms, Tuning};
 
 use super::MILLISECOND;
-use crate::plan::NextNode;
 use crate::plan::spec::RunSpec;
+use crate::plan::{EqualTerms, NextNode, Policy};
 use crate::simulation::host::host_context;
 
 pub(super) fn of(spec: &RunSpec) -> Terms {
-    let Some(terms) = spec.terms else {
-        return Terms { tuning: Tuning::of(&spec.search.tuning), ..Terms::default() };
-    };
+    let tuning = Tuning::of(if spec.terms.is_some() { &Switch::COMPARED } else { &spec.search.tuning });
 
+    let mut zones = Vec::new();
+    if tuning.has(Switch::Zones) || spec.terms.is_some_and(|terms| terms.has_zones) {
+        let nodes = spec.nodes.iter().enumerate();
+        zones.extend(nodes.map(|(number, node)| spec.deployment.region_of(node).unwrap_or(number % 2)));
+    }
+
+    let Some(policy) = spec.terms.or(terms_of_clients(tuning)).map(client_policy) else {
+        return Terms { tuning, zones, policy: None };
+    };
+    let load_ends = spec.stop_ms * MILLISECOND;
+    let during_load = move || (host_context::now() < load_ends).then_some(policy);
+    Terms { tuning, zones, policy: Some(Box::new(during_load)) }
+}
+
+/// The terms that [`Switch::EqualClients`] stands for.
+fn terms_of_clients(tuning: Tuning) -> Option<EqualTerms> {
+    let next_node = if tuning.has(Switch::ShuffledNodes) { NextNode::Random } else { NextNode::Nearest };
+    let policy = Policy { next_node, ..Policy::USUAL };
+    tuning.has(Switch::EqualClients).then_some(EqualTerms { policy, own_detect_ms: policy.detect_ms, has_zones: false })
+}
+
+fn client_policy(terms: EqualTerms) -> ClientPolicy {
     let on_own_clock = |time_ms: u64| Duration::from_micros(terms.slowdown().to_own(time_ms * 1_000));
-    let policy = ClientPolicy {
+    ClientPolicy {
         timeout: on_own_clock(terms.policy.timeout_ms),
         // Rounding must not leave time for one more attempt.
         patience: on_own_clock(terms.policy.patience_ms() - 1),
         pause: on_own_clock(terms.policy.pause_ms()),
         shuffles_nodes: terms.policy.next_node == NextNode::Random,
-    };
-
-    let mut zones = Vec::new();
-    if terms.has_zones {
-        zones.extend(spec.nodes.iter().filter_map(|node| spec.deployment.region_of(node)));
     }
-
-    let load_ends = spec.stop_ms * MILLISECOND;
-    let during_load = move || (host_context::now() < load_ends).then_some(policy);
-    Terms { tuning: Tuning::of(&Switch::ALL), zones, policy: Some(Box::new(during_load)) }
 }
