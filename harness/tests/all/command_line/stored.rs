@@ -1,4 +1,4 @@
-//! The files that an earlier release stored still open, and its runs replay byte for byte.
+//! The files that an earlier release stored still open, and its runs replay to the same verdicts.
 
 use std::fs;
 use std::path::Path;
@@ -33,8 +33,9 @@ fn output(here: &TempDir, arguments: &[&str], status: i32) -> String {
     text(&output.stdout).to_owned()
 }
 
-/// `status` is that of the run's verdict.
-fn assert_opens_and_replays(run: &str, status: i32) {
+/// `status` is that of the run's verdict. The nodes send earlier than in that release, so the run differs from the
+/// recorded one: `events_hash` pins its present course, in which a lost detail of the plan would show.
+fn assert_opens_and_replays(run: &str, status: i32, events_hash: &str) {
     let here = copy_of(run);
     let recorded = read(&here.path().join(run).join("verdict.json"));
 
@@ -43,21 +44,21 @@ fn assert_opens_and_replays(run: &str, status: i32) {
     output(&here, &["report", run, "--as", "otlp"], 0);
     output(&here, &["check", &format!("{run}/history.jsonl")], status);
 
-    let replayed: Value = serde_json::from_str(&output(&here, &["replay", run, "--format", "json"], status)).unwrap();
-    assert_eq!(replayed["identical"], true);
-    for field in ["plan_hash", "events_hash", "verdict"] {
+    let replayed: Value = serde_json::from_str(&output(&here, &["replay", run, "--format", "json"], 4)).unwrap();
+    assert_eq!(replayed["run"]["events_hash"], events_hash);
+    for field in ["plan_hash", "verdict"] {
         assert_eq!(replayed["run"][field], recorded[field], "{field}");
     }
 }
 
 #[test]
 fn a_run_in_regions_replays() {
-    assert_opens_and_replays("regions", 0);
+    assert_opens_and_replays("regions", 0, "0c955b66e3d63364");
 }
 
 #[test]
 fn a_run_with_details_of_the_simulation_replays() {
-    assert_opens_and_replays("simulation", 0);
+    assert_opens_and_replays("simulation", 0, "54f59295c58463f8");
 
     // Both networks give the same run, so a replay would not show a lost detail.
     let plan: Plan = serde_json::from_value(read(&Path::new(STORED).join("simulation/plan.json"))).unwrap();
@@ -68,7 +69,7 @@ fn a_run_with_details_of_the_simulation_replays() {
 
 #[test]
 fn a_reduced_failure_replays_and_its_nearest_plan_passes() {
-    assert_opens_and_replays("reduced", 1);
+    assert_opens_and_replays("reduced", 1, "3b7a7c4de3c23956");
     output(&copy_of("reduced"), &["replay", "reduced/passing.json"], 0);
 }
 
