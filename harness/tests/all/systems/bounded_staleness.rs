@@ -72,7 +72,7 @@ fn stale_reads_are_counted_where_there_are_some_and_only_there() {
     {
         let pairing = serving("quorum-cache", workload);
         let scenario = Scenario { nodes: Some(3), faults: Some(Vec::new()), ..Scenario::new("quorum-cache", mode) };
-        let mut plan = pairing.draw(&scenario, 1).expect("the plan is valid");
+        let mut plan = pairing.draw(&scenario, 3).expect("the plan is valid");
         plan.latency_ms = LATENCY_MS;
         let figures = pairing.run(plan).expect("the plan is valid").record.figures;
         assert!(figures["reads-measured"] > 100, "{mode}: {figures:?}");

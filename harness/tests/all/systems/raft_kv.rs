@@ -105,7 +105,7 @@ fn planted_defects_are_found_and_runs_without_them_pass() {
         ("sessions-not-in-snapshot", "log", &["kill", "partition", "crash"], "writes-kept", 0..20),
         ("success-on-term-change", "log", &["partition", "one-way"], "linearizable", 0..20),
         ("vote-cleared-on-step-down", "log", &["delay", "crash"], "votes", 0..40),
-        ("removed-leader-counts-itself", "log", ALL, "writes-kept", 0..120),
+        ("removed-leader-counts-itself", "log", ALL, "writes-kept", 120..240),
         ("commit-older-term", "log", ALL, "writes-kept", 0..20),
     ];
     // Two candidates in the same term are more likely with five nodes.
