@@ -4,7 +4,7 @@
 Usage: journaled.py WORKLOAD BEHAVIOUR
 
 Wrong: forgets-everything, forgets-last-write (both at a restart), drops-old-keys,
-never-replicates, followers-fail, never-commits.
+never-replicates, followers-fail, followers-lack-and-refuse, never-commits.
 Right: correct, followers-refuse, followers-lag.
 """
 
@@ -18,6 +18,7 @@ from pathlib import Path
 workload, behaviour = sys.argv[1:]
 journal = Path("journal") if behaviour == "never-replicates" else Path("../journal")
 journal.touch()
+answered = []
 
 
 def versions():
@@ -117,6 +118,12 @@ def serve(is_follower, body):
         return error(11)
     if is_follower and behaviour == "followers-fail":
         return error(13)
+    if is_follower and behaviour == "followers-lack-and-refuse":
+        request = {**body, "msg_id": None}
+        if request in answered:
+            return error(11)
+        answered.append(request)
+        return apply({}, body)
     if body["type"] == "commit_offsets" and behaviour == "never-commits":
         return error(14)
 

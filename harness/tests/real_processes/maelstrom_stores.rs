@@ -128,6 +128,16 @@ fn a_node_that_fails_its_final_reads_or_all_commits_does_not_pass() {
     run("never-commits", [undecided("kafka", "no commit_offsets succeeded")]);
 }
 
+/// The poll of a log is repeated within its round, the read of a key only in the next one.
+#[test]
+#[ignore = "needs Python"]
+fn a_node_that_lacks_writes_and_then_refuses_does_not_pass() {
+    let output = "n1 stopped serving the final reads";
+    let flags = format!("{WITH_FOLLOWER} {TOTALLY_AVAILABLE}");
+    let cases = ["kafka", "txn-rw-register"].map(|workload| Case { status: 2, output, ..fails(workload, &flags) });
+    run("followers-lack-and-refuse", cases);
+}
+
 #[test]
 #[ignore = "needs Python"]
 fn followers_may_lag_where_the_claim_allows_that() {

@@ -54,6 +54,8 @@ pub struct Reading {
     pub is_answered: bool,
     /// The acknowledged writes that the node lacks. Any value of a register may have overwritten the others.
     pub missing: Vec<Write>,
+    /// True if writes were missing after the node's latest answer, in this round or an earlier one.
+    was_incomplete: bool,
     /// The value of a register or a list.
     value: Value,
     /// The offset at which the next poll of a log begins.
@@ -64,6 +66,15 @@ impl Reading {
     /// True if another read may bring a missing write. A log does not return to a message that it has skipped.
     pub fn may_catch_up(&self) -> bool {
         self.missing.iter().any(|write| write.offset.is_none_or(|offset| offset >= self.next))
+    }
+
+    /// Call this after `missing` is updated. A failed read shows nothing, so it does not clear `was_incomplete`.
+    fn note_read(&mut self, index: u64, is_answered: bool) {
+        self.index = index;
+        self.is_answered = is_answered;
+        if is_answered {
+            self.was_incomplete = !self.missing.is_empty();
+        }
     }
 }
 
@@ -132,8 +143,6 @@ impl Ledger {
 
     fn enter_read(&mut self, index: u64, node: Option<&str>, key: u32, found: Option<&Value>) {
         let Some(reading) = self.reading(key, node) else { return };
-        reading.index = index;
-        reading.is_answered = found.is_some();
         reading.value = found.filter(|found| is_something(found)).cloned().unwrap_or_default();
 
         match &reading.value {
@@ -144,29 +153,31 @@ impl Ledger {
             }
             _ => reading.missing.clear(),
         }
+        reading.note_read(index, found.is_some());
     }
 
     fn enter_poll(&mut self, index: u64, node: Option<&str>, key: u32, answer: Option<&Answer>) {
         let Some(reading) = self.reading(key, node) else { return };
-        reading.index = index;
-        reading.is_answered = answer.is_some();
 
-        let Some(entries) = answer.and_then(|answer| answer.polled.get(&key)) else { return };
-        let messages = BTreeSet::from_iter(entries.iter().map(|[_, message]| *message));
-        reading.missing.retain(|write| !messages.contains(&write.value));
-        reading.next = entries.iter().map(|[offset, _]| offset.saturating_add(1)).fold(reading.next, i64::max);
+        if let Some(entries) = answer.and_then(|answer| answer.polled.get(&key)) {
+            let messages = BTreeSet::from_iter(entries.iter().map(|[_, message]| *message));
+            reading.missing.retain(|write| !messages.contains(&write.value));
+            reading.next = entries.iter().map(|[offset, _]| offset.saturating_add(1)).fold(reading.next, i64::max);
+        }
+        reading.note_read(index, answer.is_some());
     }
 
     fn reading(&mut self, key: u32, node: Option<&str>) -> Option<&mut Reading> {
         self.objects.get_mut(&key)?.readings.get_mut(node?)
     }
 
-    /// Forgets earlier final reads. Each node now has to show the writes that are acknowledged so far.
+    /// Each node has to show the writes that are acknowledged so far, whatever it showed in earlier rounds.
     pub fn begin_round(&mut self, nodes: &[String]) {
         for object in self.objects.values_mut() {
             for node in nodes {
-                let reading = Reading { missing: object.acknowledged.clone(), ..Reading::default() };
-                object.readings.insert(node.clone(), reading);
+                let reading = object.readings.entry(node.clone()).or_default();
+                let was_incomplete = reading.was_incomplete;
+                *reading = Reading { missing: object.acknowledged.clone(), was_incomplete, ..Reading::default() };
             }
         }
     }
@@ -175,11 +186,15 @@ impl Ledger {
         self.objects.values().any(|object| object.readings.keys().any(|node| object.lags_at(node)))
     }
 
-    /// True if each key with acknowledged writes has an answer from the node or, for a follower, from any node.
+    /// True if each key with acknowledged writes has an answer from the node, or one that can replace it.
     pub fn can_do_without(&self, node: &str) -> bool {
-        let is_follower = self.followers.contains(node);
         let mut written = self.objects.values().filter(|object| !object.acknowledged.is_empty());
-        written.all(|object| if is_follower { object.is_answered() } else { object.readings[node].is_answered })
+        written.all(|object| object.readings[node].is_answered || self.is_excused(node, object))
+    }
+
+    /// Other nodes may answer for a follower, unless it has served the key without all of its writes.
+    fn is_excused(&self, node: &str, object: &Object) -> bool {
+        self.followers.contains(node) && object.is_answered() && !object.readings[node].was_incomplete
     }
 
     pub fn has_acknowledged_write(&self) -> bool {
@@ -197,13 +212,18 @@ impl Ledger {
     /// Names a key with acknowledged writes that the last round could not read.
     pub fn unread(&self) -> Option<String> {
         for (key, object) in self.objects.iter().filter(|(_, object)| !object.acknowledged.is_empty()) {
-            for (node, _) in object.readings.iter().filter(|(_, reading)| !reading.is_answered) {
+            for (node, reading) in object.readings.iter().filter(|(_, reading)| !reading.is_answered) {
                 if !object.is_answered() {
                     return Some(format!(
                         "no node answered the final read of key {key}, so lost writes would not be seen"
                     ));
                 }
-                if !self.followers.contains(node) {
+                if reading.was_incomplete {
+                    return Some(format!(
+                        "{node} stopped serving the final reads of key {key} before it had returned all acknowledged writes"
+                    ));
+                }
+                if !self.is_excused(node, object) {
                     return Some(format!(
                         "{node} did not serve the final read of key {key}, so it may have lost writes"
                     ));
