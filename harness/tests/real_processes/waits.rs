@@ -14,6 +14,8 @@ fn the_load_goes_on_until_another_node_leads_or_the_limit_is_reached() {
     assert_eq!(record["verdict"], "valid", "{record}");
     assert!(record["figures"]["acknowledged"].as_u64() > Some(100), "{record}");
     assert!(record["figures"]["real-missed-leader"].is_null(), "{record}");
+    // The plan has gained operations, but nobody has edited it.
+    assert!(record["run"].as_str().unwrap().ends_with("-replayed"), "{record}");
 
     plan["parameters"]["shakedown:waits"]["failover_ms"] = 1_000.into();
     let project = project.edit(FILE, "fails-over", "correct").with_plan(&plan);

@@ -285,6 +285,22 @@ fn name(event: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::simulation::host::host_context::Recording;
+
+    #[test]
+    fn an_event_is_recorded_although_another_thread_reached_it_first() {
+        fn reach() {
+            tracing::info!(event = "reached");
+        }
+
+        let recording = Recording::begin(Vec::new());
+        std::thread::spawn(reach).join().unwrap();
+        reach();
+
+        let mut trace = Vec::new();
+        recording.move_events(&mut trace);
+        assert_eq!(trace.len(), 1);
+    }
 
     #[test]
     fn times_of_the_machine_are_removed() {
