@@ -1,4 +1,4 @@
-//! How systems describe their defects, events, messages and constants to reports.
+//! The descriptions of defects, events, messages and constants that reports show.
 
 pub(crate) mod constants;
 pub(crate) mod defects;

@@ -1,4 +1,4 @@
-//! What runs the built-in systems. Each node is a [`Protocol`], a state machine without I/O.
+//! The runtime of the built-in systems. Each node is a [`Protocol`], a state machine without I/O.
 //!
 //! ```text
 //!                ┌─► driver    a socket, a clock and a journal    run, compare

@@ -1,4 +1,4 @@
-//! What a step of a [`Protocol`] knows, and the effects that it asks for.
+//! The inputs and the effects of one step of a [`Protocol`].
 
 use std::sync::Arc;
 

@@ -20,7 +20,7 @@ use crate::system::{Address, SeededRng};
 /// The host of all clients. The port of a client is its number.
 const CLIENTS: &str = "clients";
 
-/// What the invariants of a system remember about the outputs of a node. It survives restarts.
+/// A record of a node's outputs, for the invariants of its system. It survives restarts.
 pub(crate) trait Observer<P: Protocol>: Clone + Default {
     fn observe(&mut self, _output: &P::Output) {}
 }

@@ -11,7 +11,7 @@ pub(crate) trait Storage {
     type Record: Serialize + DeserializeOwned;
     /// A snapshot or a checkpoint.
     type Save;
-    /// What a process finds when it starts.
+    /// The state that a starting process reads from its disk.
     type Found: Default;
 
     fn journal(&mut self) -> &mut Journal<Self::Record>;

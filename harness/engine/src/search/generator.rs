@@ -23,7 +23,7 @@ use crate::simulation::trace::usage::Usage;
 /// failures need no more than three nodes (Yuan et al., OSDI 2014).
 const NODES: [u32; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 4];
 
-/// How a service is operated, and what it uses.
+/// The deployment and the resources of a service, to which the generator adapts its plans.
 #[derive(Clone, Default)]
 pub struct Profile {
     pub(crate) regions: Option<Regions>,
@@ -38,7 +38,7 @@ pub struct Profile {
     /// The switches of a built-in system.
     pub(crate) switches: &'static [Switch],
     pub(crate) schedules: Schedules,
-    /// What a run without faults has used in the harsh simulation. `None` selects the mild one.
+    /// The resources that a run without faults has used in the harsh simulation. `None` selects the mild simulation.
     pub(crate) usage: Option<Usage>,
 }
 

@@ -124,7 +124,8 @@ impl Generator<'_> {
         let begins = if mode.moments.is_empty() || chance.random_bool(0.5) {
             Moment::At { at_ms: chance.random_range(stop_ms / 2..=stop_ms * 3 / 4) }
         } else {
-            let (on, nth) = (one_of(mode.moments, &mut chance), chance.random_range(2..=5));
+            let on = one_of(mode.moments, &mut chance);
+            let nth = chance.random_range(2..=5);
             Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
         };
 

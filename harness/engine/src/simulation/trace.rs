@@ -1,4 +1,4 @@
-//! What a run records: events, their causes, the content of messages, and the parts of the simulation that it used.
+//! The recording of a run: events, their causes, the content of messages, and the parts of the simulation that it used.
 
 pub mod event;
 pub mod spans;

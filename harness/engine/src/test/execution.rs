@@ -49,7 +49,7 @@ pub struct ErasedTest<'a> {
     pub is_alone: &'a AtomicBool,
 }
 
-/// What the runs of the seeds have shown.
+/// The combined results of all seeds so far.
 #[derive(Default)]
 struct Findings {
     runs: Vec<RunRecord>,

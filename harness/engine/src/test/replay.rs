@@ -23,7 +23,7 @@ use crate::run::catalogue::JudgedRun;
 /// The directory in which a child process leaves its run, for the parent to compare.
 const OUT: &str = "SHAKEDOWN_OUT";
 
-/// How a replay compares with the run that is stored beside its plan.
+/// The result of comparing a replay with the run that is stored beside its plan.
 enum Comparison {
     NotRecorded,
     Same,

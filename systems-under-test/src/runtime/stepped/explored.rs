@@ -1,4 +1,4 @@
-//! What the operations and invariants of `shakedown explore` have in common.
+//! Functions that several systems use for their operations and invariants in `shakedown explore`.
 
 /// A value that no other operation writes.
 pub fn unique_value(client: u8, done: u8) -> i64 {

@@ -139,7 +139,11 @@ impl Explored for LockService {
 
     /// With fencing, a holder is either cut off, or the process that the lock server would cut off next.
     fn broken(&self, nodes: &[&Node]) -> Option<String> {
-        let Server { voter, resource, .. } = &nodes.last().filter(|_| self.policy.fences)?.stepped.protocol.server;
+        if !self.policy.fences {
+            return None;
+        }
+
+        let Server { voter, resource, .. } = &nodes.last()?.stepped.protocol.server;
         // A grant without a time limit is held at any time.
         let is_granted = |process| voter.is_held_by(process, Duration::MAX - Duration::from_secs(1));
         let mut holders = nodes.iter().filter_map(|node| node.holding());
@@ -149,7 +153,11 @@ impl Explored for LockService {
 
     /// With leases, no two running nodes hold the lock.
     fn broken_among_running(&self, running: &[&Node]) -> Option<String> {
-        let mut holders = running.iter().filter(|_| !self.policy.fences).filter_map(|node| node.holding());
+        if self.policy.fences {
+            return None;
+        }
+
+        let mut holders = running.iter().filter_map(|node| node.holding());
         let (one, other) = holders.next().zip(holders.next())?;
         Some(format!("n{} and n{} both hold the lock", one.node + 1, other.node + 1))
     }

@@ -84,7 +84,10 @@ impl Explored for PrimaryReplica {
             let (epoch, Some(leading)) = primary.role() else { return None };
             let mut others = replicas().filter(|(other, replica)| *other != one && replica.role().0 == epoch);
             others.find_map(|(other, replica)| {
-                let (held, end, one, other) = (leading.held_by(other), replica.end(), one + 1, other + 1);
+                let held = leading.held_by(other);
+                let end = replica.end();
+                let [one, other] = [one, other].map(|index| index + 1);
+
                 match replica.role().1 {
                     Some(_) => Some(format!("n{one} and n{other} both lead epoch {epoch}")),
                     None => (end < held).then(|| {

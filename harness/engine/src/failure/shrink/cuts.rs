@@ -45,7 +45,8 @@ impl Search<'_> {
     /// last operation for now, because the faults end when that operation does.
     pub fn keep_proof(&mut self) {
         let Some(anomaly) = self.failure.harm_in(&self.best) else { return };
-        let (plan, times) = (&self.plan, invocations(&self.best));
+        let plan = &self.plan;
+        let times = invocations(&self.best);
         let all = || (0..times.len()).flat_map(|client| (0..times[client].len()).map(move |nth| (client, nth)));
         let last = all().max_by_key(|(client, nth)| times[*client][*nth].at_ms);
         let proves = |client: usize, nth: usize| anomaly.operations.contains(&times[client][nth].index);

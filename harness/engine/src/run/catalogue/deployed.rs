@@ -31,9 +31,12 @@ impl<'a> Deployed<'a> {
     /// Lengthens the timeouts to suit the round trips. Plans are stretched alike, so that as much happens in a run.
     #[must_use]
     pub fn with_longer_timeouts(self) -> Deployed<'a> {
-        // The clocks of real processes can't be slowed down.
-        let regions = self.regions.as_ref().filter(|_| !self.is_real());
-        Deployed { timeout_factor: regions.map_or(1, |regions| regions.timeout_factor(0)), ..self }
+        let timeout_factor = match &self.regions {
+            // The clocks of real processes can't be slowed down.
+            Some(regions) if !self.is_real() => regions.timeout_factor(0),
+            _ => 1,
+        };
+        Deployed { timeout_factor, ..self }
     }
 
     pub fn regions(&self) -> Option<&Regions> {
