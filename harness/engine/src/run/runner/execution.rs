@@ -15,7 +15,6 @@ use super::observers::Observers;
 use super::trace_file::TraceFile;
 use super::trace_line::Line;
 use super::{Passage, TraceEvent};
-use crate::plan::Plan;
 use crate::plan::spec::RunSpec;
 use crate::run::clients::{HeldRead, InvokedStep, Unread};
 use crate::run::ending::Ended;
@@ -184,13 +183,6 @@ impl Execution {
     }
 
     /// Applies invariants again to the recorded trace, for callers that changed the trace.
-    ///
-    /// # Panics
-    /// If a part of the trace is in a file, or the plan is malformed.
-    pub fn observe_again(&mut self, plan: &Plan, invariants: Vec<Box<dyn Invariant>>) {
-        self.observe(&RunSpec::decode(plan).expect("the plan has been run"), invariants);
-    }
-
     pub(crate) fn observe(&mut self, spec: &RunSpec, invariants: Vec<Box<dyn Invariant>>) {
         assert!(self.trace_file.is_none(), "the invariants need the whole trace");
         let mut observers = Observers::new(invariants, spec);
