@@ -43,14 +43,14 @@ use strum::VariantNames;
 
 use crate::consensus::raft::DRIFT_BOUND;
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
 use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
 use crate::system::{
-    Address, Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
-    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Address, Client, ComparedUnder, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties,
+    Recovery, System, SystemWithModes,
 };
 
 pub use layout::LOCK_SERVER;
@@ -198,9 +198,7 @@ impl System for LockService {
         LockClient::new(client)
     }
 
-    fn name(&self) -> String {
-        LockService::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Lock { server: LOCK_SERVER, resource: "resource" })
@@ -244,18 +242,6 @@ impl System for LockService {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

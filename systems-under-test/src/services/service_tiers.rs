@@ -48,13 +48,13 @@ use shakedown_workloads::requests::CHARGED_ONCE;
 use strum::VariantNames;
 
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
 use crate::runtime::process::MOST_NODES;
 use crate::system::{
-    Client, Command, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes, WholeMessage,
+    Client, Command, Defect, Design, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::User;
@@ -217,9 +217,7 @@ impl System for ServiceTiers {
         User::new(client)
     }
 
-    fn name(&self) -> String {
-        ServiceTiers::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         // Only this mode has all the policies that a service needs during a rollout.
@@ -259,18 +257,6 @@ impl System for ServiceTiers {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -36,7 +36,7 @@ use strum::VariantNames;
 
 use crate::consensus::pbft::{self, Message, Size};
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::invariants::twins::OfCorrectNodes;
 use crate::runtime::driver::boxed::boxed;
@@ -47,8 +47,8 @@ use crate::stores::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::stores::store::call::{self, Options};
 use crate::stores::store::client::StoreClient;
 use crate::system::{
-    Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes, WholeMessage,
+    Client, Consensus, Defect, Design, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::EqualAnswers;
@@ -158,9 +158,7 @@ impl System for BftKv {
         StoreClient::with_trust(client, nodes, client_options(), answers)
     }
 
-    fn name(&self) -> String {
-        BftKv::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::default()
@@ -203,18 +201,6 @@ impl System for BftKv {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -29,14 +29,14 @@ use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
 use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
 use crate::system::{
-    self, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
-    Node, Properties, System, SystemWithModes, WholeMessage,
+    self, ComparedUnder, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, System,
+    SystemWithModes,
 };
 
 use client::Client;
@@ -124,9 +124,7 @@ impl System for Clocks {
         Client::new(client)
     }
 
-    fn name(&self) -> String {
-        Clocks::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Timestamps)
@@ -157,18 +155,6 @@ impl System for Clocks {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(|packet| (&packet).into())
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -40,7 +40,7 @@ use shakedown_workloads::set::WRITES_KEPT;
 
 use crate::consensus::raft;
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
 use crate::runtime::process::MOST_NODES;
@@ -49,8 +49,8 @@ use crate::stores::cells::client::{CellClient, Options};
 use crate::stores::cells::{Holds, call};
 use crate::stores::raft_kv::invariants::ElectionSafety;
 use crate::system::{
-    Client, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Client, Consensus, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
@@ -154,9 +154,7 @@ impl System for MultiPrimary {
         CellClient::new(client, self.client_options())
     }
 
-    fn name(&self) -> String {
-        MultiPrimary::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         let design = Design::of(Mechanism::ConflictResolution)
@@ -204,18 +202,6 @@ impl System for MultiPrimary {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram)?.kind()
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

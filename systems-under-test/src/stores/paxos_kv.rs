@@ -27,7 +27,7 @@ use strum::VariantNames;
 
 use crate::consensus::paxos::{self, Message, NodeId};
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::invariants::twins::OfTrustingNodes;
 use crate::runtime::driver::boxed::boxed;
@@ -39,8 +39,8 @@ use crate::stores::raft_kv::operator;
 use crate::stores::store::call::{self, Options};
 use crate::stores::store::client::StoreClient;
 use crate::system::{
-    Client, Command, Consensus, Defect, Design, Failure, FaultName, Glossary, Invariant, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Client, Command, Consensus, Defect, Design, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use invariants::Agreement;
@@ -141,9 +141,7 @@ impl System for PaxosKv {
         StoreClient::new(client, nodes, client_options())
     }
 
-    fn name(&self) -> String {
-        PaxosKv::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::default()
@@ -192,20 +190,8 @@ impl System for PaxosKv {
         packet::decode::<Packet>(datagram)?.kind()
     }
 
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
-    }
-
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate::<Packet>(client, command)
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -42,7 +42,7 @@ use strum::VariantNames;
 
 use crate::consensus::raft::{DRIFT_BOUND, NodeId};
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
@@ -55,8 +55,8 @@ use crate::stores::raft_kv::invariants::{
 use crate::stores::store::call::{self, Options};
 use crate::stores::store::client::StoreClient;
 use crate::system::{
-    Client, ComparedUnder, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode,
-    Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Client, ComparedUnder, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};
@@ -183,9 +183,7 @@ impl System for PrimaryReplica {
         StoreClient::new(client, nodes, self.client_options())
     }
 
-    fn name(&self) -> String {
-        PrimaryReplica::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Failover { lost_writes: "writes-lost" })
@@ -233,18 +231,6 @@ impl System for PrimaryReplica {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -67,14 +67,14 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
 use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
 use crate::system::{
-    Client, Command, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary,
-    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Client, Command, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties,
+    Recovery, System, SystemWithModes,
 };
 
 use shakedown_workloads::set::WRITES_KEPT;
@@ -308,9 +308,7 @@ impl System for QuorumCache {
         CellClient::new(client, Options { holds, reads_one_copy: stamps != Stamps::Quorum, stays_home: false })
     }
 
-    fn name(&self) -> String {
-        QuorumCache::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Quorums { write: self.settings.writes.into() })
@@ -353,20 +351,8 @@ impl System for QuorumCache {
         packet::decode::<Packet>(datagram)?.kind()
     }
 
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
-    }
-
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate(client, command, self.settings)
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

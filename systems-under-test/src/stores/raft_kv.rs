@@ -37,14 +37,14 @@ use std::future::Future;
 use shakedown_checkers::{Claim, Level};
 use strum::VariantNames;
 
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
 use crate::system::{
-    Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, MessageSummary,
-    Mode, Node, Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mode, Node, Properties,
+    Recovery, System, SystemWithModes,
 };
 
 use crate::consensus::raft::{self, AddedBug, Body, NodeId};
@@ -227,9 +227,7 @@ impl System for RaftKv {
         RaftKvClient::new(client, nodes, self.settings.for_clients(self.bug))
     }
 
-    fn name(&self) -> String {
-        RaftKv::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::default()
@@ -286,20 +284,8 @@ impl System for RaftKv {
         packet::decode::<Packet>(datagram)?.kind()
     }
 
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
-    }
-
     fn operate(&self, client: Client, command: Command) -> impl Future<Output = Result<(), Failure>> + 'static {
         operator::operate::<Packet>(client, command)
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

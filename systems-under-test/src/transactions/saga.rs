@@ -27,14 +27,14 @@ use shakedown_workloads::saga::SAGAS_WHOLE;
 use strum::VariantNames;
 
 use crate::description::defects::defects;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
 use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
 use crate::system::{
-    Client, Defect, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node, Properties,
-    Recovery, System, SystemWithModes, WholeMessage,
+    Client, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use client::SagaClient;
@@ -117,9 +117,7 @@ impl System for Sagas {
         SagaClient::new(client)
     }
 
-    fn name(&self) -> String {
-        Sagas::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         Design::of(Mechanism::Compensation).with_constants(crate::description::constants::SAGA).with_switches(&[
@@ -161,18 +159,6 @@ impl System for Sagas {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(Into::into)
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -59,14 +59,14 @@ use std::future::Future;
 use strum::VariantNames;
 
 use crate::consensus::raft;
-use crate::description::summary;
+use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
 use crate::runtime::packet;
 use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
 use crate::system::{
-    Client, Defect, DefectInfo, Design, Failure, FaultName, Glossary, Invariant, Mechanism, MessageSummary, Mode, Node,
-    Properties, Recovery, System, SystemWithModes, WholeMessage,
+    Client, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
+    System, SystemWithModes,
 };
 
 use client::TwoPhaseCommitClient;
@@ -124,9 +124,7 @@ impl System for TwoPhaseCommit {
         TwoPhaseCommitClient::new(client)
     }
 
-    fn name(&self) -> String {
-        TwoPhaseCommit::NAME.to_owned()
-    }
+    descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
         let design = Design::of(Mechanism::AtomicCommit { all_voted: "all-voted", blocked: "blocked-longest-ns" })
@@ -175,18 +173,6 @@ impl System for TwoPhaseCommit {
 
     fn message_kind(&self, datagram: &[u8]) -> Option<&'static str> {
         packet::decode::<Packet>(datagram).map(|packet| packet.kind())
-    }
-
-    fn glossary(&self) -> Glossary {
-        glossary::glossary()
-    }
-
-    fn describe_message(&self, datagram: &[u8]) -> Option<MessageSummary> {
-        Some(self.whole_message(datagram, &[])?.summary)
-    }
-
-    fn whole_message(&self, datagram: &[u8], nodes: &[String]) -> Option<WholeMessage> {
-        Some(summary::of_datagram::<Packet>(datagram, message::FIELD_NAMES, nodes))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
