@@ -19,8 +19,23 @@ pub(crate) mod storage;
 pub(crate) mod transport;
 pub(crate) mod tuning;
 
+use crate::system::{FaultName, Properties};
+
 pub(crate) use context::{Context, Host};
 pub(crate) use protocol::{Boot, Durability, LAZY_SYNC, Needs, Protocol};
 
 /// The number of requests that a node works on at a time. It leaves room for 2,000 concurrent clients and a retry of each.
 pub(crate) const MAX_PENDING: usize = 4_096;
+
+/// The properties that every system has through this runtime.
+pub(crate) fn properties() -> Properties {
+    Properties {
+        // Every datagram has a checksum.
+        endures: vec![FaultName::Corrupt],
+        // There are no connections.
+        never_meets: vec![FaultName::Stall, FaultName::Reset],
+        most_nodes: process::MOST_NODES,
+        shares_runtime: true,
+        ..Properties::default()
+    }
+}

@@ -45,9 +45,8 @@ use crate::consensus::raft::DRIFT_BOUND;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::system::{
     Address, Client, ComparedUnder, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties,
     Recovery, System, SystemWithModes,
@@ -225,18 +224,13 @@ impl System for LockService {
             client_waits: Some(client::ATTEMPT),
             compared_under: ComparedUnder::Pauses { role: HOLDER, after: "work-began" },
             timeouts: &[LEASE, candidate::PATIENCE, client::ATTEMPT],
-            // Every datagram carries a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             // Redlock measures leases by wall clocks.
             excludes: match self.policy.voters {
                 Voters::Independent => vec![FaultName::ClockJump, FaultName::ClockStrobe],
                 _ => Vec::new(),
             },
             drift_bound: self.policy.relies_on_clocks().then_some(DRIFT_BOUND),
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

@@ -50,8 +50,7 @@ use strum::VariantNames;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
+use crate::runtime::{self, packet};
 use crate::system::{
     Client, Command, Defect, Design, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery, System,
     SystemWithModes,
@@ -239,15 +238,10 @@ impl System for ServiceTiers {
             recovery: Recovery::All,
             copies: Some(1),
             timeouts: &[policy::PATIENCE, policy::PATIENCE_BELOW],
-            // Every datagram carries a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             excludes: excluded(self.policy),
             operator: operator::COMMANDS,
             versions: 2,
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

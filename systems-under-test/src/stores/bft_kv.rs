@@ -40,9 +40,9 @@ use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::invariants::twins::OfCorrectNodes;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::{MOST_NODES, NodeId};
+use crate::runtime::process::NodeId;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::stores::raft_kv::invariants::{ElectionSafety, WRITES_KEPT};
 use crate::stores::store::call::{self, Options};
 use crate::stores::store::client::StoreClient;
@@ -192,10 +192,7 @@ impl System for BftKv {
                 FaultName::LostEntry,
                 FaultName::Misread,
             ],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

@@ -31,9 +31,8 @@ use strum::VariantNames;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::system::{
     self, ComparedUnder, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, System,
     SystemWithModes,
@@ -142,14 +141,9 @@ impl System for Clocks {
             client_waits: Some(client::PATIENCE),
             compared_under: ComparedUnder::WrongClocks,
             timeouts: if self.kind == Kind::Hybrid { &TIMEOUTS } else { &TIMEOUTS[..2] },
-            // Every datagram has a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             // A node refuses the values of a clock that is too far ahead, until its own has caught up.
             excludes: if self.kind == Kind::Hybrid { CLOCKS_AHEAD.to_vec() } else { Vec::new() },
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

@@ -42,15 +42,14 @@ use crate::consensus::raft;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::stores::cells::client::{CellClient, Options};
 use crate::stores::cells::{Holds, call};
 use crate::stores::raft_kv::invariants::ElectionSafety;
 use crate::system::{
-    Client, Consensus, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, Consensus, Defect, Design, Failure, Invariant, Mechanism, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use invariants::{Conflicts, LATER_WRITES_WIN, LaterWritesWin, STRONG_CONVERGENCE, Staleness, StrongConvergence};
@@ -191,12 +190,7 @@ impl System for MultiPrimary {
             copies: Some(usize::MAX),
             client_waits: Some(call::ATTEMPT),
             timeouts: &[outbox::REPEAT, raft::ELECTION_TIMEOUT, call::ATTEMPT, call::PATIENCE],
-            // Every datagram has a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

@@ -31,16 +31,15 @@ use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::invariants::twins::OfTrustingNodes;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::stores::raft_kv::invariants::{AppliesInOrder, CurrentReads, ElectionSafety, PersistentState, WRITES_KEPT};
 use crate::stores::raft_kv::operator;
 use crate::stores::store::call::{self, Options};
 use crate::stores::store::client::StoreClient;
 use crate::system::{
-    Client, Command, Consensus, Defect, Design, Failure, FaultName, Invariant, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, Command, Consensus, Defect, Design, Failure, Invariant, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use invariants::Agreement;
@@ -176,13 +175,8 @@ impl System for PaxosKv {
             copies: Some(usize::MAX),
             client_waits: Some(call::ATTEMPT),
             timeouts: &[paxos::ELECTION_TIMEOUT, paxos::CONTACT, call::ATTEMPT, call::PATIENCE],
-            // Every datagram has a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             operator: &["snapshot", "remove", "add", "reconfigure"],
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

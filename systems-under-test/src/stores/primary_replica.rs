@@ -45,9 +45,8 @@ use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::stores::raft_kv::invariants::{
     AppliesInOrder, ElectionSafety, LeaderCompleteness, LogMatching, PREFIX_READS, PrefixReads, StateMachineSafety,
     WRITES_KEPT,
@@ -55,8 +54,8 @@ use crate::stores::raft_kv::invariants::{
 use crate::stores::store::call::{self, Options};
 use crate::stores::store::client::StoreClient;
 use crate::system::{
-    Client, ComparedUnder, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
-    System, SystemWithModes,
+    Client, ComparedUnder, Defect, Design, Failure, Invariant, Mechanism, Mode, Node, Properties, Recovery, System,
+    SystemWithModes,
 };
 
 use invariants::{COPIED_KEPT, LOSS_BOUNDED, Losses, ONE_PRIMARY, OnePrimary, SHOWN_KEPT, Staleness};
@@ -219,13 +218,8 @@ impl System for PrimaryReplica {
             client_waits: Some(call::ATTEMPT),
             compared_under: ComparedUnder::Failovers { role: "primary" },
             timeouts: &[witness::LEASE, call::ATTEMPT, call::PATIENCE],
-            // Every datagram has a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             drift_bound: self.policy.has_lease().then_some(DRIFT_BOUND),
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

@@ -69,9 +69,8 @@ use strum::VariantNames;
 
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::system::{
     Client, Command, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties,
     Recovery, System, SystemWithModes,
@@ -337,13 +336,10 @@ impl System for QuorumCache {
             } else {
                 vec![FaultName::Corrupt]
             },
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             // Cache entries expire by a clock.
             drift_bound: (self.settings.caching == Caching::Ttl).then_some(0.2),
             operator: operator::COMMANDS,
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

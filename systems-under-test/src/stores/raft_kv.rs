@@ -40,7 +40,6 @@ use strum::VariantNames;
 use crate::description::descriptions;
 use crate::invariants::catch_up::CatchUp;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
 use crate::system::{
     Client, Command, Consensus, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mode, Node, Properties,
@@ -49,7 +48,7 @@ use crate::system::{
 
 use crate::consensus::raft::{self, AddedBug, Body, NodeId};
 use crate::invariants::twins::OfTrustingNodes;
-use crate::runtime::packet;
+use crate::runtime::{self, packet};
 
 pub use crate::stores::store::client::PORT;
 pub use crate::stores::store::{call, client, machine, storage};
@@ -258,7 +257,6 @@ impl System for RaftKv {
                 FaultName::LostEntry,
                 FaultName::Misread,
             ],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             excludes: match self.settings {
                 Settings { lazy_sync: true, .. } => vec![
                     FaultName::PowerLoss,
@@ -274,9 +272,7 @@ impl System for RaftKv {
             repeats: self.settings.without_sessions,
             operator: operator::COMMANDS,
             versions: 2,
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

@@ -29,12 +29,10 @@ use strum::VariantNames;
 use crate::description::defects::defects;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::system::{
-    Client, Defect, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery, System,
-    SystemWithModes,
+    Client, Defect, Design, Failure, Invariant, Mechanism, Mode, Node, Properties, Recovery, System, SystemWithModes,
 };
 
 use client::SagaClient;
@@ -148,12 +146,7 @@ impl System for Sagas {
             copies: Some(1),
             client_waits: Some(client::PATIENCE),
             timeouts: &[orchestrator::PATIENCE, client::PATIENCE],
-            // Every datagram carries a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 

@@ -61,9 +61,8 @@ use strum::VariantNames;
 use crate::consensus::raft;
 use crate::description::descriptions;
 use crate::runtime::driver::boxed::boxed;
-use crate::runtime::packet;
-use crate::runtime::process::MOST_NODES;
 use crate::runtime::tuning::Switch;
+use crate::runtime::{self, packet};
 use crate::system::{
     Client, Defect, DefectInfo, Design, Failure, FaultName, Invariant, Mechanism, Mode, Node, Properties, Recovery,
     System, SystemWithModes,
@@ -160,14 +159,9 @@ impl System for TwoPhaseCommit {
                 participant::ABANDONED,
                 call::PATIENCE,
             ],
-            // Every datagram carries a checksum.
-            endures: vec![FaultName::Corrupt],
-            never_meets: vec![FaultName::Stall, FaultName::Reset],
             // Three-phase commit treats a silent node as dead, and promises nothing when that is wrong.
             excludes: if self.settings.protocol == Protocol::ThreePhase { SEEM_DEAD.to_vec() } else { Vec::new() },
-            most_nodes: MOST_NODES,
-            shares_runtime: true,
-            ..Properties::default()
+            ..runtime::properties()
         }
     }
 
