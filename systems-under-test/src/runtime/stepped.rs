@@ -161,4 +161,33 @@ macro_rules! stepped_nodes {
     };
 }
 
-pub(crate) use stepped_nodes;
+/// Implements the methods of `Explored` that concern a waiting client, which has `invoke`, `answer` and `due` itself.
+macro_rules! stepped_clients {
+    () => {
+        fn invoke(
+            &self,
+            client: &mut Self::Client,
+            operation: &<Self::Workload as shakedown_workloads::Workload>::Operation,
+            clocks: $crate::system::explored::Clocks,
+            sent: &mut Messages<Self::Message>,
+        ) -> Option<$crate::system::explored::Ended<Self::Workload>> {
+            client.invoke(operation, clocks, sent)
+        }
+
+        fn answer(
+            &self,
+            client: &mut Self::Client,
+            input: Input<'_, Self::Message>,
+            clocks: $crate::system::explored::Clocks,
+            sent: &mut Messages<Self::Message>,
+        ) -> Option<$crate::system::explored::Ended<Self::Workload>> {
+            client.answer(input, clocks, sent)
+        }
+
+        fn patience(&self, client: &Self::Client) -> Duration {
+            client.due()
+        }
+    };
+}
+
+pub(crate) use {stepped_clients, stepped_nodes};

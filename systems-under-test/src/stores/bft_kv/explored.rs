@@ -9,7 +9,7 @@ use crate::consensus::pbft::{Digest, Output, PbftEvent, Sequence, Size};
 use crate::runtime::stepped::explored::pairs;
 use crate::runtime::stepped::{Observer, Stepped, stepped_nodes};
 use crate::stores::store::explored::{Client, store_clients};
-use crate::system::explored::{Clocks, Explored, Input, Messages};
+use crate::system::explored::{Explored, Input, Messages};
 
 use super::client::EqualAnswers;
 use super::message::Packet;

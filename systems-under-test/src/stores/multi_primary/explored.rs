@@ -5,11 +5,11 @@ use std::time::Duration;
 use shakedown_workloads::{Registers, RegistersOperation};
 
 use crate::runtime::Protocol;
-use crate::runtime::stepped::Stepped;
 use crate::runtime::stepped::explored::{pairs, unique_value};
+use crate::runtime::stepped::{Stepped, stepped_clients};
 use crate::stores::cells::call::Caller;
 use crate::stores::cells::explored::Client;
-use crate::system::explored::{Begin, Clocks, Ended, Explored, Input, Messages};
+use crate::system::explored::{Begin, Clocks, Explored, Input, Messages};
 
 use super::asynchronous::Asynchronous;
 use super::certifying::Certifying;
@@ -75,29 +75,7 @@ impl Explored for MultiPrimary {
         Client::new(Caller::new((client.into(), 0), client % nodes, choices, options.holds))
     }
 
-    fn invoke(
-        &self,
-        client: &mut Client,
-        operation: &RegistersOperation,
-        clocks: Clocks,
-        sent: &mut Messages<Packet>,
-    ) -> Option<Ended<Registers>> {
-        client.invoke(operation, clocks, sent)
-    }
-
-    fn answer(
-        &self,
-        client: &mut Client,
-        input: Input<'_, Packet>,
-        clocks: Clocks,
-        sent: &mut Messages<Packet>,
-    ) -> Option<Ended<Registers>> {
-        client.answer(input, clocks, sent)
-    }
-
-    fn patience(&self, client: &Client) -> Duration {
-        client.due()
-    }
+    stepped_clients!();
 
     fn kind(&self, message: &Packet) -> &'static str {
         message.kind().unwrap_or("message")

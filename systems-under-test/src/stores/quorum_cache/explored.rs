@@ -5,8 +5,8 @@ use std::time::Duration;
 use shakedown_workloads::{Registers, RegistersOperation};
 
 use crate::runtime::stepped::explored::unique_value;
-use crate::runtime::stepped::{Stepped, stepped_nodes};
-use crate::system::explored::{Clocks, Ended, Explored, Input, Messages};
+use crate::runtime::stepped::{Stepped, stepped_clients, stepped_nodes};
+use crate::system::explored::{Explored, Input, Messages};
 
 use super::call::Caller;
 use super::message::Packet;
@@ -46,29 +46,7 @@ impl Explored for QuorumCache {
         Client::new(Caller::new((client.into(), 0), client % nodes, nodes, self.settings.holds))
     }
 
-    fn invoke(
-        &self,
-        client: &mut Client,
-        operation: &RegistersOperation,
-        clocks: Clocks,
-        sent: &mut Messages<Packet>,
-    ) -> Option<Ended<Registers>> {
-        client.invoke(operation, clocks, sent)
-    }
-
-    fn answer(
-        &self,
-        client: &mut Client,
-        input: Input<'_, Packet>,
-        clocks: Clocks,
-        sent: &mut Messages<Packet>,
-    ) -> Option<Ended<Registers>> {
-        client.answer(input, clocks, sent)
-    }
-
-    fn patience(&self, client: &Client) -> Duration {
-        client.due()
-    }
+    stepped_clients!();
 
     fn kind(&self, message: &Packet) -> &'static str {
         message.kind().unwrap_or("message")

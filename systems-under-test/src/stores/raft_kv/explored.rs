@@ -11,7 +11,7 @@ use crate::runtime::stepped::explored::pairs;
 use crate::runtime::stepped::{Stepped, stepped_nodes};
 use crate::stores::store::client::TrustsEachNode;
 use crate::stores::store::explored::store_clients;
-use crate::system::explored::{Clocks, Explored, Input, Messages};
+use crate::system::explored::{Explored, Input, Messages};
 
 use super::RaftKv;
 use super::message::{Ask, Command, Packet};

@@ -109,29 +109,7 @@ macro_rules! store_clients {
             true
         }
 
-        fn invoke(
-            &self,
-            client: &mut Self::Client,
-            operation: &AppendOperation,
-            clocks: Clocks,
-            sent: &mut Messages<Self::Message>,
-        ) -> Option<$crate::system::explored::Ended<Append>> {
-            client.invoke(operation, clocks, sent)
-        }
-
-        fn answer(
-            &self,
-            client: &mut Self::Client,
-            input: Input<'_, Self::Message>,
-            clocks: Clocks,
-            sent: &mut Messages<Self::Message>,
-        ) -> Option<$crate::system::explored::Ended<Append>> {
-            client.answer(input, clocks, sent)
-        }
-
-        fn patience(&self, client: &Self::Client) -> Duration {
-            client.due()
-        }
+        $crate::runtime::stepped::stepped_clients!();
     };
 }
 
