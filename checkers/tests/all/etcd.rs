@@ -241,3 +241,63 @@ fn a_range_agrees_with_its_options_and_its_count() {
     assert_eq!(verdict("", "v", r#","More":false"#), "valid");
     assert_eq!(verdict("", "v", r#","More":true"#), "invalid");
 }
+
+/// Judges requests and their responses, one after the other.
+fn in_turn(operations: &[(&str, &str)]) -> Result<&'static str, String> {
+    let events = operations.iter().flat_map(|(request, response)| [("invoke", request), ("ok", response)]);
+    let lines: Vec<String> =
+        events.map(|(kind, value)| format!(r#"{{"process":0,"type":"{kind}","f":"etcd","value":{value}}}"#)).collect();
+    let history = read("h", lines.join("\n").as_bytes()).unwrap();
+    let verdict = linearizability::check(&history, ModelName::Etcd, None, Budget::default());
+    verdict.map(|verdict| verdict.word()).map_err(|mismatch| mismatch.problem)
+}
+
+/// Puts a value to the key `b`, and reads a range.
+fn put_and_range(value: &str, range: &str, shown: Option<&str>) -> &'static str {
+    let put = format!(
+        r#"{{"Type":"txn","Txn":{{"OperationsOnSuccess":[{{"Type":"put-operation","Put":{{"Key":"b","Value":{value}}}}}]}}}}"#
+    );
+    let found = match shown {
+        Some(value) => format!(r#"{{"KVs":[{{"Key":"b","Value":{value},"ModRevision":2}}],"Count":1}}"#),
+        None => r#"{"KVs":[],"Count":0}"#.to_owned(),
+    };
+    let range = format!(r#"{{"Type":"range","Range":{range}}}"#);
+    let response = format!(r#"{{"Range":{found},"Revision":2}}"#);
+    in_turn(&[(&put, r#"{"Txn":{"Results":[{}]},"Revision":2}"#), (&range, &response)]).unwrap()
+}
+
+#[test]
+fn the_member_that_answered_is_not_judged() {
+    let range = r#"{"Type":"range","Range":{"Start":"a"}}"#;
+    assert_eq!(in_turn(&[(range, r#"{"Range":{"Count":0},"Revision":1,"member-id":"a1b2"}"#)]), Ok("valid"));
+
+    for response in [r#"{"Range":{"member-id":"a1b2"},"Revision":1}"#, r#"{"Range":{},"Revision":1,"term":4}"#] {
+        assert!(in_turn(&[(range, response)]).is_err_and(|problem| problem.contains("does not judge")), "{response}");
+    }
+}
+
+#[test]
+fn a_long_value_equals_its_hash() {
+    let long = r#"{"Value":"twenty bytes of text"}"#;
+    assert_eq!(put_and_range(long, r#"{"Start":"b"}"#, Some(r#"{"Hash":4282672563}"#)), "valid");
+    assert_eq!(put_and_range(long, r#"{"Start":"b"}"#, Some(long)), "valid");
+    assert_eq!(put_and_range(long, r#"{"Start":"b"}"#, Some(r#"{"Hash":7}"#)), "invalid");
+}
+
+#[test]
+fn a_range_ends_as_in_etcd_and_shows_a_key_with_an_empty_value() {
+    for (range, has_key) in [
+        (r#"{"Start":"b"}"#, true),
+        (r#"{"Start":"a"}"#, false),
+        (r#"{"Start":"a","End":""}"#, false),
+        (r#"{"Start":"a","End":"b"}"#, false),
+        (r#"{"Start":"a","End":"\u0000"}"#, true),
+        (r#"{"Start":"c","End":"\u0000"}"#, false),
+        (r#"{"Start":"\u0000","End":"\u0000"}"#, true),
+        (r#"{"Start":"","End":"\u0000"}"#, true),
+        (r#"{"Start":"","End":"c"}"#, true),
+    ] {
+        assert_eq!(put_and_range("{}", range, has_key.then_some("{}")), "valid", "{range}");
+        assert_eq!(put_and_range("{}", range, (!has_key).then_some("{}")), "invalid", "{range}");
+    }
+}

@@ -13,6 +13,12 @@ const FIELDS: &str = "Type Range Txn LeaseGrant LeaseRevoke Defragment Compact S
     Revision Conditions ExpectedRevision ExpectedVersion OperationsOnSuccess OperationsOnFailure Put Delete Value Hash \
     LeaseID Failure Results KVs Count More Deleted ModRevision Version ClientError Persisted PersistedRevision PartialResponse";
 
+/// The member that answered. etcd's own model ignores it too.
+const MEMBER: &str = "member-id";
+
+/// The tests record only the hash of a value with at least this number of bytes.
+const HASHED_FROM: usize = 20;
+
 const EXPECTED: &str =
     "expected `etcd` with a request of type range, txn, leaseGrant, leaseRevoke, defragment or compact";
 
@@ -25,7 +31,7 @@ pub(super) fn request(call: Call<'_>) -> Result<Request, String> {
     if call.function != "etcd" {
         return Err(EXPECTED.to_owned());
     }
-    if let Some(name) = [call.argument].into_iter().chain(call.result).find_map(unknown_field) {
+    if let Some(name) = unknown_field(call.argument, None).or_else(|| unknown_field(call.result?, Some(MEMBER))) {
         return Err(format!("found the field `{name}`, which this model does not judge"));
     }
 
@@ -57,10 +63,11 @@ pub(super) fn request(call: Call<'_>) -> Result<Request, String> {
     Ok(request)
 }
 
-fn unknown_field(value: &Value) -> Option<&Value> {
-    let Value::Map(fields) = value else { return items(value).iter().find_map(unknown_field) };
-    fields.iter().filter(|(_, value)| !is_zero(value)).find_map(|(name, value)| {
-        if FIELDS.split(' ').any(|known| known == text(name)) { unknown_field(value) } else { Some(name) }
+/// `remark` is a field at the top that needs no judgement.
+fn unknown_field<'a>(value: &'a Value, remark: Option<&str>) -> Option<&'a Value> {
+    let Value::Map(fields) = value else { return items(value).iter().find_map(|item| unknown_field(item, None)) };
+    fields.iter().filter(|(name, value)| !is_zero(value) && Some(text(name)) != remark).find_map(|(name, value)| {
+        if FIELDS.split(' ').any(|known| known == text(name)) { unknown_field(value, None) } else { Some(name) }
     })
 }
 
@@ -112,7 +119,7 @@ fn action(operation: &Value, result: Option<&Value>) -> Result<Option<Action>, S
         ("range", None | Some(0), _) => result.map(|result| scan(asked, result)),
         ("put", None | Some(0), false) => {
             let lease = Some(field(asked, "LeaseID")).filter(|lease| !is_zero(lease)).map(Word::from);
-            Some(Access { lease, ..Access::new(key, Change::Put(content(field(asked, "Value")).into())) }.into())
+            Some(Access { lease, ..Access::new(key, Change::Put(comparable(field(asked, "Value")).into())) }.into())
         }
         ("delete", None | Some(0 | 1), false) => {
             let before = Seen { exists: deleted.map(|count| count == 1), ..Seen::default() };
@@ -149,7 +156,7 @@ fn scan(range: &Value, result: &Value) -> Action {
 
     let positive = |value: &Value| Some(number(value)).filter(|number| *number > 0);
     let entry = |shown: &Value| {
-        let value = content(field(shown, "Value"));
+        let value = comparable(field(shown, "Value"));
         let seen = if is_set(range, "KeysOnly") { Seen::existing(true) } else { Seen::holding(&value) };
         let seen = seen.with(Tag::Revision, Some(number(field(shown, "ModRevision")).into()));
         // Earlier versions of the tests do not record the version of a key.
@@ -182,6 +189,18 @@ pub(super) fn content(value: &Value) -> Value {
         (_, _, hash) if !is_zero(hash) => Value::pair(Value::text("hash"), hash.clone()),
         (_, Value::Nil, _) => Value::text(""),
         (_, content, _) => content.clone(),
+    }
+}
+
+/// The content, with a long text as its hash (FNV-1a). A put in a transaction has the text, but a range the hash.
+fn comparable(value: &Value) -> Value {
+    match content(value) {
+        Value::Text(long) if long.len() >= HASHED_FROM => {
+            let hash =
+                long.bytes().fold(0x811c_9dc5, |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+            Value::pair(Value::text("hash"), Value::Int(hash.into()))
+        }
+        other => other,
     }
 }
 
