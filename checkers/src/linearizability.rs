@@ -76,7 +76,7 @@ pub(crate) use external::check_external;
 #[doc(hidden)]
 pub use pruning::settled;
 pub(crate) use sentence::{had_done, not_restored};
-pub(crate) use stores::{check_any_store, check_store};
+pub(crate) use stores::check_any_store;
 
 /// Decides whether a history is linearizable under a built-in model.
 ///

@@ -14,7 +14,7 @@ use super::object::Object;
 use super::search::{Found, search};
 use super::{Finding, Judge, check_objects};
 
-pub(crate) fn check_store(history: &History, store: &Store, budget: Budget) -> Result<Verdict, ModelMismatch> {
+fn check_store(history: &History, store: &Store, budget: Budget) -> Result<Verdict, ModelMismatch> {
     if let Some(problem) = ModelMismatch::without_real_time(history) {
         return Err(problem);
     }

@@ -17,6 +17,8 @@ mod tags;
 mod tree;
 mod word;
 
+use std::iter;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::History;
@@ -57,11 +59,38 @@ impl Store {
             mismatch(history.operations().nth(row).expect("the filling shows no tag"), "store", problem)
         })?;
         let fill = requests.pop().unwrap_or_default();
-        let mut rules = Rules { blanks: blanks(&requests, blank), tags, revisions: Revisions::default() };
+        let mut rules = Rules { blanks: blanks(&requests, blank), tags, ..Rules::default() };
         let first = rules.step(&State::default(), &fill).expect("blind writes are legal");
 
         rules.revisions = Revisions::with_gaps(history, &mut requests);
-        Ok(Store { requests, rules, first })
+
+        let mut store = Store { requests, rules, first };
+        if blank.is_none() && store.comparing_blanks().next().is_some() {
+            let is_ever_applied = store.comparing_blanks().any(|request| request.applied == Some(true));
+            store.rules.compares_strictly = !is_ever_applied;
+        }
+        Ok(store)
+    }
+
+    /// The stores that a history may come from, the more likely one first. Unless the user says what a missing key reads
+    /// as, it may either meet or fail all conditions on such a value.
+    pub fn alternatives(
+        history: &History,
+        initial: Option<&Value>,
+    ) -> Result<impl Iterator<Item = Store>, ModelMismatch> {
+        let likely = Store::of(history, initial)?;
+        let is_open = matches!(initial, None | Some(Value::Map(_))) && likely.comparing_blanks().next().is_some();
+
+        let other = iter::once_with(move || {
+            let mut other = is_open.then(|| Store::of(history, initial))?.ok()?;
+            other.rules.compares_strictly ^= true;
+            Some(other)
+        });
+        Ok(iter::once(likely).chain(other.flatten()))
+    }
+
+    fn comparing_blanks(&self) -> impl Iterator<Item = &Request> {
+        self.requests.iter().filter(|request| self.rules.blank_conditions(request).next().is_some())
     }
 
     /// True if the operations on each key can be ordered alone.

@@ -3,8 +3,7 @@
 //! A new model is a file that implements [`Model`](super::Model), and a row at the end with `variant: None`.
 
 use crate::linearizability::{
-    check_any_store, check_containers, check_keys_with, check_multi_register, check_registers, check_store,
-    check_strings,
+    check_any_store, check_containers, check_keys_with, check_multi_register, check_registers, check_strings,
 };
 use crate::states::{machine, register_machine, store_machine};
 
@@ -223,7 +222,7 @@ pub(super) static MODELS: &[ModelSpec] = &[
         kind: ModelKind::Store,
         initial: Initial::Any,
         fit: Fit::Never,
-        check: |history, initial, budget| check_store(history, &Store::of(history, initial)?, budget),
+        check: |history, initial, budget| check_any_store(history, Store::alternatives(history, initial)?, budget),
         states: Some(store_machine),
     },
 ];

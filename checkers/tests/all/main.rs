@@ -35,6 +35,7 @@ mod readers;
 mod registers;
 mod serial;
 mod stale_replicas;
+mod stores;
 mod transactions;
 mod unconfirmed;
 mod versions;

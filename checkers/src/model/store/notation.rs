@@ -242,6 +242,8 @@ impl<'h> Notation<'h> {
     fn scan(&self, argument: &Value, found: &Value) -> Result<Scan, String> {
         let mut parts = Parts::of(argument, &OF_SCANS);
         let [from, to, through] = ["from", "to", "through"].map(|name| parts.filled(name).map(|key| self.key(key)));
+        // No key is less than "\0", so etcd uses it for a range without an end.
+        let to = to.filter(|to| **to != Value::text("\0"));
         let prefix = match parts.filled("prefix") {
             None => "".into(),
             Some(Value::Text(prefix)) => prefix.clone(),
@@ -268,7 +270,8 @@ impl<'h> Notation<'h> {
         let item = |item: &Value| match (item.as_pair(), Parts::of_map(item)) {
             (Some((key, value)), _) => pair(key, value),
             (_, Some(mut parts)) => {
-                Ok((self.key(parts.take("key").ok_or("expected a `key` in each entry")?), read(parts)?))
+                let key = self.key(parts.take("key").ok_or("expected a `key` in each entry")?);
+                Ok((key, Seen { exists: Some(true), ..read(parts)? }))
             }
             _ => Ok((self.key(item), Seen::existing(true))),
         };

@@ -1,5 +1,6 @@
 //! The content of a store, and the effect of a request on it.
 
+use super::notation::is_zero;
 use super::tags::{Candidates, Tags};
 use super::tree::Tree;
 use super::{Access, Action, Change, Request, Revisions, Scan, Seen, Tag, Word};
@@ -14,6 +15,8 @@ pub struct State {
     revision: i64,
     compacted: Option<i64>,
     keys: Tree<Entry>,
+    /// For each deleted key, the least that its last `mod_revision` may have been.
+    deleted: Tree<Word>,
     leases: Tree<()>,
     /// The keys at each older revision that a request reads.
     past: Tree<Tree<Entry>>,
@@ -34,6 +37,8 @@ pub(crate) struct Entry {
 pub(crate) struct Rules {
     /// The values besides nil that a missing key reads as.
     pub blanks: Vec<Word>,
+    /// True if a missing key fails a condition on a blank value, as in etcd, although it reads as that value.
+    pub compares_strictly: bool,
     pub tags: Tags,
     pub revisions: Revisions,
 }
@@ -51,8 +56,12 @@ impl Rules {
         }
 
         let mut step = Step { rules: self, state: state.clone(), has_changed: false };
-        let may_apply = || request.conditions.iter().all(|(key, seen)| self.fits(state.keys.get(key), seen));
+        let lacks_key =
+            self.compares_strictly && self.blank_conditions(request).any(|key| state.keys.get(key).is_none());
+        let may_apply =
+            || !lacks_key && request.conditions.iter().all(|(key, seen)| self.fits(state.keys.get(key), seen));
         if request.applied.unwrap_or_else(may_apply) {
+            require(!lacks_key)?;
             request.conditions.iter().try_for_each(|(key, seen)| step.see(key, seen))?;
             request.actions.iter().try_for_each(|action| step.act(action))?;
         } else {
@@ -70,9 +79,22 @@ impl Rules {
         Some(next)
     }
 
-    fn fits(&self, entry: Option<&Entry>, seen: &Seen) -> bool {
+    /// True if a missing key may read as this value.
+    pub fn is_blank(&self, value: &Word) -> bool {
+        value.is_nil() || self.blanks.contains(value)
+    }
+
+    /// The keys that a request compares with a blank value other than nil.
+    pub(super) fn blank_conditions<'a>(&'a self, request: &'a Request) -> impl Iterator<Item = &'a Word> {
+        let is_blank = |seen: &Seen| seen.value.as_ref().is_some_and(|value| self.blanks.contains(value));
+        request.conditions.iter().filter(move |(_, seen)| is_blank(seen)).map(|(key, _)| key)
+    }
+
+    pub fn fits(&self, entry: Option<&Entry>, seen: &Seen) -> bool {
         let Some(entry) = entry else {
-            let is_blank = |value: &Word| value.is_nil() || self.blanks.contains(value);
+            // Beside the version 0, an empty value is that of a missing key even if others write it.
+            let has_no_tag = !self.tags.begin_at_zero && seen.tags.iter().any(Option::is_some);
+            let is_blank = |value: &Word| self.is_blank(value) || has_no_tag && is_zero(value);
             let is_no_tag = |tag: &Word| tag.number() == Some(0) && (seen.value.is_some() || !self.tags.begin_at_zero);
             return seen.exists != Some(true)
                 && seen.value.iter().all(is_blank)
@@ -190,8 +212,7 @@ impl Step<'_> {
                 _ => require(old.is_none()).map(|()| Value::text(tail).into())?,
             },
             Change::None | Change::Delete => {
-                self.has_changed |= old.is_some();
-                self.state.keys.remove(&access.key);
+                self.delete(&access.key);
                 return Some(());
             }
         };
@@ -200,10 +221,32 @@ impl Step<'_> {
         require(tags.iter().flatten().all(|candidates| !candidates.is_empty()))?;
         let is_unseen =
             |tag: Tag| tags[tag as usize].as_ref().is_some_and(|candidates| candidates.iter().any(Word::is_nil));
-        let floors = Tag::ALL.map(|tag| if is_unseen(tag) { old?.least(tag).cloned() } else { None });
+        let floors = Tag::ALL.map(|tag| if is_unseen(tag) { self.least(tag, &access.key, old).cloned() } else { None });
+        if old.is_none() {
+            self.state.deleted.remove(&access.key);
+        }
         self.state.keys.insert(&access.key, Entry { value, tags, floors, lease: access.lease.clone() });
         self.has_changed = true;
         Some(())
+    }
+
+    fn delete(&mut self, key: &Word) {
+        let Some(old) = self.state.keys.get(key) else { return };
+        // Consecutive revisions follow from that of the store.
+        if let Some(last) = old.least(Tag::Revision).filter(|_| !self.rules.revisions.are_consecutive()) {
+            self.state.deleted.insert(key, last.clone());
+        }
+        self.state.keys.remove(key);
+        self.has_changed = true;
+    }
+
+    /// The least number that a tag may be before a write. A delete restarts the version, but not the revision.
+    fn least<'s>(&'s self, tag: Tag, key: &Word, old: Option<&'s Entry>) -> Option<&'s Word> {
+        match old {
+            Some(old) => old.least(tag),
+            None if tag == Tag::Revision => self.state.deleted.get(key),
+            None => None,
+        }
     }
 
     fn new_tag(&self, tag: Tag, access: &Access, old: Option<&Entry>, value: &Word) -> Option<Candidates> {
@@ -223,11 +266,12 @@ impl Step<'_> {
             Some(word) => vec![word.clone()],
             None => self.rules.tags.candidates(tag, &access.key, value),
         };
-        if let (Some(old), Some(olds)) = (old, olds) {
+        let least = self.least(tag, &access.key, old);
+        if let Some(olds) = olds.map(|olds| &**olds).or(least.map(std::slice::from_ref)) {
             // The writes of one batch share their revision.
-            let may_stay = old.value == *value || self.has_changed && tag == Tag::Revision;
+            let may_stay = old.is_some_and(|old| old.value == *value) || self.has_changed && tag == Tag::Revision;
             candidates.retain(|new| olds.iter().any(|old| tag.may_follow(old, new, may_stay)));
-            candidates.retain(|new| new.is_nil() || Some(new) >= old.least(tag));
+            candidates.retain(|new| new.is_nil() || Some(new) >= least);
         }
         Some(candidates.into())
     }
@@ -300,7 +344,9 @@ impl State {
         let accesses = request.into_iter().flat_map(Request::accesses);
         let computed = accesses.filter(|one| one.change.is_relative()).filter_map(|one| self.keys.get(&one.key));
         let changes = request.map_or(1, |request| request.actions.len());
-        changes * self.keys.bytes_of_change() + computed.map(|entry| entry.value.heap_bytes()).sum::<usize>()
+        let of_deleted = if self.deleted.len() > 0 { self.deleted.bytes_of_change() } else { 0 };
+        changes * (self.keys.bytes_of_change() + of_deleted)
+            + computed.map(|entry| entry.value.heap_bytes()).sum::<usize>()
     }
 
     pub(crate) fn describe_key(&self, key: &Word) -> String {
@@ -321,7 +367,11 @@ impl State {
         let (fitting, others): (Vec<&Word>, Vec<&Word>) = named.iter().partition(|key| fitting.contains(*key));
 
         let describe = |key: &Word| {
-            let value = keys.get(key).map_or("nil".to_owned(), Entry::describe);
+            let value = match (keys.get(key), self.deleted.get(key)) {
+                (Some(entry), _) => entry.describe(),
+                (None, Some(last)) => format!("nil (deleted after mod_revision {})", **last),
+                (None, None) => "nil".to_owned(),
+            };
             if key.is_nil() { value } else { format!("{} = {value}", **key) }
         };
         let mut parts: Vec<String> = others.into_iter().chain(fitting).take(DESCRIBED).map(describe).collect();
