@@ -49,6 +49,7 @@ mod search;
 mod sentence;
 mod slots;
 mod sources;
+mod stale;
 mod stores;
 mod strings;
 mod timeline;

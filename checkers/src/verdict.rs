@@ -43,7 +43,7 @@ pub struct Anomaly {
     /// A minimal set of operations, in invocation order, that have no legal order, whichever other operations took
     /// effect. Removing any one of them leaves a legal order, unless [`unreduced`](Anomaly::unreduced) is set. For
     /// containers, each element appears with both its insertion and its removal. For stores such as etcd, it is the first
-    /// operation that no legal order of all the others explains.
+    /// operation that no legal order of all the others explains, or a stale answer and the answers that it contradicts.
     pub proof: Vec<OperationId>,
     /// True if minimising the proof ran out of budget, so it may hold more operations than necessary.
     pub unreduced: bool,

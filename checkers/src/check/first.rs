@@ -18,7 +18,7 @@ use crate::history::{EventPosition, Operation, OperationId, Outcome, ValueId};
 use crate::invariants::{self, Invariant};
 use crate::levels::Level;
 use crate::model::set::elements;
-use crate::model::{ModelKind, ModelSpec};
+use crate::model::{ModelKind, ModelName, ModelSpec};
 use crate::sorting::SharedSort;
 use crate::verdict::{Anomaly, Budget, Verdict};
 
@@ -76,10 +76,20 @@ impl Answer {
 fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question: &QuestionSpec, budget: &Budget) {
     let Some(Verdict::Invalid(anomalies)) = verdict else { return };
     if let Some(search) = PrefixSearch::of(question, history) {
-        *anomalies = search.first(history, std::mem::take(anomalies), budget);
+        *anomalies = search.first(history, std::mem::take(anomalies), &for_prefixes(budget, history, question));
     }
     // Anomalies without operations come last.
     anomalies.shared_sort_by_key(|anomaly| (anomaly.proof.is_empty(), anomaly.end(history)));
+}
+
+/// A stale answer of a store is found without a search, so a hard prefix must not delay the verdict.
+fn for_prefixes(budget: &Budget, history: &History, question: &QuestionSpec) -> Budget {
+    match question.subject {
+        SubjectSpec::Objects(model) if model.kind == ModelKind::Store || model.variant == Some(ModelName::Etcd) => {
+            Budget { configurations: budget.configurations.min(10_000 + 16 * history.len() as u64), ..*budget }
+        }
+        _ => *budget,
+    }
 }
 
 /// Finds the wrong operations, one for each violation. If the subject does not allow this search, returns one for each

@@ -135,7 +135,7 @@ fn changes_in_order(calls: &[Call], automaton: &mut dyn Automaton, budget: &Budg
 }
 
 /// `process 2 did increment 1 on key hits and got 2 at 0.060 s`.
-fn did(operation: Operation<'_>) -> String {
+pub(super) fn did(operation: Operation<'_>) -> String {
     if let Some(words) = store_words(operation) {
         return format!("process {} did `{words:.400}` {}", operation.client(), operation.ended());
     }

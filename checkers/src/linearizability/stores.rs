@@ -12,13 +12,32 @@ use super::automaton::{Automaton, Call, Class, State, table_bytes};
 use super::dead_end::{self, Focused};
 use super::object::Object;
 use super::search::{Found, search};
-use super::{Finding, Judge, check_objects};
+use super::stale::first_stale;
+use super::{FIRST_ROUND, Finding, Judge, check_objects};
 
 fn check_store(history: &History, store: &Store, budget: Budget) -> Result<Verdict, ModelMismatch> {
     if let Some(problem) = ModelMismatch::without_real_time(history) {
         return Err(problem);
     }
 
+    // Without timeouts, the search is mostly linear and the pass would only add to it.
+    if let [.., 0] = history.outcomes() {
+        let verdict = search_store(history, store, &budget);
+        let stale = if let Verdict::Unknown(_) = verdict { first_stale(history, store) } else { None };
+        return Ok(stale.map_or(verdict, |stale| Verdict::Invalid(vec![stale])));
+    }
+
+    let Some(stale) = first_stale(history, store) else { return Ok(search_store(history, store, &budget)) };
+
+    // A search that ends soon shows the state too, and may find an earlier violation.
+    let short = Budget { configurations: budget.configurations.min(FIRST_ROUND), ..budget };
+    Ok(match search_store(history, store, &short) {
+        Verdict::Unknown(_) => Verdict::Invalid(vec![stale]),
+        decided => decided,
+    })
+}
+
+fn search_store(history: &History, store: &Store, budget: &Budget) -> Verdict {
     let mut requests: IndexSet<&Request, FxBuildHasher> = IndexSet::default();
     let classes = store.requests.iter().map(|request| requests.insert_full(request).0 as Class).collect();
     let observers = requests.iter().map(|request| store.rules.observes(request)).collect();
@@ -26,7 +45,7 @@ fn check_store(history: &History, store: &Store, budget: Budget) -> Result<Verdi
     let traces = if unanswered > 0 { store.traces() } else { Vec::new() };
 
     let objects = if store.has_independent_keys(history) { Object::by_key(history) } else { Object::whole(history) };
-    Ok(check_objects(history, objects, &Compiled { store, classes, traces, requests, observers }, &budget))
+    check_objects(history, objects, &Compiled { store, classes, traces, requests, observers }, budget)
 }
 
 /// Judges a history that may have begun with any of these stores. A violation is that of the one that explains most.

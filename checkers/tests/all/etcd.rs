@@ -176,6 +176,7 @@ fn text(ops: &[Op]) -> String {
 fn etcd_store_matches_brute_force() {
     let histories: u64 = crate::effort::histories(2_000);
     let mut counts = [0; 2];
+    let mut stale = 0;
     for seed in 0..histories {
         let ops = generate(seed);
         let text = text(&ops);
@@ -192,8 +193,15 @@ fn etcd_store_matches_brute_force() {
             assert_eq!(verdict.word(), if holds { "valid" } else { "invalid" }, "seed {seed}: {verdict:?}\n{text}");
         }
         counts[usize::from(holds)] += 1;
+
+        let without_search = linearizability::check(&history, ModelName::Etcd, None, Budget::of_configurations(0));
+        if without_search.expect("it fits").word() == "invalid" {
+            assert_eq!(verdict.word(), "invalid", "seed {seed}:\n{text}");
+            stale += 1;
+        }
     }
     assert!(counts.iter().all(|count| count * 10 > histories), "{counts:?}");
+    assert!(stale * 20 > counts[0], "{stale} of {counts:?}");
     assert_eq!(ModelName::guess(&read("test", text(&generate(1)).as_bytes()).unwrap()), Some(ModelName::Etcd));
 }
 

@@ -34,6 +34,7 @@ mod read_back;
 mod readers;
 mod registers;
 mod serial;
+mod stale_answers;
 mod stale_replicas;
 mod stores;
 mod transactions;

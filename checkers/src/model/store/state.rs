@@ -335,6 +335,10 @@ impl State {
         state
     }
 
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Word> {
+        self.keys.iter(None).map(|(key, _)| key)
+    }
+
     fn keys_at(&self, revision: i64) -> Option<&Tree<Entry>> {
         if revision == self.revision { Some(&self.keys) } else { self.past.get(&revision.into()) }
     }

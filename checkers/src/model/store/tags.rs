@@ -84,7 +84,7 @@ impl Tags {
         Ok(tags)
     }
 
-    pub(super) fn is_used(&self, tag: Tag) -> bool {
+    pub fn is_used(&self, tag: Tag) -> bool {
         self.used.contains(&tag)
     }
 
@@ -94,7 +94,7 @@ impl Tags {
     }
 
     /// The tags that a write of this value may have got.
-    pub(super) fn candidates(&self, tag: Tag, key: &Word, value: &Word) -> Vec<Word> {
+    pub fn candidates(&self, tag: Tag, key: &Word, value: &Word) -> Vec<Word> {
         let mut found = self.shown.get(&(tag, key.clone(), value.clone())).cloned().unwrap_or_default();
         if found.is_empty() || !self.written_once.contains(&(key.clone(), value.clone())) {
             found.extend(self.loose.get(&(tag, key.clone())).into_iter().flatten().cloned());
