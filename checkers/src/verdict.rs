@@ -58,8 +58,8 @@ pub struct Anomaly {
     pub edges: Vec<Edge>,
     /// For registers: the two zones that conflict, if that is the cause.
     pub zones: Option<[Zone; 2]>,
-    /// The longest legal orders of a prefix of the shown operations, each with the reasons why it cannot be extended.
-    /// At most eight.
+    /// The longest legal orders of the shown operations, each with the reason why it cannot be extended. Each is part
+    /// of a legal order of the whole object. At most eight, and none if finding one takes too long.
     pub orders: Vec<PartialOrder>,
     /// A completion such that the history up to and including it has no legal order, if the search found one.
     pub impossible_by: Option<EventPosition>,
@@ -99,11 +99,11 @@ pub struct Zone {
 /// A legal order of some operations that cannot be extended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartialOrder {
-    /// The operations that have taken effect, in order.
+    /// The shown operations that have taken effect, in order. If another one has left the state, it is listed too.
     pub taken: Vec<OperationId>,
     /// A description of the state after them.
     pub state: String,
-    /// Each operation that could come next in real time, and why it is not legal.
+    /// The operation of the proof that is left, and why it is not legal.
     pub refused: Vec<(OperationId, String)>,
 }
 

@@ -50,7 +50,15 @@ impl Judge for Containers<'_> {
             Some(decision) => Finding::of(history, decision),
             None if self.name == ModelName::Set => {
                 let elements = set_elements::split(history, object);
-                Finding::of_all(elements.iter().map(|element| self.calls.judge(history, element, budget)))
+                let mut finding =
+                    Finding::of_all(elements.iter().map(|element| self.calls.judge(history, element, budget)));
+                // The states of one element are not those of the set.
+                if let Finding::Illegal(anomalies) = &mut finding
+                    && elements.len() > 1
+                {
+                    anomalies.iter_mut().for_each(|anomaly| anomaly.orders.clear());
+                }
+                finding
             }
             None if [ModelName::FifoQueue, ModelName::UnorderedQueue].contains(&self.name) => {
                 repeated_values::judge(history, object, self.name, self.calls, budget)

@@ -22,14 +22,14 @@ use super::search::{Found, Searched, search};
 use super::{orders, sentence};
 
 /// Configurations that one trial may cost. If a trial exceeds them, its operations stay bound.
-const TRIAL: u64 = 50_000;
+pub(super) const TRIAL: u64 = 50_000;
 
 /// Configurations that all trials together may cost.
 const TRIALS: u64 = 2_000_000;
 const QUICK_TRIALS: u64 = 20_000;
 
 /// The most calls for a trial over the whole history.
-const WHOLE: usize = 200_000;
+pub(super) const WHOLE: usize = 200_000;
 
 /// The calls that are known to contain a proof before any trial.
 pub(super) enum Suspects {
@@ -51,7 +51,13 @@ pub(super) struct Suspicion {
 
 impl Case<'_> {
     /// Explains why there is no legal order.
-    pub fn explain(mut self, suspects: Suspects) -> Anomaly {
+    pub fn explain(self, suspects: Suspects) -> Anomaly {
+        let calls = self.calls;
+        self.explain_part_of(calls, suspects)
+    }
+
+    /// Like [`Case::explain`], if the case has only some of the calls of its object. The states depend on `all`.
+    pub fn explain_part_of(mut self, all: &[Call], suspects: Suspects) -> Anomaly {
         // Drops the states of the search that found no order.
         self.automaton.forget();
         let impossible_by = match &suspects {
@@ -61,8 +67,9 @@ impl Case<'_> {
         let (mut proof, reduced) = self.proof(suspects);
         proof.sort_unstable();
         let sources = self.sources(&proof);
-        let orders = orders::longest(&mut self, &proof, &sources);
-        Anomaly { orders, impossible_by, unreduced: !reduced, ..sentence::describe(&self, proof, sources) }
+        let anomaly = sentence::describe(&self, proof, sources);
+        let orders = orders::longest(&anomaly, all, self.automaton, self.budget);
+        Anomaly { orders, impossible_by, unreduced: !reduced, ..anomaly }
     }
 
     /// Returns the operations, and true if none of them can be removed.

@@ -86,6 +86,8 @@ pub(super) struct Searched {
     /// If an order was found: the positions of the calls that took effect by a decision, in order. Observers that took
     /// effect because they were legal are missing.
     pub decided: Vec<u32>,
+    /// For each of those, the completion just before which it took effect.
+    pub instants: Vec<EventPosition>,
 }
 
 /// Looks for a legal order of the calls of one object, which are sorted by invocation, from any of the states `from`.
@@ -181,10 +183,12 @@ impl<'a, S: Slots, A: Automaton + ?Sized> Search<'a, S, A> {
                 break;
             }
         }
+        let decisions = self.frames.iter().filter(|frame| frame.chosen != EXPIRES);
         Searched {
             found: found.unwrap_or(Found::NoOrder { deepest: deepest.max(self.blamed) }),
             visited: self.visited.len() as u64,
-            decided: self.frames.iter().map(|frame| frame.chosen).filter(|&chosen| chosen != EXPIRES).collect(),
+            decided: decisions.clone().map(|frame| frame.chosen).collect(),
+            instants: decisions.map(|frame| self.timeline.events[frame.event as usize].position).collect(),
         }
     }
 

@@ -22,7 +22,10 @@ pub(super) fn describe(case: &Case<'_>, proof: Vec<OperationId>, sources: Vec<Op
     };
     let (name, sentence) = known.unwrap_or_else(|| words.any(&operations));
     let mut why = words.order(&operations[..operations.len().min(LISTED)]);
-    why.extend(words.origins(&sources));
+    // The sources of other objects are no writes of a value.
+    if effects.iter().any(Option::is_some) {
+        why.extend(words.origins(&sources));
+    }
     if let ("stale-read", [.., newer, read]) = (name, &operations[..]) {
         why.push(not_restored(&needed_value(*read), &words.place(), *newer, *read));
     }

@@ -27,6 +27,7 @@ mod limits;
 mod linearizability;
 mod metamorphic;
 mod objects;
+mod orders;
 mod overlapping;
 mod planted;
 mod questions;

@@ -212,5 +212,5 @@ fn explain_by_search(
     let writers = |_| Vec::new();
     let case = Case { history, key: object.key, calls: &among, automaton: &mut *automaton, writers: &writers, budget };
     let suspicions = vec![Suspicion { suspects: proof.clone(), among: operations.clone(), certain: true }];
-    Some(case.explain(Suspects::These { suspicions, until }))
+    Some(case.explain_part_of(&all, Suspects::These { suspicions, until }))
 }
