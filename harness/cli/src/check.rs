@@ -3,30 +3,41 @@
 //! [`CheckRequest`] holds what to check, once for all files. Each file is read within its limits and judged, which
 //! gives a [`FileResult`]. [`follow`] repeats this for a file that is still being written.
 
+#[path = "../../../checkers/src/file/accounted.rs"]
 mod accounted;
 mod clients;
+#[path = "../../../checkers/src/file/doubts.rs"]
 mod doubts;
 mod file_result;
 mod follow;
 mod hints;
+#[path = "../../../checkers/src/file/initial.rs"]
 mod initial;
 mod locks;
 mod mapping;
 mod memory;
+#[path = "../../../checkers/src/file/micro_operations.rs"]
 mod micro_operations;
+#[path = "../../../checkers/src/file/names.rs"]
 mod names;
+#[path = "../../../checkers/src/file/operation_counts.rs"]
 mod operation_counts;
 mod output;
 mod own_model;
 mod page;
+#[path = "../../../checkers/src/file/questions.rs"]
 mod questions;
 mod reading;
 mod reduction;
+#[path = "../../../checkers/src/file/request.rs"]
 mod request;
 mod requests;
 mod rules;
+#[path = "../../../checkers/src/file/stores.rs"]
 mod stores;
+#[path = "../../../checkers/src/file/stricter.rs"]
 mod stricter;
+#[path = "../../../checkers/history/src/typed_value.rs"]
 mod typed_value;
 
 use std::ops::ControlFlow;
