@@ -7,8 +7,10 @@
 //!                                       Question
 //! ```
 //!
-//! The crate is synchronous, and needs neither a runtime nor a network, so any Rust program can use it on its own. Start
-//! with [`history`] and [`check`](mod@check). [`linearizability`] is a good example of the algorithms behind them.
+//! The crate is synchronous, and needs neither a runtime nor a network, so any Rust program can use it on its own. For a
+//! recorded file, call [`check_file`]: it gives the verdict of `shakedown check`, and refuses what it does not
+//! understand. For a history in memory, start with [`history`] and [`check`](mod@check). [`linearizability`] is a good
+//! example of the algorithms behind them.
 //!
 //! ```
 //! use shakedown_checkers::{Budget, Consistency, Level, ModelName, Question, Subject, check, history};
@@ -38,6 +40,8 @@ pub mod convergence;
 #[cfg(test)]
 #[path = "../tests/effort/mod.rs"]
 mod effort;
+#[cfg(feature = "read")]
+pub mod file;
 pub mod fingerprint;
 #[doc(hidden)]
 pub mod freshness;
@@ -66,6 +70,8 @@ mod words;
 
 pub use check::{Answer, Consistency, Question, Subject, check};
 pub use claim::{Claim, Rule};
+#[cfg(feature = "read")]
+pub use file::{CheckError, CheckOptions, Checked, check_file};
 pub use fingerprint::Fingerprint;
 pub use history::{History, Operation, OperationId, Outcome, Value, ValueId};
 pub use levels::Level;

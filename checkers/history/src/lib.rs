@@ -27,6 +27,7 @@ mod shell;
 mod store;
 mod text;
 mod times;
+mod typed_value;
 mod value;
 mod write;
 mod write_edn;
@@ -61,6 +62,7 @@ pub mod internal {
     };
     pub use crate::text::printable;
     pub use crate::times::{CALENDAR, TimeNotation};
+    pub use crate::typed_value::{parse_value, typed};
     pub use crate::value::{KEY_NESTING, NESTING};
 
     /// The first item of the part of a Kafka operation that names its reassigned keys.

@@ -1,9 +1,9 @@
 //! Values on the command line, as in `--initial 0`: parses them, and formats them so that they can be typed.
 
-use shakedown_checkers::Value;
+use crate::Value;
 
 /// Parses a value: JSON, EDN's nil and keywords, or plain text.
-pub(super) fn value(text: &str) -> Value {
+pub fn parse_value(text: &str) -> Value {
     fn of(json: serde_json::Value) -> Option<Value> {
         Some(match json {
             serde_json::Value::Null => Value::Nil,
@@ -34,9 +34,9 @@ pub(super) fn value(text: &str) -> Value {
 }
 
 /// Formats a value for `--initial`, as JSON where plain text would mean something else.
-pub(super) fn typed(initial: &Value) -> String {
+pub fn typed(initial: &Value) -> String {
     let plain = initial.to_string();
-    if value(&plain) == *initial { plain } else { json(initial).map_or(plain, |json| json.to_string()) }
+    if parse_value(&plain) == *initial { plain } else { json(initial).map_or(plain, |json| json.to_string()) }
 }
 
 fn json(value: &Value) -> Option<serde_json::Value> {
@@ -66,7 +66,7 @@ mod tests {
         for initial in
             [map, Value::Int(-1), Value::text("0"), Value::text("it's"), Value::text(":a"), Value::Bool(true), list]
         {
-            assert_eq!(value(&typed(&initial)), initial, "{}", typed(&initial));
+            assert_eq!(parse_value(&typed(&initial)), initial, "{}", typed(&initial));
         }
     }
 }

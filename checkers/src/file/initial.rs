@@ -1,16 +1,16 @@
 //! The meaning of `--initial` for one history: which value it stands for, and for which keys.
 
-use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
-use shakedown_checkers::history::{Item, ValueId};
-use shakedown_checkers::invariants::Invariant;
-use shakedown_checkers::model::{Initial, ModelSpec};
-use shakedown_checkers::{History, Value};
+use shakedown_history::internal::parse_value;
 
-use super::typed_value::value;
+use crate::check::SubjectSpec;
+use crate::history::{Item, ValueId};
+use crate::invariants::Invariant;
+use crate::model::{Initial, ModelSpec};
+use crate::{History, Value};
 
 /// The initial value with the type that the history uses. A shell removes the quotes of `--initial "0"`, so the number
 /// may stand for text. An object may stand for the text that encodes it.
-pub(super) fn spelled(initial: &Value, history: &History) -> Value {
+pub fn spelled(initial: &Value, history: &History) -> Value {
     let is_read = |value: &Value| {
         let id = history.id_of(value);
         id.is_some() && history.operations().any(|one| one.function() == "read" && Some(one.result_id()) == id)
@@ -30,7 +30,7 @@ pub(super) fn spelled(initial: &Value, history: &History) -> Value {
 /// Finds text in a value that is the JSON of an object.
 fn encoding(object: &Value, item: Item<'_>) -> Option<Value> {
     match item {
-        Item::Text(text) if text.starts_with('{') && value(text) == *object => Some(Value::text(text)),
+        Item::Text(text) if text.starts_with('{') && parse_value(text) == *object => Some(Value::text(text)),
         Item::List(items) => items.iter().find_map(|item| encoding(object, item)),
         _ => None,
     }
@@ -54,24 +54,10 @@ pub(super) fn models() -> String {
     format!("{}, rw-register or staleness", names.join(", "))
 }
 
-/// Says how an object was understood, because it may be one value or a value for each key.
-pub(super) fn understood(history: &History, question: &QuestionSpec) -> Option<String> {
-    const SHOWN: usize = 3;
-    let whole @ Value::Map(entries) = question.initial.as_ref()? else { return None };
-    if question.initial_by_key(history).is_none() {
-        return Some(format!("--initial is taken as one value, {whole}, and not as a value for each key"));
-    }
-    let name = |key: &Value| if let Value::Text(key) = key { value(key) } else { key.clone() };
-    let mut shown: Vec<String> =
-        entries.iter().take(SHOWN).map(|(key, value)| format!("key {} begins as {value}", name(key))).collect();
-    shown.extend((entries.len() > SHOWN).then(|| format!("and so on for {} keys", entries.len())));
-    Some(format!("--initial is taken as a value for each key: {}; all others as nil", shown.join(", ")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shakedown_checkers::history::read;
+    use crate::history::read;
 
     fn reading(answer: &str) -> History {
         let event = |kind: &str, value: &str| {
@@ -89,7 +75,7 @@ mod tests {
 
     #[test]
     fn an_initial_object_may_stand_for_text() {
-        let object = value(r#"{"a":1}"#);
+        let object = parse_value(r#"{"a":1}"#);
         assert_eq!(spelled(&object, &reading(r#""{\"a\":1}""#)), Value::text(r#"{"a":1}"#));
         assert_eq!(spelled(&object, &reading(r#"{"a":1}"#)), object);
     }

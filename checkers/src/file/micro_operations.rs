@@ -4,8 +4,8 @@
 //!   [{"op":"write","key":"x","value":1}, {"op":"read","key":"y","value":2}]   ──►   [[w x 1] [r y 2]]
 //! ```
 
-use shakedown_checkers::history::Item;
-use shakedown_checkers::{History, Value};
+use crate::history::Item;
+use crate::{History, Value};
 
 /// Rewrites micro-operations from objects to the lists that the models expect. *Cost:* almost none if the first
 /// operation is not a list of objects.
@@ -46,7 +46,7 @@ fn operation(value: &Value) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
-    use shakedown_checkers::history::read;
+    use crate::history::read;
 
     use super::*;
 

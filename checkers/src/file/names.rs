@@ -4,12 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shakedown_checkers::check::SubjectSpec;
-use shakedown_checkers::history::Item;
-use shakedown_checkers::invariants::Invariant;
-use shakedown_checkers::model::{ModelKind, ModelName};
-use shakedown_checkers::transactions::Workload;
-use shakedown_checkers::{Consistency, History, Operation, Value};
+use crate::check::SubjectSpec;
+use crate::history::Item;
+use crate::invariants::Invariant;
+use crate::model::{ModelKind, ModelName};
+use crate::transactions::Workload;
+use crate::{Consistency, History, Operation, Value};
 
 /// Pairs of a synonym and the name that the models use.
 const SYNONYMS: [(&str, &str); 25] = [
@@ -210,7 +210,7 @@ fn holds_transactions(history: &History) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shakedown_checkers::history::read;
+    use crate::history::read;
 
     fn functions(events: &[(&str, &str)], asked: Option<SubjectSpec>) -> (Vec<String>, Option<SubjectSpec>) {
         let line = |(function, value): &(&str, &str)| {

@@ -3,35 +3,35 @@
 use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
-use serde::Serialize;
-use shakedown_checkers::check::SubjectSpec;
-use shakedown_checkers::history::ValueId;
-use shakedown_checkers::model::ModelKind;
-use shakedown_checkers::{History, Operation, OperationId, Outcome, Value};
+
+use crate::check::SubjectSpec;
+use crate::history::ValueId;
+use crate::model::ModelKind;
+use crate::{History, Operation, OperationId, Outcome, Value};
 
 /// The outcomes of the operations, for each function.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(transparent)]
-pub(super) struct OperationCounts(BTreeMap<String, Outcomes>);
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OperationCounts(BTreeMap<String, Outcomes>);
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-struct Outcomes {
-    ok: usize,
-    fail: usize,
-    info: usize,
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Outcomes {
+    pub ok: usize,
+    pub fail: usize,
+    pub info: usize,
     /// The operations among `ok` whose answers were not recorded.
-    #[serde(skip_serializing_if = "is_zero")]
-    unrecorded: usize,
+    pub unrecorded: usize,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks so")]
-fn is_zero(count: &usize) -> bool {
-    *count == 0
-}
+/// The counts of no operations.
+pub(super) static NONE: OperationCounts = OperationCounts(BTreeMap::new());
 
 impl OperationCounts {
     /// Counts the wanted operations of a history.
-    pub fn of(history: &History, subject: SubjectSpec, is_wanted: impl Fn(OperationId) -> bool) -> OperationCounts {
+    pub(super) fn of(
+        history: &History,
+        subject: SubjectSpec,
+        is_wanted: impl Fn(OperationId) -> bool,
+    ) -> OperationCounts {
         // These objects never return nil, so nil means that the answer is missing.
         let is_filled = matches!(subject.model_kind(), Some(ModelKind::Set | ModelKind::Counter));
         let mut functions: FxHashMap<ValueId, (&str, Outcomes)> = FxHashMap::default();
@@ -51,7 +51,7 @@ impl OperationCounts {
         OperationCounts(functions.into_values().map(|(name, of)| (name.to_owned(), of)).collect())
     }
 
-    pub fn and(mut self, others: &OperationCounts) -> OperationCounts {
+    pub(super) fn and(mut self, others: &OperationCounts) -> OperationCounts {
         for (name, of) in &others.0 {
             let all = self.0.entry(name.clone()).or_default();
             all.ok += of.ok;
@@ -62,12 +62,18 @@ impl OperationCounts {
         self
     }
 
+    /// The name of each function, with its outcomes.
+    pub fn functions(&self) -> impl Iterator<Item = (&str, Outcomes)> {
+        self.0.iter().map(|(name, outcomes)| (name.as_str(), *outcomes))
+    }
+
+    /// The number of all operations.
     pub fn operations(&self) -> usize {
         self.0.values().map(|of| of.ok + of.fail + of.info).sum()
     }
 
     /// Explains why a valid verdict would mean little. Returns `None` if enough operations were observed.
-    pub fn missing(&self, at_least: usize) -> Option<String> {
+    pub(super) fn missing(&self, at_least: usize) -> Option<String> {
         let all = self.operations();
         let ok: usize = self.0.values().map(|of| of.ok).sum();
         let unanswered = self.0.iter().find(|(name, of)| observes(name) && of.ok == of.unrecorded);

@@ -2,17 +2,18 @@
 
 use std::path::Path;
 
-use shakedown_checkers::history::{OpenQuestion, Stake};
-use shakedown_history::internal::quoted;
-use shakedown_results::{plural, visible};
+use shakedown_history::internal::{printable, quoted};
 
-use crate::output::{CliError, ITEM, Status};
+use super::checked::VerdictKind::{self, Invalid, Unknown, Valid};
+use super::error::{CheckError, ErrorKind, ITEM};
+use crate::history::{OpenQuestion, Stake};
+use crate::words::counted;
 
 /// Pairs of an old and a new name.
 pub(super) type Names = [(String, String)];
 
 /// Judges the same file with further names. `None` if that gives no verdict.
-pub(super) type Trial<'a> = &'a dyn Fn(&Names) -> Option<Status>;
+pub(super) type Trial<'a> = &'a dyn Fn(&Names) -> Option<VerdictKind>;
 
 /// The number of questions that are tried only for a note.
 const MOST_NOTED: usize = 4;
@@ -22,17 +23,17 @@ pub(super) struct Settlement<'q> {
     /// The questions on which the verdict depends, each with a sentence.
     open: Vec<(&'q OpenQuestion, String)>,
     pub notes: Vec<String>,
-    /// The status with the confirmation, if that differs.
-    confirmed: Option<Status>,
+    /// The verdict with the confirmation, if that differs.
+    confirmed: Option<VerdictKind>,
 }
 
 impl<'q> Settlement<'q> {
-    pub fn of(questions: &'q [OpenQuestion], status: Status, trial: Option<Trial<'_>>) -> Settlement<'q> {
-        let with_stake = |wanted| questions.iter().filter(move |question| stake(question, status) == wanted);
+    pub fn of(questions: &'q [OpenQuestion], verdict: VerdictKind, trial: Option<Trial<'_>>) -> Settlement<'q> {
+        let with_stake = |wanted| questions.iter().filter(move |question| stake(question, verdict) == wanted);
         let mut settlement = Settlement::default();
         settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));
 
-        if !matches!(status, Status::Held | Status::Broken) {
+        if verdict == Unknown {
             // Such a field may hold what was missing for a verdict.
             let unused = questions.iter().filter(|one| one.for_valid == Stake::Open && one.for_invalid < Stake::Open);
             settlement.notes.extend(unused.map(with_choices));
@@ -41,7 +42,7 @@ impl<'q> Settlement<'q> {
         let Some(trial) = trial else {
             for question in with_stake(Stake::Tried) {
                 let sentence = format!("{}; only a file or a short pipe can be judged twice", with_choices(question));
-                if status == Status::Held && question.is_about_answer() {
+                if verdict == Valid && question.is_about_answer() {
                     settlement.open.push((question, sentence));
                 } else {
                     settlement.notes.push(sentence);
@@ -50,23 +51,8 @@ impl<'q> Settlement<'q> {
             return settlement;
         };
 
-        let change = |question: &OpenQuestion| {
-            question.others.iter().find_map(|new| {
-                let other = trial(&[pair(question, new)]);
-                if other.is_none() && status == Status::Held && question.is_about_result() {
-                    return Some(format!("{}; as `{new}`, it cannot be judged here", question.finding));
-                }
-
-                let other = other.filter(|other| *other != status)?;
-                Some(format!(
-                    "{}; it reads as {} with {}",
-                    question.finding,
-                    word(other),
-                    option(&[pair(question, new)])
-                ))
-            })
-        };
-        if status == Status::Broken {
+        let change = |question: &OpenQuestion| change(question, verdict, trial);
+        if verdict == Invalid {
             for (question, sentence) in settlement.open.iter_mut().take(MOST_NOTED) {
                 *sentence = change(question).unwrap_or_else(|| with_choices(question));
             }
@@ -78,10 +64,10 @@ impl<'q> Settlement<'q> {
 
         // A key may have several parts, and several words may have been read too strictly at once.
         let (fields, words) = with_stake(Stake::Tried).partition::<Vec<_>, _>(|question| question.assumed == "ignored");
-        for group in [fields, words].into_iter().filter(|group| group.len() > 1 && status == Status::Broken) {
+        for group in [fields, words].into_iter().filter(|group| group.len() > 1 && verdict == Invalid) {
             let names: Vec<_> =
                 group.iter().filter_map(|question| Some(pair(question, question.others.last()?))).collect();
-            if trial(&names) == Some(Status::Held) {
+            if trial(&names) == Some(Valid) {
                 settlement.open.extend(group.into_iter().map(|question| (question, with_choices(question))));
             }
         }
@@ -96,9 +82,9 @@ impl<'q> Settlement<'q> {
     }
 
     /// Warns if the names that confirm the reading would change it: a field may be unused only in some records.
-    pub fn try_confirmation(&mut self, status: Status, trial: Trial<'_>) {
-        if matches!(status, Status::Held | Status::Broken) {
-            self.confirmed = trial(&self.confirmation()).filter(|other| *other != status);
+    pub fn try_confirmation(&mut self, verdict: VerdictKind, trial: Trial<'_>) {
+        if verdict != Unknown {
+            self.confirmed = trial(&self.confirmation()).filter(|other| *other != verdict);
         }
     }
 
@@ -112,44 +98,62 @@ impl<'q> Settlement<'q> {
 
     pub fn sentences(&self) -> impl Iterator<Item = String> {
         self.open.iter().map(|(question, sentence)| match question.line {
-            0 => visible(sentence),
-            line => format!("line {line}: {}", visible(sentence)),
+            0 => printable(sentence).into_owned(),
+            line => format!("line {line}: {}", printable(sentence)),
         })
     }
 
     /// One message with all open questions. `outcome` says what the file gave as it was read, and `refused` has
     /// the fields that `--strict` refuses.
-    pub fn error(&self, file: &Path, outcome: &str, refused: &Names) -> CliError {
+    pub fn error(&self, file: &Path, outcome: &str, refused: &Names) -> CheckError {
         let mut confirmation = self.confirmation();
 
         let mut lines =
-            vec![format!("{}: the verdict depends on {}", file.display(), plural(self.open.len(), "open question"))];
+            vec![format!("{}: the verdict depends on {}", file.display(), counted(self.open.len(), "open question"))];
         lines.extend(self.sentences());
         for pair @ (field, _) in refused {
             if confirmation.iter().all(|(known, _)| known != field) {
-                lines.push(format!("--strict also refuses the unused field `{}`", visible(field)));
+                lines.push(format!("--strict also refuses the unused field `{}`", printable(field)));
                 confirmation.push(pair.clone());
             }
         }
-        lines
-            .push(format!("As it was read: {}", visible(outcome.trim_start_matches(&format!("{}: ", file.display())))));
-        let option = visible(&option(&confirmation));
+        lines.push(format!(
+            "As it was read: {}",
+            printable(outcome.trim_start_matches(&format!("{}: ", file.display())))
+        ));
+        let option = printable(&option(&confirmation)).into_owned();
         lines.push(match self.confirmed {
-            Some(other) => format!("Check these answers, because with them it reads as {}: {option}", word(other)),
+            Some(other) => format!("Check these answers, because with them it reads as {}: {option}", other.word()),
             None => format!("If it was read correctly: {option}"),
         });
         lines.push(
             "Otherwise give other names, such as key, value, result, status, error, if_value or previous".to_owned(),
         );
         lines.push("--mapping FILE keeps such pairs, one in each line".to_owned());
-        CliError(lines.join(ITEM))
+        CheckError::new(ErrorKind::NotUnderstood, lines.join(ITEM))
     }
 }
 
-fn stake(question: &OpenQuestion, status: Status) -> Stake {
-    match status {
-        Status::Held => question.for_valid,
-        Status::Broken => question.for_invalid,
+/// Says with which other meaning of a field or word the verdict changes, if there is one.
+fn change(question: &OpenQuestion, verdict: VerdictKind, trial: Trial<'_>) -> Option<String> {
+    question.others.iter().find_map(|new| {
+        let names = [pair(question, new)];
+        match trial(&names) {
+            None if verdict == Valid && question.is_about_result() => {
+                Some(format!("{}; as `{new}`, it cannot be judged here", question.finding))
+            }
+            Some(other) if other != verdict => {
+                Some(format!("{}; it reads as {} with {}", question.finding, other.word(), option(&names)))
+            }
+            _ => None,
+        }
+    })
+}
+
+fn stake(question: &OpenQuestion, verdict: VerdictKind) -> Stake {
+    match verdict {
+        Valid => question.for_valid,
+        Invalid => question.for_invalid,
         // Without a verdict, a field that was not understood is the likely reason.
         _ if question.for_invalid == Stake::Open => Stake::Open,
         _ => Stake::None,
@@ -171,12 +175,4 @@ pub(super) fn option(names: &Names) -> String {
     let names: Vec<String> = names.iter().map(|(old, new)| format!("{old}={new}")).collect();
     let names = names.join(",");
     format!("--rename{}{}", if names.starts_with('-') { '=' } else { ' ' }, quoted(&names))
-}
-
-fn word(status: Status) -> &'static str {
-    match status {
-        Status::Held => "valid",
-        Status::Broken => "invalid",
-        _ => "unknown",
-    }
 }

@@ -4,13 +4,11 @@
 use std::collections::HashSet;
 use std::path::Path;
 
-use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
-use shakedown_checkers::history::{Account, OpenQuestion, Outcome, ReadOptions, StoreFunction};
-use shakedown_checkers::model::{ModelKind, ModelName};
-use shakedown_checkers::{Consistency, History, Level, Operation, Value};
-
-use super::names;
-use super::request::CheckRequest;
+use super::{Request, names};
+use crate::check::{QuestionSpec, SubjectSpec};
+use crate::history::{Account, OpenQuestion, Outcome, ReadOptions, StoreFunction};
+use crate::model::{ModelKind, ModelName};
+use crate::{Consistency, History, Level, Operation, Value};
 
 /// The number of bytes in which a long file may show that it is a store.
 const BEGINNING: u64 = 8 << 10;
@@ -64,10 +62,10 @@ pub(super) fn is_needed(
 /// Reads a long file as a store at once if its beginning needs that, which saves reading it twice. Returns `None` if the
 /// rest could lead to another decision; that rare file is read once more than usual.
 pub(super) fn read_at_once(
-    request: &CheckRequest,
+    request: &Request,
     file: &Path,
     options: &ReadOptions,
-) -> Option<(CheckRequest, (History, Account))> {
+) -> Option<(Request, (History, Account))> {
     let is_long = file.metadata().is_ok_and(|about| about.is_file() && about.len() > 16 * BEGINNING);
     if !is_long {
         return None;

@@ -4,10 +4,10 @@
 //! For example, the rule for comments allows late reads, and the one for long forks allows stale reads. A user who
 //! records a set or transactions in the same form expects more.
 
-use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
-use shakedown_checkers::invariants::Invariant;
-use shakedown_checkers::transactions::Workload;
-use shakedown_checkers::{Budget, Consistency, History, Level, Verdict};
+use crate::check::{QuestionSpec, SubjectSpec};
+use crate::invariants::Invariant;
+use crate::transactions::Workload;
+use crate::{Budget, Consistency, History, Level, Verdict};
 
 /// Explains why the guess may be wrong, and how to name what was recorded.
 pub(super) fn doubt(history: &History, guessed: SubjectSpec, budget: &Budget) -> Option<String> {
@@ -41,7 +41,7 @@ pub(super) fn doubt(history: &History, guessed: SubjectSpec, budget: &Budget) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shakedown_checkers::history::read;
+    use crate::history::read;
 
     #[test]
     fn a_set_that_looks_like_comments_is_not_valid_with_an_element_missing() {

@@ -9,6 +9,7 @@ use std::fmt;
 use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
 
+use shakedown_checkers::file::internal::ITEM;
 use shakedown_history::internal::quoted;
 use shakedown_results::store::directory::WriteError;
 use shakedown_results::visible;
@@ -53,9 +54,6 @@ pub(crate) fn print_line(line: impl fmt::Display) {
 pub(crate) fn warn(line: impl fmt::Display) {
     anstream::eprintln!("{}", inert(&visible(&line.to_string())));
 }
-
-/// Begins a further line of an error. Text from a file can imitate it, but gets no more than an item of the list.
-pub(crate) const ITEM: &str = "\n  - ";
 
 pub(crate) fn print_error(error: &str) {
     for (nth, line) in error.split(ITEM).enumerate() {

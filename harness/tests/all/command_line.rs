@@ -15,6 +15,7 @@ mod histories;
 mod init;
 mod input;
 mod kept;
+mod library;
 mod own_files;
 #[cfg(unix)]
 mod own_models;

@@ -1,18 +1,24 @@
 //! The result of `shakedown check` for one file, as text and as JSON.
 
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::path::Path;
+use std::time::Instant;
+
 use serde::Serialize;
-use shakedown_checkers::check::{AllWrong, QuestionSpec, Unconfirmed, Wrong};
+use shakedown_checkers::check::{AllWrong, SubjectSpec, Wrong, wrong_operations};
+use shakedown_checkers::file::internal::OperationCounts;
 use shakedown_checkers::measure::{Measure, Unit};
-use shakedown_checkers::{Anomaly, Answer, Consistency, History, Level, Undecided, Verdict};
+use shakedown_checkers::model::{Etcd, ModelName};
+use shakedown_checkers::{Anomaly, Checked, Consistency, History, Level, Undecided, Verdict};
 use shakedown_engine::run::judge;
 use shakedown_results::record::names::common_name_in;
 use shakedown_results::record::nemesis::{self, RecordedFault};
 use shakedown_results::{ExplanationRecord, RuledOut, terminal, visible};
 
+use super::hints::hints;
+use super::{OutputArguments, own_model, reading};
 use crate::output::{CliError, Status};
-
-use super::operation_counts::OperationCounts;
-use super::reading::Reading;
 
 /// Number of anomalies to show in full.
 const SHOWN: usize = 3;
@@ -21,93 +27,115 @@ const FAULTS: usize = 4;
 
 pub(super) struct FileResult {
     pub file: String,
-    /// Empty if reading exceeded a limit. With `--follow`, the operations that remained at the end.
-    pub history: History,
-    pub model: Option<&'static str>,
-    pub consistency: Consistency,
-    pub guessed: Option<&'static str>,
-    /// The total of a bank, if it was given.
-    pub total: Option<i64>,
-    pub answer: Answer,
-    pub counts: OperationCounts,
-    pub unconfirmed: Unconfirmed,
+    /// With `--follow`, the history has the operations that remained at the end.
+    pub checked: Checked,
     /// Possible causes other than a bug in the system, and the location of requested files.
     pub hints: Vec<String>,
     /// All wrong operations, with `--all`.
     pub all_wrong: Option<AllWrong>,
-    /// `None` if the history was not checked.
-    pub question: Option<QuestionSpec>,
     /// With `--as`: the whole history in another format.
     pub converted: Option<String>,
     pub seconds: f64,
-    pub reading: Reading,
 }
 
 impl FileResult {
-    pub fn status(&self) -> Status {
-        match self.answer.verdict() {
-            Verdict::Valid => Status::Held,
-            Verdict::Invalid(_) => Status::Broken,
-            Verdict::Unknown(_) => Status::Undecided,
-        }
-    }
+    /// Adds the hints to a verdict, and the output that the options ask for.
+    pub fn new(
+        file: &Path,
+        checked: Checked,
+        output: &OutputArguments,
+        begun: Instant,
+    ) -> Result<FileResult, CliError> {
+        let file = file.display().to_string();
+        let mut result =
+            FileResult { file, checked, hints: Vec::new(), all_wrong: None, converted: None, seconds: 0.0 };
+        result.explain(output)?;
 
-    /// True if a violation cannot disappear when the history grows. This holds for levels with real-time order, where
-    /// later operations cannot explain earlier answers.
-    pub fn is_final(&self) -> bool {
-        let is_of_time =
-            matches!(self.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
-        is_of_time && self.history.has_real_time()
-    }
-
-    /// The verdict with its first reason.
-    pub fn in_a_sentence(&self) -> String {
-        match self.answer.verdict() {
-            Verdict::Invalid(anomalies) if let Some(first) = anomalies.first() => {
-                format!("invalid, because {:.300}", first.sentence)
+        if let Some(question) = &result.checked.question {
+            result.converted = output.converted(&result.checked.history, question)?;
+            if question.subject == SubjectSpec::Objects(ModelName::Etcd.spec()) {
+                result.checked.history = Etcd::readable(&result.checked.history);
             }
-            Verdict::Unknown(Undecided { reason }) => format!("unknown, because {reason}"),
-            verdict => verdict.word().to_owned(),
         }
+        result.seconds = begun.elapsed().as_secs_f64();
+        Ok(result)
+    }
+
+    /// Asks the checkers further questions: for hints, `--reduce` and `--all`.
+    fn explain(&mut self, output: &OutputArguments) -> Result<(), CliError> {
+        let checked = &self.checked;
+        let Some(question) = &checked.question else { return Ok(()) };
+        if checked.depends_on_order {
+            return Ok(());
+        }
+
+        self.hints = hints(checked, question);
+        self.hints.extend(output.reduce(checked, question)?);
+        if output.all {
+            self.all_wrong = Some(wrong_operations(&checked.history, question, &checked.answer, &checked.budget));
+        }
+
+        if output.all || output.reduce.is_some() {
+            own_model::confirm(question).map_err(|CliError(error)| format!("{}: {error}", self.file))?;
+        }
+        Ok(())
+    }
+
+    pub fn status(&self) -> Status {
+        Status::of_file(self.checked.kind())
     }
 
     fn is_fingerprint(&self) -> bool {
-        self.consistency == Consistency::Fingerprint
+        self.checked.consistency == Consistency::Fingerprint
     }
 
     /// For a fingerprint: the levels directly above the strongest ones that hold.
     pub fn ruled_out_by(&self) -> Vec<RuledOut> {
-        if self.is_fingerprint() { judge::ruled_out_by(self.answer.fingerprint(), &self.history) } else { Vec::new() }
+        if self.is_fingerprint() {
+            judge::ruled_out_by(self.checked.answer.fingerprint(), &self.checked.history)
+        } else {
+            Vec::new()
+        }
     }
 
     pub fn json(&self) -> Result<String, CliError> {
         let names = |levels: &[Level]| levels.iter().map(|level| level.name()).collect();
-        let (verdict, fingerprint) = (self.answer.verdict(), self.answer.fingerprint());
-        let consistency = self.consistency.name();
+        let (verdict, fingerprint) = (self.checked.verdict(), self.checked.answer.fingerprint());
+        let consistency = self.checked.consistency.name();
         let line = Line {
             schema: "shakedown/verdict/1",
             file: &self.file,
-            model: self.model,
+            model: self.checked.model,
             consistency,
             verdict: verdict.word(),
-            operations: self.counts.operations(),
+            operations: self.checked.counts.operations(),
             seconds: self.seconds,
-            anomalies: verdict.anomalies().iter().map(|a| AnomalyLine::of(a, consistency, &self.history)).collect(),
+            anomalies: verdict
+                .anomalies()
+                .iter()
+                .map(|a| AnomalyLine::of(a, consistency, &self.checked.history))
+                .collect(),
             ruled_out: names(&fingerprint.ruled_out()),
             strongest: names(&fingerprint.strongest()),
             undecided: match verdict {
                 Verdict::Unknown(undecided) => Some(&undecided.reason),
                 _ => None,
             },
-            unrecorded_reads: self.answer.unrecorded_reads(),
-            unread_writes: self.unconfirmed.unread,
-            lost_writes: self.unconfirmed.lost,
-            guessed: self.guessed.is_some(),
-            functions: &self.counts,
-            notes: &[self.history.notes(), &self.reading.notes].concat(),
-            read: self.reading.json(),
+            unrecorded_reads: self.checked.answer.unrecorded_reads(),
+            unread_writes: self.checked.unconfirmed.unread,
+            lost_writes: self.checked.unconfirmed.lost,
+            guessed: self.checked.guessed.is_some(),
+            functions: FunctionLine::all(&self.checked.counts),
+            notes: self.checked.notes().collect(),
+            read: reading::json(&self.checked.reading),
             ruled_out_by: &self.ruled_out_by(),
-            figures: self.answer.figures().iter().map(|(name, count)| ((*name).to_owned(), (*count).into())).collect(),
+            figures: self
+                .checked
+                .answer
+                .figures()
+                .iter()
+                .map(|(name, count)| ((*name).to_owned(), (*count).into()))
+                .collect(),
             hints: &self.hints,
             wrong: self.all_wrong.iter().flat_map(|all| &all.operations).map(|one| self.wrong_line(one)).collect(),
         };
@@ -126,18 +154,20 @@ impl FileResult {
     }
 
     fn summary(&self) -> String {
-        let verdict = self.answer.verdict();
-        let mut lines = vec![self.reading.headline(&self.file, verdict.word())];
-        if let (Some(guessed), Some(model)) = (self.guessed, self.model) {
-            lines.push(format!("  checked as {model}, {} ({guessed})", self.consistency.name()));
+        let verdict = self.checked.verdict();
+        let mut lines = vec![reading::headline(&self.checked.reading, &self.file, verdict.word())];
+        if let (Some(guessed), Some(model)) = (self.checked.guessed, self.checked.model) {
+            lines.push(format!("  checked as {model}, {} ({guessed})", self.checked.consistency.name()));
         }
-        lines.extend(self.reading.lines());
-        lines.extend(self.history.notes().iter().map(|note| terminal::wrapped(&format!("note: {}", visible(note)))));
-        if let (Some(counts), true) = (self.counts.sentence(), verdict.anomalies().is_empty()) {
+        lines.extend(reading::lines(&self.checked.reading));
+        lines.extend(
+            self.checked.history.notes().iter().map(|note| terminal::wrapped(&format!("note: {}", visible(note)))),
+        );
+        if let (Some(counts), true) = (self.checked.counts.sentence(), verdict.anomalies().is_empty()) {
             lines.push(terminal::wrapped(&counts));
         }
         lines.extend(self.hints.iter().map(|hint| terminal::wrapped(hint)));
-        let reads = self.answer.unrecorded_reads();
+        let reads = self.checked.answer.unrecorded_reads();
         if reads > 0 {
             let (returned, were) = match reads {
                 1 => ("1 read returned nil, which no register held: it counts as".to_owned(), "was"),
@@ -145,7 +175,7 @@ impl FileResult {
             };
             lines.push(format!("  {returned} not recorded, and {were} not checked"));
         }
-        let figures = self.answer.figures().iter().map(|(name, count)| match Measure::of_figure(name) {
+        let figures = self.checked.answer.figures().iter().map(|(name, count)| match Measure::of_figure(name) {
             Measure { name, unit: Unit::Nanoseconds, .. } => format!("{name} {:.3} s", *count as f64 / 1e9),
             _ => format!("{name} {count}"),
         });
@@ -154,8 +184,8 @@ impl FileResult {
             lines.push(terminal::wrapped(&figures.join(", ")));
         }
         let anomalies = verdict.anomalies();
-        let strongest = self.answer.fingerprint().strongest();
-        let has_levels = !strongest.is_empty() || self.answer.fingerprint().undecided().next().is_some();
+        let strongest = self.checked.answer.fingerprint().strongest();
+        let has_levels = !strongest.is_empty() || self.checked.answer.fingerprint().undecided().next().is_some();
         if self.is_fingerprint() && (has_levels || !anomalies.is_empty()) {
             self.add_fingerprint(&mut lines);
         } else if let Verdict::Unknown(undecided) = verdict {
@@ -177,7 +207,7 @@ impl FileResult {
 
     /// The proof of an anomaly, and the faults between its first and its last event.
     fn lines_of(&self, anomaly: &Anomaly) -> Vec<String> {
-        let history = &self.history;
+        let history = &self.checked.history;
         let common = common_name_in(&judge::proved(anomaly, "", true, history), history);
         let mut lines = vec![terminal::named_anomaly(history, anomaly, common)];
         let proof = || anomaly.proof.iter().map(|id| history.operation(*id));
@@ -208,12 +238,12 @@ impl FileResult {
         let mut lines = vec![match &*all.operations {
             [] => "  no operation is wrong".to_owned(),
             [first, others @ ..] => {
-                let began = self.history.operation(first.operation).ended();
+                let began = self.checked.history.operation(first.operation).ended();
                 format!("  wrong operations: {}, the first {began}", 1 + others.len())
             }
         }];
         lines.extend(all.operations.iter().map(|one| {
-            let operation = self.history.operation(one.operation);
+            let operation = self.checked.history.operation(one.operation);
             let sentence = visible(&one.anomaly.sentence);
             format!("    {} #{} {}: {sentence}", operation.end(), operation.index(), one.anomaly.name)
         }));
@@ -224,13 +254,13 @@ impl FileResult {
     }
 
     fn wrong_line<'a>(&self, one: &'a Wrong) -> WrongLine<'a> {
-        let operation = self.history.operation(one.operation);
+        let operation = self.checked.history.operation(one.operation);
         let time = operation.completed_at();
         WrongLine { operation: operation.index(), time, name: one.anomaly.name, sentence: &one.anomaly.sentence }
     }
 
     fn add_fingerprint(&self, lines: &mut Vec<String>) {
-        let fingerprint = self.answer.fingerprint();
+        let fingerprint = self.checked.answer.fingerprint();
         let strongest = fingerprint.strongest();
         let held = if strongest.is_empty() { "nothing".to_owned() } else { names_of(&strongest) };
         lines.push(terminal::wrapped(&format!("strongest that held: {held}")));
@@ -266,10 +296,10 @@ struct Line<'a> {
     unread_writes: usize,
     lost_writes: usize,
     guessed: bool,
-    functions: &'a OperationCounts,
+    functions: BTreeMap<&'a str, FunctionLine>,
     /// Notes about the way the file was read.
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    notes: &'a [String],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<&'a str>,
     read: serde_json::Value,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     ruled_out_by: &'a [RuledOut],
@@ -279,6 +309,28 @@ struct Line<'a> {
     hints: &'a [String],
     #[serde(skip_serializing_if = "Vec::is_empty")]
     wrong: Vec<WrongLine<'a>>,
+}
+
+/// The outcomes of the operations of one function.
+#[derive(Serialize)]
+struct FunctionLine {
+    ok: usize,
+    fail: usize,
+    info: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unrecorded: Option<NonZeroUsize>,
+}
+
+impl FunctionLine {
+    fn all(counts: &OperationCounts) -> BTreeMap<&str, FunctionLine> {
+        let lines = counts.functions().map(|(name, of)| {
+            (
+                name,
+                FunctionLine { ok: of.ok, fail: of.fail, info: of.info, unrecorded: NonZeroUsize::new(of.unrecorded) },
+            )
+        });
+        lines.collect()
+    }
 }
 
 /// A wrong operation, by its index. The time is in nanoseconds.

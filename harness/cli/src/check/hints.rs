@@ -3,13 +3,11 @@
 use std::collections::HashSet;
 
 use shakedown_checkers::check::{QuestionSpec, SubjectSpec};
+use shakedown_checkers::file::internal::spelled;
 use shakedown_checkers::model::ModelKind;
 use shakedown_checkers::transactions::Workload;
-use shakedown_checkers::{Answer, Budget, History, Operation, Outcome, Value, Verdict};
-use shakedown_history::internal::quoted;
-
-use super::initial;
-use super::typed_value::{typed, value};
+use shakedown_checkers::{Answer, Budget, Checked, History, Operation, Outcome, Value, Verdict};
+use shakedown_history::internal::{parse_value, quoted, typed};
 
 /// Number of operations up to which checking a second time is cheap.
 const SHORT: usize = 200_000;
@@ -18,11 +16,38 @@ const SHORT: usize = 200_000;
 const TRIED: usize = 3;
 
 /// Says how the question was understood where that is not obvious, and names each possible cause.
-pub(super) fn hints(history: &History, question: &QuestionSpec, answer: &Answer, budget: &Budget) -> Vec<String> {
-    let versions = "the registers have versions: each change must raise the version of its key by one";
-    let versions = question.has_versions(history).then(|| versions.to_owned());
-    let understood = versions.into_iter().chain(initial::understood(history, question));
-    understood.chain(causes(history, question, answer, budget)).collect()
+pub(super) fn hints(checked: &Checked, question: &QuestionSpec) -> Vec<String> {
+    let Checked { history, answer, budget, .. } = checked;
+    let mut hints = Vec::new();
+    if question.has_versions(history) {
+        hints.push("the registers have versions: each change must raise the version of its key by one".to_owned());
+    }
+    hints.extend(initial_as_understood(history, question));
+    hints.extend(causes(history, question, answer, budget));
+    hints.extend(checked.unconfirmed.sentences());
+
+    let earlier = match checked.earlier_reads {
+        0 => return hints,
+        1 => "1 read was".to_owned(),
+        more => format!("{more} reads were"),
+    };
+    hints.push(format!("{earlier} not judged: replicas of such a counter may lag, so only the last reads count"));
+    hints
+}
+
+/// Says how an object was understood, because it may be one value or a value for each key.
+fn initial_as_understood(history: &History, question: &QuestionSpec) -> Option<String> {
+    const SHOWN: usize = 3;
+    let whole @ Value::Map(entries) = question.initial.as_ref()? else { return None };
+    if question.initial_by_key(history).is_none() {
+        return Some(format!("--initial is taken as one value, {whole}, and not as a value for each key"));
+    }
+
+    let name = |key: &Value| if let Value::Text(key) = key { parse_value(key) } else { key.clone() };
+    let mut shown: Vec<String> =
+        entries.iter().take(SHOWN).map(|(key, value)| format!("key {} begins as {value}", name(key))).collect();
+    shown.extend((entries.len() > SHOWN).then(|| format!("and so on for {} keys", entries.len())));
+    Some(format!("--initial is taken as a value for each key: {}; all others as nil", shown.join(", ")))
 }
 
 /// A read may answer 0 or less for a missing key, and a dequeue for an empty queue. Returns the hint for that, and the
@@ -70,9 +95,8 @@ fn causes(history: &History, question: &QuestionSpec, answer: &Answer, budget: &
     });
     if doubtful.is_none() && history.len() <= SHORT && question.initial.is_none() {
         // The option is tried as it will be understood when it is typed.
-        let works = |initial: &Value| {
-            is_valid(history, &question.starting_at(initial::spelled(&value(&typed(initial)), history)))
-        };
+        let works =
+            |initial: &Value| is_valid(history, &question.starting_at(spelled(&parse_value(&typed(initial)), history)));
         let found = beginnings(history, question).into_iter().find(works);
         // If an arbitrary initial value also makes the history valid, the real cause is that reads returned nil because
         // their results were not recorded.

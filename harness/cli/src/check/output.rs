@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use shakedown_checkers::check::QuestionSpec;
 use shakedown_checkers::history::{write_edn, write_json_lines};
-use shakedown_checkers::{Answer, History};
+use shakedown_checkers::{Checked, History};
 use shakedown_results::store::owned::write_named;
 use shakedown_results::visible;
 
 use super::reduction;
 use crate::output::CliError;
 
-#[derive(Args, Clone, Default)]
+#[derive(Args)]
 pub(crate) struct OutputArguments {
     /// The order of events [default: by index; without one, the lines and the times must give the same verdict]
     #[arg(long, value_name = "ORDER")]
@@ -73,20 +73,18 @@ impl OutputArguments {
     }
 
     /// Writes the operations that prove the first violation, if requested. Returns a sentence that names the file.
-    /// `anomalies_of` judges a part of the history.
-    pub fn reduce(
-        &self,
-        history: &History,
-        question: &QuestionSpec,
-        answer: &Answer,
-        anomalies_of: impl Fn(&History) -> Vec<shakedown_checkers::Anomaly>,
-    ) -> Result<Option<String>, CliError> {
+    pub fn reduce(&self, checked: &Checked, question: &QuestionSpec) -> Result<Option<String>, CliError> {
         let Some(out) = &self.reduce else { return Ok(None) };
-        let mut anomalies = answer.verdict().anomalies().iter();
+        let mut anomalies = checked.verdict().anomalies().iter();
         let Some(anomaly) = anomalies.find(|anomaly| !anomaly.proof.is_empty()) else {
             return Ok(Some("there is no violation: --reduce wrote no history".to_owned()));
         };
-        let part = reduction::proving(history, anomaly, anomalies_of);
+
+        let anomalies_of = |part: &History| match question.answer(part, &checked.budget) {
+            Ok(again) => again.verdict().anomalies().to_vec(),
+            Err(_) => Vec::new(),
+        };
+        let part = reduction::proving(&checked.history, anomaly, anomalies_of);
         let text = written(&part, question, self.format_of(out))?;
         write_named(out, text.as_bytes()).map_err(|error| CliError(format!("--reduce {error}")))?;
         Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))

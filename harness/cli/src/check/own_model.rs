@@ -1,18 +1,25 @@
 //! `--model-command`: starts a model in any language, and reports its mistakes.
 
-use std::sync::Arc;
+use std::error::Error;
 
 use shakedown_checkers::History;
 use shakedown_checkers::check::QuestionSpec;
-use shakedown_checkers::model::External;
+use shakedown_checkers::file::internal::{ModelProgram, StartedModel};
 use shakedown_processes::{Dialogue, own_model};
 
 use crate::output::CliError;
 
-/// Starts the model, and returns the history as the model sees it.
-pub(super) fn start(command: &str, history: History) -> Result<(Arc<External>, History), CliError> {
-    let dialogue = Dialogue::start(command).map_err(|error| format!("the model `{command}` did not start: {error}"))?;
-    Ok(own_model(dialogue, history)?)
+#[derive(Debug)]
+pub(super) struct ModelCommand(pub String);
+
+impl ModelProgram for ModelCommand {
+    fn start(&self, history: History) -> Result<StartedModel, Box<dyn Error>> {
+        let ModelCommand(command) = self;
+        let dialogue =
+            Dialogue::start(command).map_err(|error| format!("the model `{command}` did not start: {error}"))?;
+        let (model, history) = own_model(dialogue, history)?;
+        Ok(StartedModel { model, history })
+    }
 }
 
 /// Fails if the model of a question has failed, or contradicts itself.

@@ -18,12 +18,13 @@ pub(super) fn write(result: &FileResult, out: &Path) -> Result<PathBuf, CliError
     let name = Path::new(&result.file).file_name().map_or("history".into(), |name| name.to_string_lossy().into_owned());
     let _root = directory::prepare(out)?;
     let record = record(result, &name);
-    let history = &result.history;
+    let history = &result.checked.history;
     let page = RunPage { record: &record, history, trace: &[], messages: &[], plan: &serde_json::Value::Null };
     let notes = history.notes().iter().map(|note| format!("note: {note}"));
-    let reading: Vec<String> = result.reading.sentences().chain(notes).collect();
-    let page = page::render_answered(&page, result.question.as_ref(), &reading, result.reading.has_skipped);
-    result.question.iter().try_for_each(super::own_model::confirm)?;
+    let reading: Vec<String> = super::reading::sentences(&result.checked.reading).chain(notes).collect();
+    let page =
+        page::render_answered(&page, result.checked.question.as_ref(), &reading, result.checked.reading.has_skipped);
+    result.checked.question.iter().try_for_each(super::own_model::confirm)?;
 
     // File names often repeat in different folders, so the name includes the folder.
     let place = if result.file == "-" { "standard-input" } else { result.file.trim_start_matches(['.', '/', '-']) };
@@ -43,10 +44,12 @@ fn word(verdict: &Verdict) -> VerdictWord {
 /// take its place.
 fn claims(result: &FileResult) -> Vec<ClaimRecord> {
     let claim = |claim: &str, verdict| ClaimRecord { claim: claim.to_owned(), summary: String::new(), verdict };
-    let (verdict, fingerprint) = (word(result.answer.verdict()), result.answer.fingerprint());
-    match result.consistency {
+    let (verdict, fingerprint) = (word(result.checked.answer.verdict()), result.checked.answer.fingerprint());
+    match result.checked.consistency {
         Consistency::Level(level) => vec![claim(level.name(), verdict)],
-        Consistency::Invariant => vec![claim(&format!("the {} invariant", result.model.unwrap_or("given")), verdict)],
+        Consistency::Invariant => {
+            vec![claim(&format!("the {} invariant", result.checked.model.unwrap_or("given")), verdict)]
+        }
         Consistency::Fingerprint => {
             let broken = fingerprint.just_above().into_iter().map(|(level, _)| (level, VerdictWord::Invalid));
             let undecided = fingerprint.undecided().map(|(level, _)| (level, VerdictWord::Unknown));
@@ -57,15 +60,17 @@ fn claims(result: &FileResult) -> Vec<ClaimRecord> {
 }
 
 fn record(result: &FileResult, name: &str) -> RunRecord {
-    let (answer, history) = (&result.answer, &result.history);
+    let (answer, history) = (&result.checked.answer, &result.checked.history);
     let (verdict, claims, above) = (answer.verdict(), claims(result), answer.fingerprint().just_above());
     let proved = |anomaly: &Anomaly| {
-        let level = above.iter().find(|(_, other)| result.consistency == Consistency::Fingerprint && *other == anomaly);
+        let level =
+            above.iter().find(|(_, other)| result.checked.consistency == Consistency::Fingerprint && *other == anomaly);
         let breaks = level.map(|(level, _)| level.name()).or(claims.first().map(|claim| &*claim.claim));
         judge::proved(anomaly, breaks.unwrap_or_default(), true, history)
     };
     let anomalies = verdict.anomalies().iter().map(proved).collect();
-    let total = result.total.map(|total| (EXPECTED_TOTAL.to_owned(), total.cast_unsigned()));
+    let total = result.checked.question.as_ref().and_then(|question| question.invariants.total);
+    let total = total.map(|total| (EXPECTED_TOTAL.to_owned(), total.cast_unsigned()));
     let applied_faults = nemesis::records(history);
     let [ok, fail, info] = history.outcomes();
     RunRecord {
@@ -73,7 +78,7 @@ fn record(result: &FileResult, name: &str) -> RunRecord {
         run: name.to_owned(),
         system: name.to_owned(),
         mode: ONLY_MODE.to_owned(),
-        workload: result.model.unwrap_or("unknown").to_owned(),
+        workload: result.checked.model.unwrap_or("unknown").to_owned(),
         seed: 0,
         defect: None,
         planted_bug: None,

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde_json::json;
+use shakedown_checkers::file::internal::Reading;
 use shakedown_checkers::history::{Account, EventOrder, Pattern, Reader};
 use shakedown_results::terminal;
 
@@ -40,49 +41,32 @@ pub(super) fn reader(arguments: &CheckArguments) -> Reader {
     reader
 }
 
-/// The line counts and notes that are printed with the verdict of a file.
-#[derive(Default)]
-pub(super) struct Reading {
-    /// `None` if reading exceeded a limit.
-    pub account: Option<Account>,
-    /// Notes on lines and fields that were left out of the verdict.
-    pub notes: Vec<String>,
-    /// True if the verdict ignores a line or a field that was not understood, as `--skip-unreadable` allows.
-    pub has_skipped: bool,
+/// The first line of an answer.
+pub(super) fn headline(reading: &Reading, file: &str, verdict: &str) -> String {
+    let limit = if reading.has_skipped { ", except for what was not understood (--skip-unreadable)" } else { "" };
+    format!("{}: {verdict}{limit}", shakedown_results::visible(file))
 }
 
-impl Reading {
-    pub fn of(account: Account) -> Reading {
-        Reading { account: Some(account), ..Reading::default() }
-    }
+/// The sentences, wrapped for a terminal.
+pub(super) fn lines(reading: &Reading) -> impl Iterator<Item = String> {
+    sentences(reading).map(|line| terminal::wrapped(&line))
+}
 
-    /// The first line of an answer.
-    pub fn headline(&self, file: &str, verdict: &str) -> String {
-        let limit = if self.has_skipped { ", except for what was not understood (--skip-unreadable)" } else { "" };
-        format!("{}: {verdict}{limit}", shakedown_results::visible(file))
-    }
+pub(super) fn sentences(reading: &Reading) -> impl Iterator<Item = String> {
+    let notes = reading.notes.iter().map(|note| format!("note: {note}"));
+    reading.account.iter().map(Account::to_string).chain(notes)
+}
 
-    /// The sentences, wrapped for a terminal.
-    pub fn lines(&self) -> impl Iterator<Item = String> {
-        self.sentences().map(|line| terminal::wrapped(&line))
-    }
-
-    pub fn sentences(&self) -> impl Iterator<Item = String> {
-        let notes = self.notes.iter().map(|note| format!("note: {note}"));
-        self.account.iter().map(Account::to_string).chain(notes)
-    }
-
-    pub fn json(&self) -> serde_json::Value {
-        self.account.as_ref().map_or(serde_json::Value::Null, |account| {
-            json!({
-                "records": account.records,
-                "noise": account.noise,
-                "unreadable": account.unreadable,
-                "ignored": account.ignored().collect::<Vec<_>>(),
-                "unit": account.unit,
-                "tool": account.tool,
-                "skipped": self.has_skipped,
-            })
+pub(super) fn json(reading: &Reading) -> serde_json::Value {
+    reading.account.as_ref().map_or(serde_json::Value::Null, |account| {
+        json!({
+            "records": account.records,
+            "noise": account.noise,
+            "unreadable": account.unreadable,
+            "ignored": account.ignored().collect::<Vec<_>>(),
+            "unit": account.unit,
+            "tool": account.tool,
+            "skipped": reading.has_skipped,
         })
-    }
+    })
 }

@@ -4,16 +4,15 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use shakedown_checkers::file::internal::{Reading, VerdictKind, is_repeatable, unreadable};
 use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
 use shakedown_checkers::locks::FENCED;
 use shakedown_checkers::requests::{self, DEADLINE_KEPT, Judgement};
 use shakedown_checkers::{Rule, Verdict};
 use shakedown_results::{terminal, visible};
 
-use super::doubts::{self, Judged};
 use super::output::Format;
-use super::reading::{self, Reading};
-use super::{Limits, graver};
+use super::{graver, reading, suspects};
 use crate::check::CheckArguments;
 use crate::options::list::unknown;
 use crate::output::{CliError, Status, print, warn};
@@ -35,21 +34,21 @@ pub(super) trait Rules {
 /// Judges each file and prints the results. Returns the worst status.
 pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl Rules) -> Result<Status, CliError> {
     // The files are judged one after another.
-    let limits = Limits::of(arguments)?;
-    let limits = Limits { memory: limits.memory * limits.at_once as u64, ..limits };
+    let limits = arguments.limits();
     let (reader, converts) = (reading::reader(arguments), arguments.output.format.is_some() && !json);
     let mut worst = Status::Held;
     for file in &arguments.files {
         let begun = Instant::now();
-        let judge = |reader: &Reader, prints| judge_file(rules, reader, file, &limits.reading(begun), prints);
+        let options = ReadOptions { whole_lines: arguments.partial, ..limits.reading(begun) };
+        let judge = |reader: &Reader, prints| judge_file(rules, reader, file, &options, prints);
         let again = |reader: &Reader| judge(reader, false);
-        let again = doubts::is_repeatable(file).then_some(&again as _);
+        let again = is_repeatable(file).then_some(&again as _);
         let results = judge(&reader, converts).map(|results| results.at_least(arguments.at_least.unwrap_or(0)));
-        let settled = results.and_then(|mut results| {
+        let settled = results.and_then(|results| {
             if arguments.reading.strict {
-                doubts::refuse_unused(results.reading().account.as_ref(), file, &reader)?;
+                results.reading.refuse_unused(file, &reader)?;
             }
-            doubts::settled(results, file, &reader, again)
+            suspects::settled(results, file, &reader, again)
         });
         let status = match settled {
             Ok(results) => {
@@ -57,7 +56,7 @@ pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl R
                     true => results.text(file).lines().for_each(warn),
                     false => print(if json { results.json(file, begun.elapsed()) } else { results.text(file) }),
                 }
-                results.status()
+                Status::of_file(results.verdict())
             }
             Err(CliError(trouble)) => {
                 if json {
@@ -92,7 +91,7 @@ fn judge_file<R: Rules>(
     }
     let is_cause = account.unreadable > 0 && !reader.skips_unreadable;
     let mut results =
-        rules.judge(&log).map_err(|error| if is_cause { doubts::unreadable(&account, None) } else { error })?;
+        rules.judge(&log).map_err(|error| if is_cause { unreadable(&account, None).into() } else { error })?;
     results.notes.extend(
         (account.incomplete_lines > 0)
             .then(|| "a last line was ignored: it has no line ending and may be incomplete".to_owned()),
@@ -163,35 +162,32 @@ pub(super) struct RuleResults {
     pub reading: Reading,
 }
 
-impl Judged for RuleResults {
-    fn status(&self) -> Status {
+impl RuleResults {
+    pub fn verdict(&self) -> VerdictKind {
         let is = |word: &str| self.judgements().any(|(_, judgement)| judgement.verdict.word() == word);
         let is_open = |(rule, judgement): (&Rule, &Judgement)| {
             self.must_decide.contains(rule) && matches!(judgement.verdict, Verdict::Unknown(_))
         };
         match (is("invalid"), is("valid") && self.undecided.is_none() && !self.judgements().any(is_open)) {
-            (true, _) => Status::Broken,
-            (_, true) => Status::Held,
-            _ => Status::Undecided,
+            (true, _) => VerdictKind::Invalid,
+            (_, true) => VerdictKind::Valid,
+            _ => VerdictKind::Unknown,
         }
     }
 
-    fn reading(&mut self) -> &mut Reading {
-        &mut self.reading
-    }
-
+    /// True if a violation stands whatever the lines hold that were not understood.
+    ///
     /// No further record undoes a token that was accepted, or work that began. A rate hardly changes by one request in a
     /// hundred. Any line, however, may have a request for a lock or the end of a hold, since locks are sorted by time.
-    fn is_proven(&self, account: &Account) -> bool {
+    pub fn is_proven(&self) -> bool {
+        let Some(account) = &self.reading.account else { return false };
         let mut broken = self.judgements().filter(|(_, judgement)| !judgement.verdict.anomalies().is_empty());
         broken.any(|(rule, _)| {
             [FENCED, DEADLINE_KEPT].contains(rule)
                 || requests::RULES.contains(rule) && account.unreadable * 100 <= account.records
         })
     }
-}
 
-impl RuleResults {
     fn judgements(&self) -> impl Iterator<Item = (&Rule, &Judgement)> {
         self.judged.iter().filter_map(|(rule, judgement)| Some((rule, judgement.as_ref().ok()?)))
     }
@@ -204,17 +200,10 @@ impl RuleResults {
         RuleResults { undecided: self.undecided.or(too_few), ..self }
     }
 
-    fn word(&self) -> &'static str {
-        match self.status() {
-            Status::Held => "valid",
-            Status::Broken => "invalid",
-            _ => "unknown",
-        }
-    }
-
     pub fn text(&self, file: &Path) -> String {
-        let mut lines = vec![self.reading.headline(&file.display().to_string(), self.word())];
-        lines.extend(self.reading.lines().chain(self.undecided.iter().map(|reason| terminal::wrapped(reason))));
+        let mut lines = vec![reading::headline(&self.reading, &file.display().to_string(), self.verdict().word())];
+        lines
+            .extend(reading::lines(&self.reading).chain(self.undecided.iter().map(|reason| terminal::wrapped(reason))));
         lines.extend(self.notes.iter().map(|note| terminal::wrapped(&format!("note: {note}"))));
         let mut proofs = self.proofs.iter();
         for (rule, judgement) in &self.judged {
@@ -260,14 +249,14 @@ impl RuleResults {
             "file": file,
             "model": self.model,
             "consistency": self.asked.map_or("invariant", |rule| rule.name),
-            "verdict": self.word(),
+            "verdict": self.verdict().word(),
             "operations": self.operations,
             "seconds": took.as_secs_f64(),
             "anomalies": anomalies.collect::<Vec<_>>(),
             "rules": rules.collect::<Vec<_>>(),
             "notes": self.notes.iter().chain(&self.reading.notes).collect::<Vec<_>>(),
             "undecided": self.undecided,
-            "read": self.reading.json(),
+            "read": reading::json(&self.reading),
         });
         line.to_string()
     }

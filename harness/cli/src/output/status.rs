@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use shakedown_checkers::file::internal::VerdictKind;
 use shakedown_results::VerdictWord;
 
 /// The exit status of the process.
@@ -25,6 +26,14 @@ impl Status {
             VerdictWord::Valid => Status::Held,
             VerdictWord::Invalid => Status::Broken,
             VerdictWord::Unknown => Status::Undecided,
+        }
+    }
+
+    pub(crate) fn of_file(verdict: VerdictKind) -> Status {
+        match verdict {
+            VerdictKind::Valid => Status::Held,
+            VerdictKind::Invalid => Status::Broken,
+            VerdictKind::Unknown => Status::Undecided,
         }
     }
 }

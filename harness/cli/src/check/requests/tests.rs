@@ -3,9 +3,10 @@
 use std::time::Instant;
 
 use clap::Parser;
+use shakedown_checkers::file::internal::Reading;
 
 use super::*;
-use crate::check::{CheckRequest, Limits, answer, doubts, reading};
+use crate::check::{reading, result_of, suspects};
 
 #[derive(Parser)]
 struct CommandLine {
@@ -21,14 +22,14 @@ fn output(options: &str, log: &str) -> String {
     let words = ["check", file.to_str().unwrap()].into_iter().chain(options.split_whitespace());
     let CommandLine { arguments } = CommandLine::parse_from(words);
     let check = || -> Result<String, CliError> {
-        let limits = Limits::of(&arguments)?;
         if arguments.model.is_none() {
-            return Ok(answer(&CheckRequest::of(&arguments)?, &limits, &file)?.text());
+            return Ok(result_of(&arguments, &arguments.options()?, &file)?.text());
         }
         let (request, reader) = (Request::of(&arguments)?, reading::reader(&arguments));
-        let (log, account) = request.read(&reader, &file, &limits.reading(Instant::now()))?;
-        let results = RuleResults { reading: reading::Reading::of(account), ..request.judge(&log)? };
-        Ok(doubts::settled(results, &file, &reader, None)?.text(&file))
+        let options = ReadOptions { whole_lines: arguments.partial, ..arguments.limits().reading(Instant::now()) };
+        let (log, account) = request.read(&reader, &file, &options)?;
+        let results = RuleResults { reading: Reading::of(account), ..request.judge(&log)? };
+        Ok(suspects::settled(results, &file, &reader, None)?.text(&file))
     };
     let text = check().unwrap_or_else(|CliError(trouble)| trouble);
     text.split_whitespace().collect::<Vec<&str>>().join(" ")

@@ -1,0 +1,77 @@
+//! The reasons why a file gets no verdict.
+
+use std::path::Path;
+
+use thiserror::Error;
+
+use crate::check::{DoesNotFit, Misfit};
+use crate::history::ReadError;
+
+/// Begins a further line of an error. Text from a file can imitate it, but gets no more than an item of the list.
+pub const ITEM: &str = "\n  - ";
+
+/// The reason why a file has no verdict. The message is that of `shakedown check`, and names options by their flags.
+#[derive(Clone, Debug, Error)]
+#[error("{message}")]
+pub struct CheckError {
+    kind: ErrorKind,
+    message: String,
+}
+
+/// The category of a [`CheckError`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// No model has the requested name.
+    UnknownModel,
+    /// An option or the guarantee does not apply to the model.
+    Options,
+    /// The file cannot be opened, or is malformed.
+    Read,
+    /// The verdict depends on a line, a field or a word that was not understood.
+    NotUnderstood,
+    /// The operations do not fit the requested model, or none can be guessed.
+    Model,
+}
+
+impl CheckError {
+    pub(super) fn new(kind: ErrorKind, message: impl ToString) -> CheckError {
+        CheckError { kind, message: message.to_string() }
+    }
+
+    /// The category of the error.
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+
+    pub(super) fn in_file(self, file: &Path) -> CheckError {
+        CheckError::new(self.kind, format!("{}: {self}", file.display()))
+    }
+
+    pub(super) fn with_advice(self, advice: &str) -> CheckError {
+        CheckError::new(self.kind, format!("{self}; {advice}"))
+    }
+}
+
+impl From<ReadError> for CheckError {
+    fn from(error: ReadError) -> CheckError {
+        CheckError::new(ErrorKind::Read, error)
+    }
+}
+
+#[doc(hidden)]
+impl From<Misfit> for CheckError {
+    fn from(error: Misfit) -> CheckError {
+        match error {
+            Misfit::NotDecided(subject, consistency) => {
+                let problem = format!("cannot check {} for {}", consistency.name(), subject.name());
+                CheckError::new(ErrorKind::Options, format!("{problem}: expected --consistency {}", subject.decided()))
+            }
+            Misfit::Input(DoesNotFit::Initial(workload)) => {
+                let problem = format!("--initial: the lists of {} are always empty at first", workload.name());
+                CheckError::new(ErrorKind::Options, problem)
+            }
+            error => CheckError::new(ErrorKind::Model, error),
+        }
+    }
+}
