@@ -255,7 +255,7 @@ fn in_turn(operations: &[(&str, &str)]) -> Result<&'static str, String> {
     let events = operations.iter().flat_map(|(request, response)| [("invoke", request), ("ok", response)]);
     let lines: Vec<String> =
         events.map(|(kind, value)| format!(r#"{{"process":0,"type":"{kind}","f":"etcd","value":{value}}}"#)).collect();
-    let history = read("h", lines.join("\n").as_bytes()).unwrap();
+    let history = read("h", lines.join("\n").as_bytes()).expect("the report is well-formed");
     let verdict = linearizability::check(&history, ModelName::Etcd, None, Budget::default());
     verdict.map(|verdict| verdict.word()).map_err(|mismatch| mismatch.problem)
 }
@@ -271,7 +271,8 @@ fn put_and_range(value: &str, range: &str, shown: Option<&str>) -> &'static str 
     };
     let range = format!(r#"{{"Type":"range","Range":{range}}}"#);
     let response = format!(r#"{{"Range":{found},"Revision":2}}"#);
-    in_turn(&[(&put, r#"{"Txn":{"Results":[{}]},"Revision":2}"#), (&range, &response)]).unwrap()
+    in_turn(&[(&put, r#"{"Txn":{"Results":[{}]},"Revision":2}"#), (&range, &response)])
+        .expect("the report fits the model")
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Tests the pass that finds stale answers of a store. A budget without configurations leaves the verdict to it.
 
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
